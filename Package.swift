@@ -12,8 +12,9 @@ let (compilerFlags, linkerFlags): ([String], [String]) =
     switch variant {
     // The shipping build contains the Swift runtime, and line numbers for crash reports.
     case "server": (["-static-stdlib", "-Xfrontend", "-gline-tables-only"], ["-static-stdlib"])
-    // The test build has assertions, and the inactive bugs that the simulator must find.
-    case "test": (["-assert-config", "Debug", "-DPLANTED_BUGS"], [])
+    // The test build has assertions, the inactive bugs that the simulator must find, and the
+    // feature level of an imaginary next release.
+    case "test": (["-assert-config", "Debug", "-DPLANTED_BUGS", "-DTEST_FEATURE_LEVEL"], [])
     case "fuzz":
         (["-assert-config", "Debug", "-sanitize=fuzzer,address"], ["-sanitize=fuzzer,address"])
     default: ([], [])
@@ -151,7 +152,7 @@ let package = Package(
             ["AdminProtocol", "Configuration", "Homeserver"]
         ),
         .target(name: "CBuildInfo", path: "Sources/System/CBuildInfo"),
-        effectful("Observability", in: "System", ["CBuildInfo", logging]),
+        effectful("Observability", in: "System", ["CBuildInfo", "Primitives", logging]),
 
         // MARK: Store
         pure("KeyValue", in: "Store", ["Primitives"]),
@@ -295,7 +296,8 @@ let package = Package(
                 "AuditLog", "Blobs", "ChangeFeeds", "Egress",
                 "Encryption", "HTTPService", "Homeserver",
                 "Identity", "KeyValue", "Keyspace", "MatrixModel", "MatrixRules", "Media",
-                "MultiRaft", "Partitions", "Platform", "Primitives", "Providers", "Queries",
+                "MultiRaft", "Observability", "Partitions", "Platform", "Primitives", "Providers",
+                "Queries",
             ]
         ),
         effectful(
@@ -346,7 +348,7 @@ let package = Package(
                 "RaftSnapshots",
                 "Primitives", "Encryption", "KeyFiles", "MessageLog", "AdminProtocol", "Platform",
                 "Blobs", "Homeserver", "AuditLog", "Egress", "Keyspace", "MatrixModel",
-                "Projections", crypto,
+                "Observability", "Projections", crypto,
             ]
         ),
         effectful(

@@ -125,7 +125,7 @@ def cyclonedx(programs):
         dependencies.append({"ref": name, "dependsOn": list(entries)})
     document = {
         "bomFormat": "CycloneDX", "specVersion": "1.6", "version": 1,
-        "metadata": {"component": application("Warbler")},
+        "metadata": {"component": application("Warbler") | {"purl": f"pkg:generic/warbler@{version}"}},
         "components": list(components.values()), "dependencies": dependencies,
     }  # fmt: skip
     print(json.dumps(document, indent=2))

@@ -21,6 +21,11 @@ image:
   # The names of Secrets with registry credentials.
   pullSecrets: []
 
+upgrade:
+  # The time for which a pod with a new version must pass `warbler cluster check` before it becomes ready
+  # and the next pod is replaced. 0 disables this health gate. A change does not restart the pods.
+  observeSeconds: 60
+
 # The name of a Secret with the entries root.key and join.secret. If it is empty, the chart generates
 # a Secret once and never changes or deletes it. `helm template` and Argo CD require this value.
 existingSecret: ""

@@ -70,7 +70,7 @@ enum ModuleTable {
             ["AdminProtocol", "Configuration", "Homeserver"]
         ),
         Module("System/CBuildInfo", .foreign),
-        Module("System/Observability", .effectful, ["CBuildInfo", "Logging"]),
+        Module("System/Observability", .effectful, ["CBuildInfo", "Logging", "Primitives"]),
     ]
 
     private static let store = [
@@ -203,7 +203,8 @@ enum ModuleTable {
                 "AuditLog", "Blobs", "ChangeFeeds", "Egress",
                 "Encryption", "HTTPService", "Homeserver",
                 "Identity", "KeyValue", "Keyspace", "MatrixModel", "MatrixRules", "Media",
-                "MultiRaft", "Partitions", "Platform", "Primitives", "Providers", "Queries",
+                "MultiRaft", "Observability", "Partitions", "Platform", "Primitives", "Providers",
+                "Queries",
             ]
         ),
         Module(
@@ -254,7 +255,7 @@ enum ModuleTable {
                 "RaftSnapshots",
                 "Primitives", "Encryption", "KeyFiles", "MessageLog", "AdminProtocol", "Platform",
                 "Blobs", "Homeserver", "AuditLog", "Egress", "Keyspace", "MatrixModel",
-                "Projections", "Crypto",
+                "Observability", "Projections", "Crypto",
             ],
             // Crypto's functions take Foundation's `Data`.
             system: world + ["FoundationEssentials"]

@@ -3,6 +3,7 @@
 import pytest
 from harness.container import cached_image
 from harness.debian import Machine, cached_root, package
+from harness.later_releases import write_images
 
 
 @pytest.fixture(scope="session")
@@ -21,6 +22,12 @@ def packages(tmp_path_factory):
 def image():
     """The container image of the programs under test: its `name`, and its Docker `archive`."""
     return cached_image()
+
+
+@pytest.fixture
+def all_images(context, image):
+    """A Docker archive with `image`, and with the test build under the tags `next` and `broken`."""
+    return write_images(image, context.scratch / "images.tar")
 
 
 @pytest.fixture

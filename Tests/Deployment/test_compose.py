@@ -2,6 +2,7 @@
 
 import json
 import re
+import shlex
 import subprocess
 
 import pytest
@@ -213,6 +214,33 @@ def test_three_nodes_need_only_a_server_name_and_survive_failures(context, clust
     cluster.podman("kill", *map(cluster.container, NODES[1:]))
     for service in ("node-1", "balancer"):
         eventually(lambda: not cluster.is_healthy(service), f"{service} is unhealthy without a quorum", interval=1)
+
+
+def test_documented_upgrade_stops_a_broken_release_at_the_first_node(cluster, all_images):
+    page = (REPOSITORY / "Specs/HowTo/InstallWithCompose.md").read_text()
+    loop = re.search(r"for node in .*?done\n", page, re.DOTALL)[0].replace("cluster check", "cluster check --observe 2")
+    settings = cluster.directory / ".env"
+    common = settings.read_text() + "WARBLER_TESTING__BALANCE_SECONDS=2\n"
+    settings.write_text(common)
+
+    def upgrade(tag):
+        """Runs the documented loop and returns the tag of each node's image."""
+        settings.write_text(f"{common}WARBLER_IMAGE_TAG={tag}\n")
+        script = loop.replace("docker compose", shlex.join(cluster.command))
+        print(cluster.podman.inside("sh", "-c", script, directory=cluster.directory))
+        names = cluster.podman("inspect", "--format={{.ImageName}}", *map(cluster.container, NODES)).stdout
+        return [name.rpartition(":")[2] for name in names.split()]
+
+    cluster.podman("load", "--input", all_images)
+    _up(cluster, *NODES, "balancer")
+    current = cluster.exec("node-1", "warbler", "--version").stdout.split()[1]
+    ben, room = _user_with_room(cluster, "node-1")
+    ben.send(room, "1", "first")
+    assert upgrade("broken") == ["broken", current, current]
+    assert upgrade(current) == [current] * 3
+    assert upgrade("next") == ["next"] * 3
+    assert _warbler(cluster, "node-1", "cluster", "finalize", "--without-backup")["finalized"]
+    assert _messages(ben, room) == ["first"]
 
 
 @pytest.mark.parametrize("kind", ["Single", "Cluster"])

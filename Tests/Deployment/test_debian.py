@@ -3,6 +3,7 @@
 import asyncio
 import json
 import re
+import shutil
 import subprocess
 import time
 
@@ -11,8 +12,10 @@ import pytest
 from harness import media
 from harness.browser import Browser
 from harness.eventually import eventually
+from harness.later_releases import release_files, write_launcher
 from harness.lazy import LazyModule
 from harness.matrix import Client
+from harness.node import Release
 
 nio = LazyModule("nio")
 
@@ -89,16 +92,18 @@ def server(machine):
     return machine
 
 
-def _copy_next_version(machine, packages, scratch):
-    """Puts the packages into /next with a higher version number."""
-    machine.path("/next").mkdir()
+def _copy_next_version(machine, packages, scratch, suffix="+1", release=None):
+    """Puts the packages into /next with a higher version number. With `release`, they run /opt/warblerd as it."""
+    machine.path("/next").mkdir(exist_ok=True)
     for file in packages.glob("*.deb"):
-        tree = scratch / file.stem
+        tree = scratch / (file.stem + suffix)
         subprocess.run(["dpkg-deb", "--raw-extract", file, tree], check=True)
         control = tree / "DEBIAN/control"
         version = re.search(r"^Version: (.*)", control.read_text(), re.MULTILINE)[1]
-        control.write_text(re.sub(rf"(Version:|\(=) {re.escape(version)}", rf"\1 {version}+1", control.read_text()))
-        subprocess.run(["dpkg-deb", "-Znone", "--build", tree, machine.path("/next") / file.name], check=True)
+        control.write_text(re.sub(rf"(Version:|\(=) {re.escape(version)}", rf"\g<0>{suffix}", control.read_text()))
+        if release and (tree / "usr/bin/warblerd").exists():
+            write_launcher(tree / "usr/bin/warblerd", release, "/opt/warblerd")
+        subprocess.run(["dpkg-deb", "-Znone", "--build", tree, machine.path("/next") / f"{tree.name}.deb"], check=True)
 
 
 def test_messages_survive_a_crash_a_reboot_an_upgrade_and_a_purge(context, machine, packages):
@@ -139,7 +144,9 @@ def test_messages_survive_a_crash_a_reboot_an_upgrade_and_a_purge(context, machi
 
     pid, files = _unit(machine, "MainPID"), machine.shell("sha256sum /etc/warbler/*")
     _copy_next_version(machine, packages, context.scratch)
-    _install(machine, "/next/*.deb")
+    advice = re.search(r"warbler cluster can-stop .*check", _install(machine, "/next/*.deb"))[0]
+    assert _unit(machine, "MainPID") == pid, "An installation must not restart the node without the gate."
+    machine.shell(f"{advice} --observe 2")
     assert _unit(machine, "MainPID") not in ("0", pid)
     chat.check_and_send("after an upgrade")
 
@@ -156,6 +163,47 @@ def test_messages_survive_a_crash_a_reboot_an_upgrade_and_a_purge(context, machi
     assert _unit(machine, "Result") == "success"
     _install(machine, "/next/*.deb")
     assert _unit(machine, "ActiveState") == "inactive", "An upgrade must not start a stopped node."
+
+
+def test_upgrade_script_rolls_a_broken_release_back_and_installs_a_good_one(context, server, packages):
+    def publish(suffix, release):
+        _copy_next_version(server, packages, context.scratch, suffix, release)
+        # dpkg-scanpackages cannot work below /proc.
+        copy = shutil.copytree(server.path("/next"), context.scratch / "repository", dirs_exist_ok=True)
+        index = subprocess.check_output(["dpkg-scanpackages", "--multiversion", "."], cwd=copy)
+        server.path("/next/Packages").write_bytes(index)
+
+    def upgrade():
+        return server.run("/usr/share/warbler/upgrade", "--observe", "2", check=False)
+
+    def versions():
+        running = _json(server, "cluster status")["nodes"][0].get("version")
+        return server.shell("dpkg-query --show --showformat '${Version}' warbler"), running
+
+    for name, source in release_files().items():
+        server.copy(source, name.replace("usr/bin", "opt"))
+    server.shell("""
+        cp -R /packages /next; rm -f /etc/apt/sources.list.d/*
+        echo 'deb [trusted=yes] copy:/next ./' >/etc/apt/sources.list
+    """)
+    chat, (current, _) = Chat(server), versions()
+    chat.send("before the upgrades")
+
+    publish("+1", Release.BROKEN)
+    result = upgrade()
+    assert result.returncode == 1 and f"rolled back to {current}." in result.stderr, result.stdout + result.stderr
+    chat.check_and_send("after the rollback")
+    assert versions() == (current, current)
+
+    publish("+2", Release.NEXT)
+    result = upgrade()
+    assert result.returncode == 1 and "is held" in result.stderr, result.stdout + result.stderr
+    server.shell(result.stderr.rpartition("run: ")[2])
+    result = upgrade()
+    assert result.returncode == 0, result.stdout + result.stderr
+    chat.check_and_send("after the upgrade")
+    assert versions() == (f"{current}+2", "0.9.1-test")
+    assert "is the newest version" in upgrade().stdout
 
 
 def test_thumbnails_snapshots_backups_drills_and_restores_work_under_the_unit(server):

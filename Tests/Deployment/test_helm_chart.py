@@ -127,6 +127,31 @@ def test_each_pod_reads_the_common_settings_with_its_own_location(chart):
         assert files[path.name] == {**common, "cluster": {**common["cluster"], **location}}
 
 
+def test_startup_probe_runs_the_gate_only_until_a_new_version_has_passed_it(chart, tmp_path):
+    def probe(version, health=0, check=0, **values):
+        """Returns whether the probe succeeds, and the `warbler cluster` commands that it runs."""
+        manifests = _render(chart, {**_MINIMAL, **values})
+        (container,) = manifests["StatefulSet", "warbler"]["spec"]["template"]["spec"]["containers"]
+        *shell, script = container["startupProbe"]["exec"]["command"]
+        (tmp_path / "observe-seconds").write_text(manifests["ConfigMap", "warbler"]["data"]["observe-seconds"])
+        programs = f"""
+            warblerd() {{ echo {version}; }}
+            warbler() {{ [ "$1" != health ] || return {health}; echo "$2"; [ "$2" != check ] || return {check}; }}
+        """
+        for directory in ("/var/lib/warbler", "/etc/warbler"):
+            script = script.replace(directory, str(tmp_path))
+        result = subprocess.run([*shell, programs + script], capture_output=True, text=True)
+        return result.returncode == 0, result.stdout.split()
+
+    assert probe("old", health=69) == (False, [])
+    # Neither a first installation nor a cold start waits for a quorum.
+    assert probe("old", health=1) == probe("old", health=1) == (True, [])
+    assert probe("new", check=1) == probe("new", check=1) == (False, ["check"])
+    assert probe("old") == (True, [])
+    assert probe("new") == (True, ["check", "can-stop"])
+    assert probe("new") == probe("newer", replicas=1) == probe("newest", upgrade={"observeSeconds": 0}) == (True, [])
+
+
 def test_only_changes_other_than_scaling_restart_the_pods(chart):
     def pod(**values):
         return _render(chart, {**_MINIMAL, **values})["StatefulSet", "warbler"]["spec"]["template"]

@@ -15,7 +15,7 @@ from harness.kubernetes import Kubernetes
 from harness.matrix import Client
 from harness.wire import Connection, hosts
 
-_CLIENT_PORT, _METRICS_PORT = 8008, 9008
+CLIENT_PORT, _METRICS_PORT = 8008, 9008
 _PASSWORD = "a long password"
 _RECOVERY_FILE = "/run/warbler/warbler-recovery.txt"
 
@@ -24,7 +24,7 @@ class PacedClient(Client):
     """A client that stays below the rate limit. It connects to `host`, or else to the Service."""
 
     def clone(self, port=None, host=None):
-        client = PacedClient(_CLIENT_PORT, self.user, self.token, self.device, TIMEOUT_SECONDS)
+        client = PacedClient(CLIENT_PORT, self.user, self.token, self.device, TIMEOUT_SECONDS)
         client.connection.host = host or client.connection.host
         return client
 
@@ -54,7 +54,7 @@ class Release:
         """Returns the notes of the chart."""
         result = self.helm("install", **values)
         assert "PodSecurity" not in result.stderr
-        hosts[_CLIENT_PORT] = self.kubernetes.get("service/warbler")["spec"]["clusterIP"]
+        hosts[CLIENT_PORT] = self.kubernetes.get("service/warbler")["spec"]["clusterIP"]
         return result.stdout
 
     def uninstall(self):
@@ -124,9 +124,9 @@ class Release:
 
     def start_chat(self):
         self.exec("warbler", "user", "create", "anna", stdin=_PASSWORD + "\n")
-        self.account = PacedClient.login(_CLIENT_PORT, "anna", _PASSWORD)
+        self.account = PacedClient.login(CLIENT_PORT, "anna", _PASSWORD)
         self.room = self.account.create_room()
-        self.sender = ChatSender(self.history, self.account, self.room, [_CLIENT_PORT], "t", roams=False)
+        self.sender = ChatSender(self.history, self.account, self.room, [CLIENT_PORT], "t", roams=False)
         self.sender.start()
 
     def check_messages(self):
@@ -266,7 +266,7 @@ def _restore_after_losing_all_volumes(release):
 
 
 @contextmanager
-def _diagnostics(kubernetes):
+def diagnostics(kubernetes):
     """Prints the state and the logs of the pods if the block fails."""
     try:
         yield
@@ -283,7 +283,7 @@ def _diagnostics(kubernetes):
 def test_release_loses_no_message_through_restarts_lost_volumes_scaling_and_reinstallation(context, image):
     (chart,) = package(context.scratch / "chart", "chart").glob("*.tgz")
     began = time.monotonic()
-    with Kubernetes(context.scratch / "kubernetes", image.archive) as kubernetes, _diagnostics(kubernetes):
+    with Kubernetes(context.scratch / "kubernetes", image.archive) as kubernetes, diagnostics(kubernetes):
         release = Release(kubernetes, chart)
         for step in (
             _install,

@@ -65,7 +65,9 @@ def test_packages_unit_and_sbom_are_valid(context):
         shipped = root / "usr/share/warbler/monitoring" / name
         assert shipped.read_text() == (REPOSITORY / "Deploy/Monitoring" / name).read_text()
     _check_unit(context, root)
-    _check_sbom(next(output.glob("*.cdx.json")).read_text())
+    sbom = root / "usr/share/warbler/sbom/warbler.cdx.json"
+    assert sbom.read_text() == next(output.glob("*.cdx.json")).read_text()
+    _check_sbom(sbom.read_text())
 
 
 def test_package_command_explains_its_usage_and_missing_programs(tmp_path):

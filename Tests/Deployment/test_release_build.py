@@ -1,4 +1,4 @@
-"""The full tier tests the programs that ship, and those programs contain no planted bugs."""
+"""The full tier tests the programs that ship, and those programs contain no planted bugs and no test release."""
 
 import os
 import subprocess
@@ -20,7 +20,8 @@ def test_tier_runs_the_intended_build(program):
     symbols = _output("nm", "--defined-only", "--no-sort", binary(program))
     found = {
         "planted bugs": "PlantedBug" in symbols,
+        "test release": "testRelease" in symbols,
         "static Swift runtime": " swift_retain\n" in symbols,
     }
     # The long tier runs the test build, which shows that the check can tell the builds apart.
-    assert found == {"planted bugs": tier != "full", "static Swift runtime": tier == "full"}
+    assert found == {"planted bugs": tier != "full", "test release": tier != "full", "static Swift runtime": tier == "full"}

@@ -13,7 +13,7 @@ _FILE_EXTENSION = re.compile(r"\.(?:md|py|sh|swift|json|jsonl|yaml|yml|txt|pem|c
 #: These only resemble a command or a setting: the first line of the file `peers`, and a field of a Matrix pusher.
 _LOOKALIKES = {"warbler peers", "data.url"}
 #: In the arguments of other programs, `warbler` names a package, a Helm release or a Compose service.
-_OTHER_PROGRAMS = re.compile(r"\b(?:apt-get|helm) [^`\n]*|\bcompose (?:exec|run) [^`\n]*?warbler ")
+_OTHER_PROGRAMS = re.compile(r"\b(?:apt-get|apt-mark|helm) [^`\n]*|\bcompose (?:exec|run) [^`\n]*?warbler ")
 
 
 def _options(command):

@@ -10,7 +10,7 @@ import subprocess
 from pathlib import Path
 
 import pytest
-from harness.node import binary
+from harness.node import Release
 
 #: The simulator also checks that a run contains enough faults, which holds on average and not for every seed.
 SEEDS_PER_TEST = 10
@@ -18,6 +18,9 @@ SEEDS_PER_TEST = 10
 REGION_OPTIONS = ("--regions", "--minutes", 0.4)
 REGION_SEEDS_IN_CI = 24
 REGION_SEEDS_PER_TEST = 100
+#: Only the test build can run with upgrades, so the full tier uses that build too.
+UPGRADE_OPTIONS = ("--upgrades", "--minutes", 0.5)
+UPGRADE_SEEDS_PER_TEST = 50
 #: The options for the planted bugs in code that only some kinds of cluster run.
 BUG_OPTIONS = {
     "own-write-ignored": REGION_OPTIONS,
@@ -26,6 +29,9 @@ BUG_OPTIONS = {
     "installation-not-stored": ("--nodes", 3),
     "installation-keeps-sessions": ("--nodes", 3, "--no-members"),
     "promoted-without-files": ("--nodes", 1, "--members", "--minutes", 0.5),
+    "level-assumed": UPGRADE_OPTIONS,
+    "majority-finalizes": ("--upgrades", "--nodes", 3, "--no-members", "--minutes", 0.3),
+    "snapshot-not-converted": UPGRADE_OPTIONS,
 }
 #: The CPU time within which the simulator must find a planted bug.
 DETECTION_SECONDS = 30
@@ -35,8 +41,8 @@ BUGS = re.findall(r'^ *case \w+ = "([a-z-]+)"$', _BUG_LIST.read_text(), re.MULTI
 assert BUGS, f"{_BUG_LIST} lists no bugs"
 
 
-def _simulate(*arguments, limits=()):
-    command = ["prlimit", "--core=0", *limits, binary("warbler-sim"), *map(str, arguments)]
+def _simulate(*arguments, limits=(), release=Release.CURRENT):
+    command = ["prlimit", "--core=0", *limits, *release.command("warbler-sim"), *map(str, arguments)]
     return subprocess.run(command, stdout=subprocess.PIPE, stderr=subprocess.STDOUT, text=True, errors="replace")
 
 
@@ -63,6 +69,21 @@ def test_simulated_clusters_keep_all_invariants(batch):
 def test_simulated_regions_keep_all_invariants(offset, seeds):
     first = int(os.environ.get("WARBLER_SEED", 1)) + offset
     run = _simulate("--seed", first, "--seeds", seeds, *REGION_OPTIONS)
+    assert run.returncode == 0, _tail(run, 60)
+
+
+@pytest.mark.timeout(900)
+@pytest.mark.parametrize(
+    ("offset", "seeds"),
+    [
+        # Together, these four seeds contain every kind of event that the simulator requires.
+        pytest.param(6, 4, marks=pytest.mark.ci),
+        *((10 + n * UPGRADE_SEEDS_PER_TEST, UPGRADE_SEEDS_PER_TEST) for n in range(4)),
+    ],
+)
+def test_simulated_upgrades_keep_all_invariants(offset, seeds):
+    first = int(os.environ.get("WARBLER_SEED", 1)) + offset
+    run = _simulate("--seed", first, "--seeds", seeds, *UPGRADE_OPTIONS, release=Release.NEXT)
     assert run.returncode == 0, _tail(run, 60)
 
 

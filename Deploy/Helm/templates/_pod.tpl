@@ -77,13 +77,29 @@ spec:
         - {name: client, containerPort: 8008}
         - {name: peer, containerPort: 8449}
         - {name: metrics, containerPort: 9008}
+      # The probe succeeds as soon as the node responds, unless another version last ran on this volume.
+      # In that case the node must first pass the health gate. Until then the pod is not ready, so it
+      # receives no clients and the rolling update does not continue.
+      startupProbe:
+        exec:
+          command:
+            - sh
+            - -ec
+            - |
+              warbler health >/dev/null || [ $? -eq 1 ]
+              marker=/var/lib/warbler/checked-version version=$(warblerd --version)
+              seconds=$(cat /etc/warbler/observe-seconds)
+              if [ -s "$marker" ] && [ "$(cat "$marker")" != "$version" ] && [ "$seconds" -gt 0 ]; then
+                warbler cluster check --observe "$seconds"
+                warbler cluster can-stop --wait
+              fi
+              printf '%s\n' "$version" >"$marker"
+        periodSeconds: 2
+        # Longer than the time limits of both commands and the longest observation.
+        timeoutSeconds: 5000
+        failureThreshold: 900
       # /livez succeeds while the node waits for seeds, replays its log or has no quorum. A restart
       # would help in none of these states.
-      startupProbe:
-        httpGet: {path: /livez, port: metrics}
-        periodSeconds: 2
-        timeoutSeconds: 2
-        failureThreshold: 900
       livenessProbe:
         httpGet: {path: /livez, port: metrics}
         periodSeconds: 10

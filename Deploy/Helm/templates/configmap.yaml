@@ -21,6 +21,8 @@ metadata:
     helm.sh/resource-policy: keep
     checksum/pod: {{ include "warbler.pod" . | sha256sum | quote }}
 data:
+  # For the startup probe. With one node, there is no further pod to protect.
+  observe-seconds: {{ if gt (int .Values.replicas) 1 }}{{ int .Values.upgrade.observeSeconds | quote }}{{ else }}"0"{{ end }}
   warbler.yaml: |
     {{- toYaml $settings | nindent 4 }}
   {{- range $index, $location := .Values.locations }}

@@ -125,7 +125,7 @@ package final class ChangeFeed: Sendable {
         }
     }
 
-    /// Returns the indexes after which a room's timeline has had no new events and no redactions.
+    /// Returns the indexes after which a room has had no further changes of each kind.
     /// Returns nil unless the feed has seen all changes up to `applied`.
     package func changeIndexes(
         of roomID: RoomID,
@@ -137,12 +137,12 @@ package final class ChangeFeed: Sendable {
             guard offset < state.floors.count, let floor = state.floors[offset],
                 state.positions[offset] >= applied
             else { return nil }
-            guard let slot = state.slotsByRoom[roomID] else {
-                return RoomChangeIndexes(lastEvent: floor, lastRedaction: floor)
-            }
+            let slot = state.slotsByRoom[roomID].map { state.slots[$0] } ?? RoomSlot(roomID: roomID)
             return RoomChangeIndexes(
-                lastEvent: max(floor, state.slots[slot].lastEvent.index),
-                lastRedaction: max(floor, state.slots[slot].lastRedaction)
+                lastEvent: max(floor, slot.lastEvent.index),
+                lastRedaction: max(floor, slot.lastRedaction),
+                lastReceipt: max(floor, slot.lastReceipt),
+                lastDeviceList: max(floor, slot.lastDeviceList)
             )
         }
     }
@@ -178,6 +178,10 @@ package struct RoomChangeIndexes: Sendable, Equatable {
     package let lastEvent: LogIndex
     /// The index after which no event has been redacted.
     package let lastRedaction: LogIndex
+    /// The index after which no receipt and no device list has changed, and no message has expired.
+    package let lastReceipt: LogIndex
+    /// The index after which no member's device list has changed.
+    package let lastDeviceList: LogIndex
 }
 
 /// The change feed's classification of a room's activity since a log index.
@@ -219,6 +223,7 @@ extension ChangeFeed {
         var previousEvent = StreamPosition.zero
         var lastReceipt = LogIndex.zero
         var lastRedaction = LogIndex.zero
+        var lastDeviceList = LogIndex.zero
         var typing: [TypingUser] = []
         /// The combined digest of the room ID and the typing users, or zero if no user is typing.
         var typists: UInt64 = 0
@@ -314,7 +319,11 @@ extension ChangeFeed {
             case .redaction(let roomID, let index):
                 let slot = slot(roomID)
                 slots[slot].lastRedaction = max(slots[slot].lastRedaction, index)
-            case .receipts(let roomID, let index), .deviceLists(let roomID, let index):
+            case .deviceLists(let roomID, let index):
+                let slot = slot(roomID)
+                slots[slot].lastDeviceList = max(slots[slot].lastDeviceList, index)
+                fallthrough
+            case .receipts(let roomID, let index):
                 let slot = slot(roomID)
                 slots[slot].lastReceipt = max(slots[slot].lastReceipt, index)
                 notify(slot, &woken)

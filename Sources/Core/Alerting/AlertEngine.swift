@@ -9,6 +9,8 @@ package import Primitives
 package struct AlertEngine: Sendable {
     /// The number of base hold times for a problem that is normal for a while.
     private static let longHoldFactor: UInt64 = 5
+    /// The number of base hold times in two days, which is twice the wait for finalization.
+    private static let upgradeHoldFactor: UInt64 = 2 * 24 * 60
     /// The interval at which the record of an unchanged alert is renewed, so that it is not pruned.
     private static let renewalMilliseconds: UInt64 = 3_600_000
     /// The interval at which an unchanged ledger is sent again, because messages can be lost.
@@ -139,6 +141,7 @@ package struct AlertEngine: Sendable {
         case .nodeDown, .quorumLost: holdMilliseconds * (isFromStart ? Self.longHoldFactor : 1)
         case .backupMissing, .backupStale: holdMilliseconds * Self.longHoldFactor
         case .diskFilling, .clockSkew, .certificateExpiring: holdMilliseconds
+        case .upgradeUnfinished: holdMilliseconds * Self.upgradeHoldFactor
         case .drillFailed, .auditDivergence, .detection, .test: 0
         }
     }

@@ -79,6 +79,7 @@ extension AlertKind {
         case .certificateExpiring: "Certificate expiring"
         case .clockSkew: "Clock skew"
         case .auditDivergence: "Audit log divergence"
+        case .upgradeUnfinished: "Upgrade unfinished"
         case .detection: "Suspicious activity"
         case .test: "Test alert"
         }
@@ -106,6 +107,8 @@ extension AlertKind {
         case .auditDivergence:
             "Keep a copy of the node's disk as evidence, and follow the advice of "
                 + "`warbler cluster status`."
+        case .upgradeUnfinished:
+            "Follow the advice of `warbler cluster status` to finish the upgrade, or roll it back."
         case .detection: "Run `warbler detection list` to review the evidence."
         case .test: "No action is needed. The alert resolves by itself."
         }

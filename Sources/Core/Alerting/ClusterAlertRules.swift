@@ -72,6 +72,18 @@ extension AlertObservation {
         }
     }
 
+    /// Applies the rule for an upgrade that has been neither finalized nor rolled back.
+    package init(upgrade: UpgradeStatus) {
+        self.init(of: [.upgradeUnfinished])
+        guard upgrade.state != .idle else { return }
+        let state =
+            upgrade.state == .mixed
+            ? "The nodes run different versions." : "The upgrade has not been finalized."
+        let effect =
+            upgrade.snapshotsPaused ? " The log is not truncated, so it keeps growing." : ""
+        add(.upgradeUnfinished, isCritical: false, state + effect)
+    }
+
     private mutating func checkDisk(of node: NodeFacts, isFiring: Bool) {
         guard let disk = node.disk, disk.totalBytes >= 100 else {
             return skip(.diskFilling, node.name)

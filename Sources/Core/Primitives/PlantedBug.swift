@@ -40,6 +40,12 @@ package enum PlantedBug: String, CaseIterable, Sendable {
     case installationNotStored = "installation-not-stored"
     /// A node keeps its cached sessions when it installs a Raft snapshot.
     case installationKeepsSessions = "installation-keeps-sessions"
+    /// A node assumes that the cluster is at the highest feature level of the node's release.
+    case levelAssumed = "level-assumed"
+    /// The feature level is raised once a majority of the members have recorded it.
+    case majorityFinalizes = "majority-finalizes"
+    /// The rows of a Raft snapshot with an older layout are loaded without conversion.
+    case snapshotNotConverted = "snapshot-not-converted"
 
     /// The enabled bug. Only the simulator sets it, before anything else runs.
     package nonisolated(unsafe) static var active: PlantedBug?

@@ -1,11 +1,13 @@
 /// A versioned binary format, such as that of a fact, a row or a command.
 ///
-/// To change a format, increase `version` and update `encode` and `init(from:)`. If existing data
-/// must remain readable, implement `init(from:version:)` and keep the golden bytes of the old
-/// version in the tests. By default, every other version is rejected as unknown.
+/// A type writes only `version`, and reads older versions with `init(from:version:)`. By default,
+/// every other version is rejected as unknown. Before you change a format, read "Change a format"
+/// in `Specs/Development/Extending.md`.
 package protocol Versioned: Sendable, Hashable {
     /// The version that `encode` writes and `init(from:)` reads.
     static var version: UInt8 { get }
+    /// The lowest feature level at which this value may be stored or sent.
+    var requiredLevel: FeatureLevel { get }
     func encode(into writer: inout ByteWriter)
     init(from reader: inout ByteReader) throws(DecodeError)
     /// Reads an older version: `1 ≤ version < Self.version`.
@@ -14,6 +16,8 @@ package protocol Versioned: Sendable, Hashable {
 
 extension Versioned {
     package static var version: UInt8 { 1 }
+
+    package var requiredLevel: FeatureLevel { .first }
 
     package init(from reader: inout ByteReader, version: UInt8) throws(DecodeError) {
         throw .unknownVersion(UInt64(version))

@@ -37,7 +37,7 @@ package struct RoomSection: Sendable {
     package var serialized: [UInt8]?
     package var unread: UnreadCounts?
     package var countsThreads = false
-    /// Whether only messages have arrived since the reader's last sync.
+    /// Whether no state and no device list has changed since the reader's last sync.
     package var hasOnlyMessages = false
 
     package init(roomID: RoomID, previousBatch: String, form: StateForm) {

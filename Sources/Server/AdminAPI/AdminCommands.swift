@@ -10,6 +10,7 @@ import MatrixModel
 import MessageLog
 import MultiRaft
 package import NodeRuntime
+import Observability
 import Primitives
 import RocksKeyValue
 
@@ -86,7 +87,12 @@ package struct AdminCommands: Sendable {
         let watermark = files.watermark.current
         let rows = files.state.view()
         return LogTools(
-            recovery: LogRecovery(log: files.log.view(), rows: rows, watermark: watermark)
+            recovery: LogRecovery(
+                log: files.log.view(),
+                rows: rows,
+                watermark: watermark,
+                release: BuildInfo.release
+            )
         )
     }
 

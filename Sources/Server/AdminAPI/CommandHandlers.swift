@@ -30,6 +30,7 @@ package struct CommandHandlers: Sendable {
         }
         add(\.clusterShow) { try $0.view.show($1) }
         add(\.clusterCanStop) { try $0.view.canStop($1) }
+        add(\.clusterCheck) { try $0.checkNode() }
         add(\.clusterPlacement) { try $0.view.placement() }
         add(\.clusterAddress) { try $0.view.move($1) }
         add(\.clusterRecover) { try $0.recovery.run($1, $0.progress) }
@@ -114,6 +115,7 @@ package struct CommandHandlers: Sendable {
         add(\.clusterDrain) { try $0.server.drainNode($1, $0.progress) }
         add(\.clusterUndrain) { try $0.server.undrainNode($1) }
         add(\.clusterTransferLeadership) { try $0.server.transferLeadership($1, $0.progress) }
+        add(\.clusterFinalize) { try $0.server.finalize($1) }
         add(\.clusterRemove) { .completed(try $0.server.removeNode($1)) }
         add(\.clusterPlacementSet) { try $0.server.setPlacement($1) }
         add(\.clusterTokenList) { try $0.server.listJoinTokens() }

@@ -5,6 +5,7 @@ import KeyValue
 import LogFiles
 import MultiRaft
 package import NodeRuntime
+import Observability
 package import Providers
 import RocksKeyValue
 import Platform
@@ -95,7 +96,12 @@ package struct OfflineCommand {
         _ log: RocksKeyValueStore
     ) -> LogTools<RocksKeyValueStore, RocksKeyValueStore> {
         LogTools(
-            recovery: LogRecovery(log: log, rows: files.state, watermark: files.watermark.found)
+            recovery: LogRecovery(
+                log: log,
+                rows: files.state,
+                watermark: files.watermark.found,
+                release: BuildInfo.release
+            )
         )
     }
 

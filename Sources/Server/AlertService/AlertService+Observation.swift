@@ -15,6 +15,7 @@ struct ClusterSnapshot: Sendable {
     let names: [NodeID: String]
     let ownName: String
     let hasQuorum: Bool?
+    let upgrade: UpgradeStatus
     let silences: AlertSilences
     let time: WallTime
 
@@ -33,6 +34,7 @@ struct ClusterSnapshot: Sendable {
         names = Dictionary(cluster.nodes.map { ($0.id, $0.name) }) { first, _ in first }
         ownName = names[view.node.number] ?? ""
         hasQuorum = health.lacksQuorum ? false : cluster.hasQuorum
+        upgrade = view.upgradeStatus(of: cluster)
         // Unreadable silences must not suppress all alerts.
         silences = (try? view.node.storedView().reader(.control).alertSilences()) ?? AlertSilences()
         time = view.node.agreedMilliseconds(at: .now)
@@ -49,6 +51,7 @@ extension AlertService {
             firing: firing,
             now: cluster.time
         )
+        observation.add(AlertObservation(upgrade: cluster.upgrade))
         if let checked = backups.withLock({ $0?.found }) { observation.add(checked) }
         // Only the notifying node needs the detections, because their alerts have no hold time.
         if engine.withLock({ $0.isNotifier }), let gateway = started.withLock({ $0?.gateway }),

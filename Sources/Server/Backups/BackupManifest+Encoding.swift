@@ -4,7 +4,7 @@ import Primitives
 /// The signed encoding of a manifest.
 extension BackupManifest {
     private static let magic = Array("WBLBACK1".utf8)
-    private static let version: UInt16 = 9
+    private static let version: UInt16 = 10
 
     /// Throws if `bytes` is a manifest of an older version. The signature is not checked, so that
     /// an older backup of another cluster is also recognised.
@@ -86,6 +86,13 @@ extension BackupManifest {
                 "the signature of the manifest is invalid: the manifest is corrupt or "
                     + "belongs to another cluster"
             )
+        }
+        var header = ByteReader(Array(body.dropFirst(Self.magic.count).prefix(3)))
+        if let version = try? header.u16(), let level = try? header.u8() {
+            if version > Self.version {
+                throw ArchiveError.newerVersion("format version \(version)")
+            }
+            try ArchiveError.checkSupported(FeatureLevel(level))
         }
         do throws(DecodeError) { try self.init(body) } catch {
             throw ArchiveError.corrupt("cannot decode the manifest: \(error)")

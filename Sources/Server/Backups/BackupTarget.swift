@@ -106,6 +106,7 @@ package struct BackupTarget: Sendable {
     ) throws -> BackupManifest? {
         var corrupt: (name: String, error: ArchiveError)?
         var older: ArchiveError?
+        var newer: (name: String, error: ArchiveError)?
         var newest: BackupManifest?
         for name in try manifestNames().reversed() where newest == nil {
             // Fall back to an older manifest if this one is corrupt, but not if its transfer
@@ -118,6 +119,7 @@ package struct BackupTarget: Sendable {
                 if Self.name(of: found) == name { newest = found }
             } catch let error as ArchiveError {
                 if case .olderVersion = error { older = older ?? error }
+                if case .newerVersion = error { newer = newer ?? (name, error) }
                 corrupt = corrupt ?? (name, .corrupt("\(name): \(error)"))
             }
         }
@@ -127,12 +129,15 @@ package struct BackupTarget: Sendable {
                 let name = Self.name(of: copy)
                 if name > newest.map(Self.name(of:)) ?? "" { newest = copy }
                 if name >= corrupt?.name ?? "" { corrupt = nil }
+                if name >= newer?.name ?? "" { newer = nil }
             }
         } catch let error as ArchiveError {
             if newest == nil {
                 corrupt = corrupt ?? ("", .corrupt("\(Self.manifestCopy): \(error)"))
             }
         }
+        // An earlier manifest would hide everything that a newer release has written.
+        if let newer { throw newer.error }
         guard let error = corrupt?.error else { return newest }
         guard let newest else { throw error }
         guard isStrict else { return newest }

@@ -3,12 +3,14 @@ import Dispatch
 package import Encryption
 import FoundationEssentials
 package import KeyFiles
-import Primitives
+import Observability
+package import Primitives
+package import Projections
 import Synchronization
 
 /// An error from reading a snapshot or backup.
 package enum ArchiveError: Error, Sendable, CustomStringConvertible {
-    /// The data is not an archive of this server, or was written by a newer release.
+    /// The data is not an archive of this server.
     case unrecognized(String)
     /// The data was encrypted for a different recovery key.
     case wrongKey(wanted: String)
@@ -18,12 +20,31 @@ package enum ArchiveError: Error, Sendable, CustomStringConvertible {
     case unreachable(String)
     /// The snapshot or backup has an older format version, which is no longer supported.
     case olderVersion(UInt16)
+    /// The snapshot or backup needs a newer release. The value names the format that was found.
+    case newerVersion(String)
     /// The backup does not cover the requested point in time.
     case outsideWindow(String)
 
-    /// The catalogue code of `error` if it reports an older format version; otherwise nil.
+    /// The catalogue code of `error` if it reports an unsupported format; otherwise nil.
     package static func versionCode(of error: any Error) -> String? {
-        if case ArchiveError.olderVersion = error { "E-BACKUP-VERSION" } else { nil }
+        switch error as? ArchiveError {
+        case .olderVersion?, .newerVersion?: "E-BACKUP-VERSION"
+        default: nil
+        }
+    }
+
+    /// Throws unless the running release can read data of this feature level.
+    package static func checkSupported(_ level: FeatureLevel) throws(ArchiveError) {
+        if level > BuildInfo.release.levels.upperBound {
+            throw .newerVersion("feature level \(level)")
+        }
+    }
+
+    /// Throws unless the running release can load Raft snapshots of this layout.
+    package static func checkSupported(_ layout: RowLayout) throws(ArchiveError) {
+        guard BuildInfo.release.layout.canConvert(from: layout) else {
+            throw .newerVersion("row layout \(layout)")
+        }
     }
 
     package var description: String {
@@ -35,6 +56,9 @@ package enum ArchiveError: Error, Sendable, CustomStringConvertible {
         case .olderVersion(let version):
             "the data was written by an older version of Warbler (format version \(version)) "
                 + "and can be used only with that version"
+        case .newerVersion(let format):
+            "the data was written by a newer version of Warbler (\(format)) and can be used only "
+                + "with that version or a later one"
         }
     }
 }
@@ -43,7 +67,7 @@ package enum ArchiveError: Error, Sendable, CustomStringConvertible {
 /// for one recovery key. See `Specs/Reference/Formats/Snapshot.md`.
 enum ArchiveFormat {
     static let magic = Array("WBLSNAP1".utf8)
-    static let version: UInt16 = 6
+    static let version: UInt16 = 7
     static let suite = HPKE.Ciphersuite.XWingMLKEM768X25519_SHA256_AES_GCM_256
     static let prefixCount = 18
     static let encapsulatedCount = 1_120
@@ -283,6 +307,9 @@ package struct ArchiveReader: ~Copyable {
         }
         if (1..<ArchiveFormat.version).contains(version) {
             throw ArchiveError.olderVersion(version)
+        }
+        if version > ArchiveFormat.version {
+            throw ArchiveError.newerVersion("format version \(version)")
         }
         guard version == ArchiveFormat.version else {
             throw ArchiveError.unrecognized(

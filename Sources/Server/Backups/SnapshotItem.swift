@@ -5,6 +5,9 @@ package import RaftSnapshots
 
 /// The metadata of a snapshot, which is stored as its first item.
 package struct SnapshotManifest: Hashable, Sendable {
+    /// The feature level that a release needs to read the data. It is encoded first, so that a
+    /// reader can check it before it decodes the other fields.
+    package var level: FeatureLevel
     package var serverName: String
     package var partitions: UInt16
     /// The mode of the data directory: normally encrypted, or a benchmark mode.
@@ -26,6 +29,7 @@ package struct SnapshotManifest: Hashable, Sendable {
     package var wrapEpoch: UInt32
 
     package init(
+        level: FeatureLevel = .first,
         serverName: String,
         partitions: UInt16,
         mode: String,
@@ -38,6 +42,7 @@ package struct SnapshotManifest: Hashable, Sendable {
         nextKeyID: UInt64,
         wrapEpoch: UInt32
     ) {
+        self.level = level
         self.serverName = serverName
         self.partitions = partitions
         self.mode = mode
@@ -52,6 +57,7 @@ package struct SnapshotManifest: Hashable, Sendable {
     }
 
     func encode(into writer: inout ByteWriter) {
+        writer.u8(level.raw)
         writer.string(serverName)
         writer.u16(partitions)
         writer.string(mode)
@@ -68,6 +74,7 @@ package struct SnapshotManifest: Hashable, Sendable {
 
     init(from reader: inout ByteReader) throws(DecodeError) {
         self.init(
+            level: FeatureLevel(try reader.u8()),
             serverName: try reader.string(),
             partitions: try reader.u16(),
             mode: try reader.string(),
@@ -188,6 +195,12 @@ package enum SnapshotItem: Sendable {
             writer.blob(bytes)
         }
         return writer.bytes
+    }
+
+    /// Returns the feature level in an encoded manifest item, or nil if `bytes` is another item.
+    static func level(ofManifest bytes: [UInt8]) -> FeatureLevel? {
+        guard bytes.starts(with: [version, Tag.manifest.rawValue]) else { return nil }
+        return bytes.dropFirst(2).first.map(FeatureLevel.init)
     }
 
     private var sizeMax: Int {

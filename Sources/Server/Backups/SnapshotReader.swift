@@ -9,9 +9,11 @@ package struct SnapshotReader: ~Copyable, RestoreSource {
 
     package init(_ path: String, with credentials: ArchiveCredentials) throws {
         var opened = try ArchiveReader(path, with: credentials)
-        guard let first = try opened.next(),
-            case .manifest(let manifest)? = try? SnapshotItem(first)
-        else { throw ArchiveError.corrupt("the snapshot has no valid manifest") }
+        let first = try opened.next() ?? []
+        try ArchiveError.checkSupported(SnapshotItem.level(ofManifest: first) ?? .first)
+        guard case .manifest(let manifest)? = try? SnapshotItem(first) else {
+            throw ArchiveError.corrupt("the snapshot has no valid manifest")
+        }
         self.manifest = manifest
         order = ItemOrderValidator(partitions: manifest.partitions)
         archive = opened

@@ -4,6 +4,7 @@ package import GatewayCore
 package import HTTPService
 package import Media
 import Platform
+import Primitives
 import Queries
 package import URLPreviews
 
@@ -47,6 +48,11 @@ package final class ClientServices: Sendable {
     /// Adds every endpoint to a router.
     package func addRoutes(to router: inout Router<HTTPRoute>) {
         Self.endpoints.add(to: &router, gateway: accounts.gateway, services: self)
+        #if TEST_FEATURE_LEVEL
+        if accounts.gateway.node.release == .next {
+            Self.testMarkerEndpoints.add(to: &router, gateway: accounts.gateway, services: self)
+        }
+        #endif
     }
 
     /// Responds to all waiting sync requests. Call it when the node starts to drain.

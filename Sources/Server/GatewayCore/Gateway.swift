@@ -189,6 +189,11 @@ package final class Gateway: Sendable {
     }
 
     private func handle(_ request: HTTPRequest, _ endpoint: BoundEndpoint, _ responder: Responder) {
+        #if TEST_FEATURE_LEVEL
+        if BrokenRelease.failsRequest() {
+            return responder.respond(response(to: .internalError))
+        }
+        #endif
         guard admits(request, to: endpoint) else {
             let call = Call(gateway: self, request: request, authenticated: nil)
             return rejectAfterDelay(.addressNotAllowed, endpoint, call, responder)

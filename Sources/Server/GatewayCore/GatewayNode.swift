@@ -12,6 +12,7 @@ package import Primitives
 /// change data only through `submit`, `submitInline` and `submitReceipts`. Reads use `ReadService`.
 package struct GatewayNode: Sendable {
     package let map: PartitionMap
+    package let release: Release
     /// Returns the regions of the nodes and partitions, as far as this node knows them.
     package let topology: @Sendable () -> Topology
     /// Submits a command. The callback runs once, on a thread that must not be blocked.
@@ -44,6 +45,7 @@ package struct GatewayNode: Sendable {
 
     package init<Store: KeyValueStore>(_ node: Node<Store>) {
         map = node.map
+        release = node.release
         topology = { node.topology }
         lag = { node.lagMilliseconds($0) }
         isBehind = { node.isBehind($0) }

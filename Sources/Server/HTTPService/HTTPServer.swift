@@ -82,6 +82,11 @@ package final class HTTPServer: Sendable {
         return addresses
     }
 
+    /// The bound address of the first listener, or nil before the server has started.
+    var firstListener: (address: SocketAddress, isTLS: Bool)? {
+        channels.withLock { $0.first?.localAddress }.map { ($0, listeners[0].isTLS) }
+    }
+
     /// Replaces the initial router. Only the first call has an effect.
     package func serve(_ router: Router<HTTPRoute>) { service.serve(router) }
 

@@ -111,21 +111,16 @@ package struct StartFailure: Error, CustomStringConvertible {
                 remedy: Self.restoreRemedy,
                 exitStatus: 74
             )
-        case let error as UnknownSnapshotLayout:
+        case let error as UnsupportedFormat:
             self.init(
                 "E-NODE-VERSION",
-                "The Raft snapshot of partition \(error.partition) has row layout "
-                    + "\(error.layout), but this release reads layout \(error.expected). Nothing "
-                    + "was changed. Start the release that wrote the data directory.",
+                "\(error). No data was discarded",
+                remedy: "Install the release that wrote this data, or the release that the other "
+                    + "nodes run, and start this node again.",
                 exitStatus: 78
             )
-        case let error as UnreadableChange:
-            self.init(
-                "E-NODE-VERSION",
-                "Log entry \(error.index) of partition \(error.partition) contains a "
-                    + "membership change that this release does not support: \(error.reason)",
-                exitStatus: 78
-            )
+        case LogError.unsupported(_, _, _):
+            self.init(UnsupportedFormat("The log cannot be read: \(error)"))
         default: self.init("E-NODE-START", "\(error)", exitStatus: 74)
         }
     }

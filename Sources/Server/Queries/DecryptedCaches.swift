@@ -8,6 +8,7 @@ final class DecryptedCaches: Sendable {
     let directory: DirectoryCache
     let users = UserDirectoryCache()
     let tails: RoomTailCache
+    let recentRooms = RecentRoomCache()
     let initialSyncRooms: InitialSyncRoomCache
     let histories: RoomHistoryCache
     let sortKeys = RoomSortKeyCache()
@@ -28,7 +29,7 @@ final class DecryptedCaches: Sendable {
         self.directory = directory
         self.initialSyncRooms = initialSyncRooms
         self.histories = histories
-        tails = RoomTailCache(max: 512, parsed: unread.events)
+        tails = RoomTailCache(max: 2_048, parsed: unread.events)
     }
 
     func removeAll() {
@@ -39,6 +40,7 @@ final class DecryptedCaches: Sendable {
         directory.removeAll()
         users.removeAll()
         tails.removeAll()
+        recentRooms.removeAll()
         initialSyncRooms.removeAll()
         histories.removeAll()
         sortKeys.removeAll()

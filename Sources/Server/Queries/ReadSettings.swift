@@ -39,12 +39,13 @@ package struct ReadSettings: Sendable {
     /// The work of one search request, in scanned events. `SearchWork` defines the other costs.
     package var searchWorkMax = 100_000
     package var aliasesMax = 100
-    /// The number of users whose memberships and push rules are cached.
-    package var accountsMax = 4_096
+    /// The number of users whose memberships and push rules are cached. Every sync needs them, so
+    /// one generation of the cache, which is half of this number, must hold all connected users.
+    package var accountsMax = 32_768
     /// The number of user and room pairs whose history visibility is cached.
     package var roomAccessEntriesMax = 4_096
     /// The number of user and room pairs whose unread counts are cached.
-    package var unreadMax = 65_536
+    package var unreadMax = 131_072
 
     package init(serverName: String, timelineNumber: UInt64) {
         self.serverName = serverName

@@ -256,7 +256,8 @@ final class Service: Sendable {
                     health: health,
                     keyRings: keyRings,
                     blobReplicator: replicator,
-                    providerSync: directory
+                    providerSync: directory,
+                    metrics: metrics
                 ),
                 keyRings: keyRings,
                 audit: audit,
@@ -268,10 +269,11 @@ final class Service: Sendable {
         }
         commands.withLock { $0 }?.attach(to: alerts)
         maintenance.start()
-        cluster.reports.start(cluster, gateway, maintenance, disk, frontend.server, metrics)
+        let view = ClusterView(node: node, links: cluster)
+        cluster.reports.start(view, gateway, maintenance, disk, frontend.server, metrics)
+        commands.withLock { $0 }?.startUpgradeCoordinator()
         log.logFailedLogins(of: gateway)
-        ClusterMetrics(view: ClusterView(node: node, links: cluster), maintenance: maintenance)
-            .register(with: metrics)
+        ClusterMetrics(view: view, maintenance: maintenance).register(with: metrics)
         metrics.registerActivity(gateway, audit)
         audit.start()
         cluster.auditMonitor.start(node, cluster, logger)
@@ -296,13 +298,7 @@ final class Service: Sendable {
                 MembersRoute(accounts).add(to: &router)
             }
         }
-        let seeds = SeedMembership(
-            ClusterView(node: node, links: cluster),
-            replicator,
-            health,
-            logger,
-            reread: reread
-        )
+        let seeds = SeedMembership(view, replicator, health, logger, reread: reread)
         signals.serve()
         health.remove(.replaying)
         logger.log(.info, "ready", [.version: LogValue(BuildInfo.version)])
@@ -351,6 +347,7 @@ final class Service: Sendable {
         _ fatal: @escaping @Sendable (any Error) -> Void
     ) throws -> (RocksNode, ClusterKeyRingService) {
         var settings = NodeSettings(configuration)
+        settings.release = BuildInfo.release
         cluster.fill(&settings)
         metrics.observeLatencies(in: &settings)
         settings.isSeeded = SeededDirectory.isSeeded(files.directory)

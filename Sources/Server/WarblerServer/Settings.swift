@@ -200,6 +200,7 @@ extension NodeSettings {
         accounts.devices = configuration.limits.devicesPerUser
         accounts.filters = configuration.limits.filtersPerUser
         accounts.mediaBytes = UInt64(configuration.media.bytesPerUser)
+        scheduler.balanceTicks = UInt64(configuration.testing.balanceSeconds) * 10
         scheduler.snapshots.logBytes = configuration.testing.snapshotLogBytes
         scheduler.snapshots.intervalSeconds = configuration.testing.snapshotIntervalSeconds
         scheduler.snapshots.truncationWaitSeconds = configuration.testing.truncationWaitSeconds

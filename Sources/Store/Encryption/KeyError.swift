@@ -14,6 +14,8 @@ package struct KeyError: Error, Equatable, Sendable, CustomStringConvertible {
         case wrongRoot = "E-KEY-MISMATCH"
         /// Both generations of the key ring are corrupt.
         case ringCorrupt = "E-KEYRING-CORRUPT"
+        /// The key ring is intact, but has a format version that this release does not know.
+        case ringUnsupported = "E-NODE-VERSION"
         /// The key ring is older than one this node has already used.
         case ringRolledBack = "E-KEYRING-ROLLBACK"
         /// The key ring is missing, or one already exists where a new one is to be created.

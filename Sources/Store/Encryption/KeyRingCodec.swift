@@ -59,7 +59,8 @@ extension SealedKeyRing {
 
     /// Validates and parses the file as far as possible without a key.
     ///
-    /// - Throws: `E-KEYRING-CORRUPT` if the file is not intact.
+    /// - Throws: `E-KEYRING-CORRUPT` if the file is not intact, or `E-NODE-VERSION` if it has an
+    ///   unknown format version.
     package static func preamble(of bytes: [UInt8]) throws(KeyError) -> KeyRingPreamble {
         guard bytes.count > KeyRingFormat.magic.count + Digest.count,
             bytes.starts(with: KeyRingFormat.magic)
@@ -73,6 +74,15 @@ extension SealedKeyRing {
         do throws(DecodeError) {
             return try parse(bytes[..<end])
         } catch {
+            // This is not corruption, so the previous generation must not take the file's place.
+            if case .unknownVersion(let version) = error {
+                throw KeyError(
+                    .ringUnsupported,
+                    "\(kind.fileName) has format version \(version), which this release does not "
+                        + "support. Nothing was changed",
+                    remedy: "Start the release that wrote the file"
+                )
+            }
             throw corruptionError(error.description)
         }
     }

@@ -152,6 +152,6 @@ package func fileSize(_ path: String) -> Int {
 }
 
 /// Nil when there is no such file.
-package func readSmallFile(_ path: String) throws(SystemFailure) -> [UInt8]? {
-    try Files.read(path, limit: 1 << 20)
+package func readSmallFile(_ path: String, limit: Int = 1 << 20) throws(SystemFailure) -> [UInt8]? {
+    try Files.read(path, limit: limit)
 }

@@ -70,6 +70,7 @@ package enum Table: UInt8, Sendable, CaseIterable {
     case earlierDrills = 0xD2
     case restoration = 0x54
     case placement = 0x55
+    case featureLevel = 0x56
     case retentionPolicy = 0xD3
     case expiryPause = 0xD4
     case alertSilences = 0xBA
@@ -116,6 +117,9 @@ package enum Table: UInt8, Sendable, CaseIterable {
     case auditCheckpoint = 0x92
     case auditMonth = 0x93
     case auditMetadata = 0x94
+    #if TEST_FEATURE_LEVEL
+    case testMarker = 0xFC
+    #endif
 }
 
 /// A builder for keys of the `state` database.

@@ -152,6 +152,9 @@ package enum LogError: Error, Equatable, Sendable, CustomStringConvertible {
     case beyondEnd(last: LogIndex)
     /// The stored entry differs from what was written.
     case corrupt(PartitionID, LogIndex, String)
+    /// The stored entry or metadata is intact, but has a format that this release does not know.
+    /// The index is zero for metadata.
+    case unsupported(PartitionID, LogIndex, DecodeError)
     /// The state of the log does not allow the change.
     case refused(String)
     /// The underlying database could not be read.
@@ -162,7 +165,7 @@ package enum LogError: Error, Equatable, Sendable, CustomStringConvertible {
         switch self {
         case .corrupt: true
         case .store(let error): error.code == .corruption
-        case .compacted, .beyondEnd, .refused: false
+        case .compacted, .beyondEnd, .unsupported, .refused: false
         }
     }
 
@@ -172,6 +175,9 @@ package enum LogError: Error, Equatable, Sendable, CustomStringConvertible {
         case .beyondEnd(let last): "the log ends at entry \(last)"
         case .corrupt(let partition, let index, let reason):
             "log entry \(index) of partition \(partition) is corrupt: \(reason)"
+        case .unsupported(let partition, let index, let reason):
+            (index == .zero ? "the log metadata" : "log entry \(index)")
+                + " of partition \(partition) has a format that this release does not support (\(reason))"
         case .refused(let reason): reason
         case .store(let error): error.description
         }

@@ -121,12 +121,29 @@ extension MessageLog {
     func row(decoding bytes: [UInt8], at index: LogIndex) throws(LogError) -> StoredRow {
         let row: StoredRow
         do throws(DecodeError) { row = try StoredRow(decoding: bytes) } catch {
+            // The header cannot be decoded, so only the hash chain can show that it is intact.
+            guard !isChained(bytes, at: index) else { throw .unsupported(partition, index, error) }
             throw corruptionError(index, error.description)
         }
         guard row.header.index == index, row.header.partition == partition else {
             throw corruptionError(index, "its header does not match its position in the log")
         }
         return row
+    }
+
+    /// Returns whether the chain value of a row follows from its header and the preceding row. It
+    /// decodes neither header, because all record versions have the same size.
+    private func isChained(_ row: [UInt8], at index: LogIndex) -> Bool {
+        func chain(of row: [UInt8]?) -> Digest? {
+            guard let row, row.count >= StoredRow.fixedCount else { return nil }
+            return Digest(row[RecordHeader.count..<StoredRow.fixedCount])
+        }
+        let key = LogKeys.record(partition, index.previous)
+        let previous =
+            index == firstIndex
+            ? base.chain : chain(of: try? store.get(key, in: LogFamilies.records))
+        guard let previous, let stored = chain(of: row) else { return false }
+        return previous.chained(with: row[..<RecordHeader.count]) == stored
     }
 
     /// Returns the record in a row, after verifying its body.

@@ -15,7 +15,7 @@ extension MessageLog {
     /// - Parameter watermark: The watermark entry of this partition, or nil if there is no
     ///   watermark.
     /// - Parameter applied: The applied index of the state store, which the log must have reached.
-    /// - Throws: Only `LogError.store`. Corruption is reported in the check result.
+    /// - Throws: Only `LogError.store` and `LogError.unsupported`. Corruption is reported in the check result.
     package static func recover(
         _ partition: PartitionID,
         from store: any KeyValueReader,
@@ -174,6 +174,8 @@ private struct MetaRows {
             do throws(DecodeError) {
                 try read(key, value)
             } catch {
+                // The version is read only after the row's checksum has been verified.
+                if case .unknownVersion = error { throw .unsupported(partition, .zero, error) }
                 corruption = corruption ?? "cannot read the log metadata: \(error)"
             }
         }

@@ -34,7 +34,7 @@ extension MessageLog {
     ///   only the first is reported.
     /// - Parameter progress: Called with the current index every 1,000 entries. It returns false to
     ///   stop.
-    /// - Throws: Only `LogError.store`. Corruption is listed in the report.
+    /// - Throws: Only `LogError.store` and `LogError.unsupported`. Corruption is listed in the report.
     package func verify(
         _ range: ClosedRange<LogIndex>? = nil,
         corruptEntriesMax: Int = 1,

@@ -2,26 +2,12 @@ package import KeyValue
 package import Keyspace
 package import Primitives
 
-/// The version number of the layout of all rows in the state store.
-package struct RowLayout: Hashable, Sendable, CustomStringConvertible {
-    package let raw: UInt32
-    package init(_ raw: UInt32) { self.raw = raw }
-    /// The layout that this build writes.
-    ///
-    /// Increase it when the same facts produce different rows or keys. Each node then replays its
-    /// logs at the next start. `Specs/Reference/Formats/Keyspace.md` lists the versions.
-    package static let current = RowLayout(9)
-    /// The pseudo-layout of a generation into which a downloaded Raft snapshot is being loaded.
-    package static let incomplete = RowLayout(0)
-    package var description: String { String(raw) }
-}
-
 /// The row that lists a partition's generations and their layouts. It is stored outside all
 /// generations and read once at startup.
 ///
 /// A node continues with the generation that has its own layout, or starts a new one. The other
-/// generations are kept until that one is complete and durable, so a crash or a downgrade has to
-/// replay only the entries applied since.
+/// generations are kept until that one is complete and durable. The previous release's generation
+/// is kept until the upgrade is finalized, so a rollback replays only the entries applied since.
 package struct RowGenerations: Row {
     package private(set) var layouts: [Layout] = []
 
@@ -64,6 +50,13 @@ package struct RowGenerations: Row {
     package mutating func complete(_ generation: Generation, as layout: RowLayout) {
         remove(generation)
         layouts.append(Layout(generation: generation, layout: layout))
+    }
+
+    /// Marks the generations of all other layouts as incomplete, and returns whether there were any.
+    package mutating func invalidateLayouts(otherThan layout: RowLayout) -> Bool {
+        let stale = layouts.indices.filter { ![layout, .incomplete].contains(layouts[$0].layout) }
+        for position in stale { layouts[position].layout = .incomplete }
+        return !stale.isEmpty
     }
 
     /// Removes a generation from the list, so that its number can be reused.

@@ -32,6 +32,17 @@ package struct RaftSnapshot: Versioned {
 
     package var index: LogIndex { tail.index }
 
+    package var requiredLevel: FeatureLevel { layout.level }
+
+    /// Throws unless a node whose rows have the layout `own` can load this snapshot.
+    package func checkLayout(against own: RowLayout) throws(UnsupportedFormat) {
+        guard !own.canConvert(from: layout) else { return }
+        throw UnsupportedFormat(
+            "The Raft snapshot of partition \(partition) has row layout \(layout), but this "
+                + "release reads layouts up to \(own)"
+        )
+    }
+
     /// The digest on which the replicas agree.
     ///
     /// It omits the chain hash of the log, because a restore that replaces lost entries produces

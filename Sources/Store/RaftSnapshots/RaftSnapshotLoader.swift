@@ -1,7 +1,7 @@
 package import KeyValue
 package import Keyspace
 package import Primitives
-import Projections
+package import Projections
 
 /// A decoder that converts the chunks of a Raft snapshot to batches for the state store.
 ///
@@ -10,10 +10,21 @@ import Projections
 package struct RaftSnapshotLoader: Sendable {
     private let space: RowSpace
     private let appliedKey: [UInt8]
+    private var layouts: (stored: RowLayout, wanted: RowLayout)
     private var applied: [UInt8]?
 
     /// - Parameter space: The destination, which must contain no rows.
-    package init(into space: RowSpace) {
+    /// - Parameter layout: The layout of the destination. Rows of an older layout are converted.
+    package init(
+        _ snapshot: RaftSnapshot,
+        into space: RowSpace,
+        as layout: RowLayout
+    ) throws(UnsupportedFormat) {
+        try snapshot.checkLayout(against: layout)
+        layouts = (snapshot.layout, layout)
+        #if PLANTED_BUGS
+        if PlantedBug.snapshotNotConverted.isActive { layouts.stored = layout }
+        #endif
         self.space = space
         appliedKey = StateKeys(space).applied.bytes
     }
@@ -30,6 +41,7 @@ package struct RaftSnapshotLoader: Sendable {
                 batch.put(reader.key, value, in: .state)
             }
         }
+        layouts.wanted.convert(&batch, from: layouts.stored)
         return batch
     }
 
@@ -38,6 +50,7 @@ package struct RaftSnapshotLoader: Sendable {
         guard let applied else { throw .invalid("the Raft snapshot has no applied index") }
         var batch = WriteBatch()
         batch.put(appliedKey, applied, in: .state)
+        layouts.wanted.convert(&batch, from: layouts.stored)
         return batch
     }
 }

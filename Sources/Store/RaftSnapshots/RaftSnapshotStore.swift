@@ -3,7 +3,7 @@ package import KeyValue
 package import Keyspace
 import MessageLog
 package import Primitives
-import Projections
+package import Projections
 
 /// The Raft snapshots in a node's `log` database, or in a view of that database.
 ///
@@ -25,15 +25,35 @@ package struct RaftSnapshotStore: Sendable {
     ///
     /// - Throws: `StoreError.Code.corruption` if the description is corrupt.
     package func current(_ partition: PartitionID) throws(StoreError) -> RaftSnapshot? {
+        guard let body = try description(of: partition) else { return nil }
+        guard let snapshot = try? RaftSnapshot(versioned: body) else {
+            throw Self.corruption(of: partition)
+        }
+        return snapshot
+    }
+
+    /// Returns the encoded description of the current snapshot, after verifying its checksum.
+    private func description(of partition: PartitionID) throws(StoreError) -> ArraySlice<UInt8>? {
         let key = Self.key(.current, partition)
         guard let row = try store.get(key, in: LogFamilies.snapshots) else { return nil }
         let body = row.dropFirst(Digest.count)
-        guard row.starts(with: Digest(of: body).bytes),
-            let snapshot = try? RaftSnapshot(versioned: body)
-        else {
-            throw StoreError(.corruption, "the Raft snapshot of partition \(partition) is corrupt")
+        guard row.starts(with: Digest(of: body).bytes) else { throw Self.corruption(of: partition) }
+        return body
+    }
+
+    private static func corruption(of partition: PartitionID) -> StoreError {
+        StoreError(.corruption, "the Raft snapshot of partition \(partition) is corrupt")
+    }
+
+    /// Throws `UnsupportedFormat` if the description of a partition's current snapshot is intact,
+    /// but has a version or a layout that a node with the layout `own` cannot read.
+    package func checkFormat(of partition: PartitionID, against own: RowLayout) throws {
+        guard let body = try description(of: partition) else { return }
+        do throws(DecodeError) { _ = try RaftSnapshot(versioned: body) } catch {
+            let subject = "The Raft snapshot of partition \(partition)"
+            if let unsupported = UnsupportedFormat(error, in: subject) { throw unsupported }
         }
-        return snapshot
+        try current(partition)?.checkLayout(against: own)
     }
 
     /// Returns a chunk after verifying it against its digest.
@@ -61,15 +81,16 @@ package struct RaftSnapshotStore: Sendable {
         _ snapshot: RaftSnapshot,
         into space: RowSpace,
         of state: some KeyValueStore,
+        as layout: RowLayout,
         progress: (Int) throws -> Void = { _ in }
     ) throws {
+        var loader = try RaftSnapshotLoader(snapshot, into: space, as: layout)
         // A range deletion slows down later reads, so it is only issued if rows exist.
         if try !state.rows(from: space.prefix, to: space.end, in: .state, limit: 1).isEmpty {
             var batch = WriteBatch()
             batch.deleteRange(from: space.prefix, to: space.end, in: .state)
             try state.write(batch, sync: false)
         }
-        var loader = RaftSnapshotLoader(into: space)
         for number in snapshot.chunks.indices {
             let bytes = try chunk(number, of: snapshot)
             try state.write(try loader.rows(of: bytes), sync: false)

@@ -42,6 +42,8 @@ package struct BackupKeepResponse: Codable, Sendable {
 package struct ContentRemoval: Codable, Sendable {
     package let fromNodesWithinSeconds: Int64
     package let fromTargetsWithinSeconds: Int64
+    /// The event before which the times do not begin, if Raft snapshots are paused.
+    package var delayedUntil: String?
 
     package init(fromNodesWithinSeconds: Int64, fromTargetsWithinSeconds: Int64) {
         self.fromNodesWithinSeconds = fromNodesWithinSeconds

@@ -13,6 +13,7 @@ package struct ClusterStatusResponse: Codable, Sendable {
     package let auditLog, nextStep: String
     package let configDifferences: AdminValue
     package let placement: PlacementResponse?
+    package let upgrade: UpgradeResponse
     package let nodes: [NodeResponse]
     /// Whether every partition has a quorum, or nil while the node is receiving its replicas.
     package var hasQuorum: Bool?
@@ -43,9 +44,9 @@ package struct ClusterStatusResponse: Codable, Sendable {
     package init(
         reportedBy: String, nodesUp: String, quorum: String, failureTolerance: AdminValue,
         auditLog: String, nextStep: String, configDifferences: AdminValue,
-        placement: PlacementResponse?, nodes: [NodeResponse]
+        placement: PlacementResponse?, upgrade: UpgradeResponse, nodes: [NodeResponse]
     ) {
-        self.placement = placement
+        (self.placement, self.upgrade) = (placement, upgrade)
         (self.reportedBy, self.nodesUp, self.quorum) = (reportedBy, nodesUp, quorum)
         (self.failureTolerance, self.auditLog) = (failureTolerance, auditLog)
         (self.nextStep, self.configDifferences, self.nodes) = (nextStep, configDifferences, nodes)
@@ -125,7 +126,11 @@ package struct NodeChangeResponse: Codable, Sendable {
 /// The result of `cluster.can-stop`.
 package struct CanStopResponse: Codable, Sendable {
     package let canStop: Bool
-    package init(canStop: Bool) { self.canStop = canStop }
+    /// Set if the cluster is too small to serve without the node.
+    package let warning: String?
+    package init(canStop: Bool, warning: String? = nil) {
+        (self.canStop, self.warning) = (canStop, warning)
+    }
 }
 
 /// The result of `cluster.token.list`.

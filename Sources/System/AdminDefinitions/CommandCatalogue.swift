@@ -220,6 +220,8 @@ package struct CommandCatalogue: Sendable {
         "cluster.show", .readCluster, .unaudited, about: [.node("name")])
     package let clusterCanStop = AdminCommand<CanStopRequest, CanStopResponse>(
         "cluster.can-stop", .readCluster, .unaudited, about: [.node("name")])
+    package let clusterCheck = AdminCommand<NoArguments, NodeCheckResponse>(
+        "cluster.check", .readCluster, .unaudited)
     package let clusterPlacement = AdminCommand<NoArguments, PlacementResponse>(
         "cluster.placement", .readCluster, .unaudited)
     package let clusterPlacementSet = AdminCommand<PlacementRequest, PlacementResponse>(
@@ -236,6 +238,8 @@ package struct CommandCatalogue: Sendable {
         "cluster.undrain", .manageCluster, .write, about: [.node("name")])
     package let clusterTransferLeadership = AdminCommand<NameRequest, NodeChangeResponse>(
         "cluster.transfer-leadership", .manageCluster, .write, about: [.node("name")])
+    package let clusterFinalize = AdminCommand<FinalizeRequest, FinalizeResponse>(
+        "cluster.finalize", .manageCluster, .write, audited: ["without_backup"])
     package let clusterRemove = AdminCommand<NodeRemoveRequest, Approvable<NodeChangeResponse>>(
         "cluster.remove", .manageCluster, .write, about: [.node("name")], audited: ["force"],
         approval: .configured(.nodeRemoval))

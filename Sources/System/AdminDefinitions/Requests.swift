@@ -298,7 +298,11 @@ package struct SnapshotRequest: Codable, Sendable {
 /// The arguments of `cluster.can-stop`. The default is the node that receives the request.
 package struct CanStopRequest: Codable, Sendable {
     package let name: String?
-    package init(name: String? = nil) { self.name = name }
+    /// Whether the other nodes must also be up and caught up, with no partition out of service.
+    package let requireHealthy: Bool?
+    package init(name: String? = nil, requireHealthy: Bool? = nil) {
+        (self.name, self.requireHealthy) = (name, requireHealthy)
+    }
 }
 
 /// The arguments of `cluster.address`. Each address has the form `[name=]host[:port]`.

@@ -2,8 +2,12 @@
 /// progress and returns the result.
 package struct AdminClient: Sendable {
     package let socketPath: String
+    /// The longest silence of the node before a call fails, or nil to wait without a limit.
+    private let timeoutSeconds: Int?
 
-    package init(socketPath: String) { self.socketPath = socketPath }
+    package init(socketPath: String, timeoutSeconds: Int? = nil) {
+        (self.socketPath, self.timeoutSeconds) = (socketPath, timeoutSeconds)
+    }
 
     /// The reason why a call returned no result.
     package enum Problem: Error, Sendable {
@@ -28,6 +32,7 @@ package struct AdminClient: Sendable {
         } catch {
             throw .unreachable(error)
         }
+        if let timeoutSeconds { socket.setTimeout(seconds: timeoutSeconds) }
         do throws(SocketError) {
             try socket.send(request.line, passing: request.outputFile)
         } catch {

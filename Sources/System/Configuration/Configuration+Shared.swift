@@ -13,7 +13,7 @@ extension Configuration {
             "server.session_idle_timeout_seconds",
             "cluster.max_auth_staleness_seconds", "outbound.allowed_hosts",
             "ldap.base", "ldap.filter", "ldap.username_attribute", "ldap.id_attribute",
-            "ldap.roles", "branding.name",
+            "ldap.roles", "branding.name", "cluster.auto_finalize",
         ]
         let sections = [
             "login.", "approvals.", "detection.", "passwords.", "limits.", "rate_limits.", "calls.",

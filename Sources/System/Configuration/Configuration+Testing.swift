@@ -12,6 +12,8 @@ extension Configuration {
         package var presenceIntervalMilliseconds = 5_000
         package var clockCheckSeconds = 30
         package var alertHoldSeconds = 60
+        package var autoFinalizeSeconds = 86_400
+        package var balanceSeconds = 120
         package var backupRetrySeconds = 10
         package var snapshotLogBytes = 4 << 20
         package var snapshotIntervalSeconds = 7 * 86_400
@@ -54,10 +56,22 @@ extension ConfigurationSchema {
                 "The interval at which a node logs clock skew."
             ),
             .integer(
+                "testing.auto_finalize_seconds",
+                \.testing.autoFinalizeSeconds,
+                1...Configuration.Testing().autoFinalizeSeconds,
+                "The time for which all nodes must be healthy before an upgrade is finalized."
+            ),
+            .integer(
                 "testing.alert_hold_seconds",
                 \.testing.alertHoldSeconds,
                 1...Configuration.Testing().alertHoldSeconds,
                 "The time from which the delays before an alert fires or resolves are derived."
+            ),
+            .integer(
+                "testing.balance_seconds",
+                \.testing.balanceSeconds,
+                1...Configuration.Testing().balanceSeconds,
+                "The time for which all voters must be up before leaders are spread over them."
             ),
             .integer(
                 "testing.backup_retry_seconds",

@@ -156,6 +156,7 @@ package struct Configuration: Sendable, Equatable {
         package var authStalenessSecondsMax: Int?
         package var region: String?
         package var zone: String?
+        package var autoFinalize = true
         package var seeds: [String] = []
         package var advertiseAddress: String?
         package var joinSecretFile: String?

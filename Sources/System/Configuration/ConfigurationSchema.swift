@@ -333,6 +333,16 @@ package enum ConfigurationSchema {
         documentation:
             "Settings for clusters of several nodes.",
         settings: regionSettings + seedSettings + [
+            .flag(
+                "cluster.auto_finalize",
+                \.cluster.autoFinalize,
+                """
+                Whether the server finalizes an upgrade by itself once all nodes have been healthy
+                on the new release for 24 hours and a backup is up to date. Finalization ends the
+                option to roll back. If the value is false on any node, an upgrade is finalized only
+                by `warbler cluster finalize`. This also applies to a single node.
+                """
+            ),
             .optionalInteger(
                 "cluster.max_auth_staleness_seconds",
                 \.cluster.authStalenessSecondsMax,
@@ -345,7 +355,7 @@ package enum ConfigurationSchema {
                 for longer on an isolated node. If the value is null, the time is 10 seconds, or
                 3,600 seconds in a multi-region cluster.
                 """
-            )
+            ),
         ]
     )
 

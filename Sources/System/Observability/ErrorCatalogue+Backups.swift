@@ -51,12 +51,13 @@ extension ErrorCatalogue {
         ),
         Entry(
             "E-BACKUP-VERSION",
-            "The backup or snapshot is from an older version",
+            "The backup or snapshot is from an unsupported version",
             exit: 78,
             """
-            The backup or snapshot was written by an older version of Warbler, in a format that \
-            this version does not support. This version cannot restore it, verify it or add data \
-            to it. The backup or snapshot was not changed.
+            The backup or snapshot was written by another version of Warbler, in a format that \
+            this version does not support, for example after an upgrade was finalized. This \
+            version cannot restore it, verify it or add data to it. The backup or snapshot was \
+            not changed.
             """,
             """
             To restore or verify the data, use the version of Warbler that wrote it. To back up \

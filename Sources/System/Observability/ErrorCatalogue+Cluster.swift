@@ -85,6 +85,20 @@ extension ErrorCatalogue {
             """
         ),
         Entry(
+            "E-CLUSTER-UPGRADE",
+            "The upgrade cannot be finalized",
+            """
+            Finalization requires that every node is running the new release and that a backup is \
+            up to date. The message names the node or the condition that is missing. The feature \
+            level of the cluster is unchanged.
+            """,
+            """
+            Start or upgrade the node, or remove it with `warbler cluster remove` if it is \
+            permanently lost. Check the backups with `warbler backup status`, or pass \
+            `--without-backup`. Then run `warbler cluster finalize` again.
+            """
+        ),
+        Entry(
             "E-CLUSTER-ADDRESS",
             "The cluster address of a node is unknown or invalid",
             """

@@ -81,15 +81,15 @@ extension ErrorCatalogue {
             "This release does not support the data format",
             exit: 78,
             """
-            The data directory was written by an older or newer release of Warbler, in a format \
-            that this release cannot read. Warbler does not migrate older formats. The message \
-            names the format or the log entry.
+            The data directory, a key ring or a log entry is intact, but has a format or a feature \
+            level that this release does not support. Usually an older release was started after \
+            an upgrade was finalized. The node stops without discarding or repairing any data. \
+            The message names the file or the log entry.
             """,
             """
-            Check the installed release with `warblerd --version`. Install the release that last \
-            ran on this data directory, and start the node. No tool converts data or backups to \
-            another format, so a server that must keep its data must stay on a release that \
-            supports its format. To create a new server instead, use an empty data directory. See \
+            Check the installed release with `warblerd --version`. Install the release that the \
+            other nodes run, or that last ran on this data directory, and start the node. After \
+            finalization, only a restore from a backup can return to an earlier release. See \
             Specs/HowTo/Upgrade.md.
             """
         ),

@@ -92,8 +92,8 @@ extension ErrorCatalogue {
             "This release cannot decode stored data",
             exit: 74,
             """
-            A log entry or a value in the state store has a format that this release does not \
-            recognise. Either a newer release wrote it, or Warbler has a bug. The affected \
+            A log entry or a value in the state store is malformed although its checksum is \
+            valid. Either a newer release wrote it, or Warbler has a bug. The affected \
             partition is unavailable, and its data is unchanged. The node exits only if it cannot \
             run without that partition.
             """,

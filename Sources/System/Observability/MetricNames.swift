@@ -228,6 +228,11 @@ extension MetricName {
         "warbler_cluster_nodes",
         "Number of nodes in the cluster, including those that are down."
     )
+    package static let featureLevel = MetricName(
+        .gauge,
+        "warbler_feature_level",
+        "Feature level of the cluster. It rises when an upgrade is finalized."
+    )
     package static let failuresTolerated = MetricName(
         .gauge,
         "warbler_cluster_failures_tolerated",
@@ -505,7 +510,7 @@ extension MetricName {
         logSyncs, logEntries, logAppendedBytes, replayEntriesRemaining,
         partitionsUnavailable, splitBrain,
         clusterNodes, failuresTolerated, partitionsWithoutQuorum, leaderChanges, clockSkewSeconds,
-        auditDivergentNodes, auditSyslogHealthy, auditSyslogBacklog,
+        featureLevel, auditDivergentNodes, auditSyslogHealthy, auditSyslogBacklog,
         peerUp, peerRoundTripSeconds, peerLagEntries, peerSentBytes, peerSendQueueBytes,
         peerDroppedMessages, snapshotsInstalled, snapshotSentBytes, snapshotReceivedBytes,
         placementGoalMet, partitionIsLeader, partitionTerm, partitionCommitted, partitionApplied,

@@ -108,6 +108,14 @@ package final class Metrics: Sendable {
         return total
     }
 
+    /// Returns the value of a counter for each of its label sets.
+    package func counts(of name: MetricName) -> [(values: [String], count: UInt64)] {
+        state.withLock(\.instruments).compactMap { key, instrument in
+            guard key.name == name.name, case .counter(let counter) = instrument else { return nil }
+            return (key.values, UInt64(counter.count))
+        }
+    }
+
     private func find(
         _ name: MetricName,
         _ values: [String],

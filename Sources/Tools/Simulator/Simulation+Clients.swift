@@ -95,6 +95,9 @@ extension Simulation {
 
     func answer(_ outcome: NodeOutput.Outcome) throws {
         guard outcome.client != Operator.client else { return try receiveOperatorOutcome(outcome) }
+        guard outcome.client != Self.upgradeClient else {
+            return try receiveNewCommandOutcome(outcome)
+        }
         let number = outcome.client
         let client = population.clients[number]
         guard let operation = client.operation, operation.attempt == outcome.attempt else { return }
@@ -199,7 +202,7 @@ extension Simulation {
         switch answer.result {
         case .success(let body):
             try population.clients[number].syncClient?.receive(body, at: now)
-            try checkOwnWrites(number)
+            try checkOwnWrites(in: answer)
             report.requests += 1
         case .failure:
             // The node reports that a key is not available yet, so the client retries.

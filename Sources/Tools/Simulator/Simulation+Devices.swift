@@ -127,11 +127,11 @@ extension Simulation {
 
     /// Records which nodes a fault may prevent from receiving new entries, and until when after the
     /// fault ends.
-    func markImpaired(_ fault: Fault, of target: Int) {
+    func markImpaired(_ kind: Fault.Kind, of target: Int, for span: UInt64) {
         let leads = histories.contains { $0.leader?.replica.node == nodes[target].id }
         for (number, node) in nodes.enumerated() {
-            var ends = now + fault.lasts + Span.seconds(3)
-            switch fault.kind {
+            var ends = now + span + Span.seconds(3)
+            switch kind {
             case .crash, .isolation, .outboundIsolation, .pause, .slowDisk, .hungDisk,
                 .delayedMessages,
                 .corruptEntries, .lostDisks, .rolledBackDisks, .fullDisk, .fatalDiskHang:

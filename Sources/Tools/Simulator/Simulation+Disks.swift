@@ -257,7 +257,8 @@ extension Simulation {
         }
     }
 
-    private func end(_ number: Int, because error: any Error) throws {
+    /// Ends a process that has failed, and checks that a fault explains the error.
+    func end(_ number: Int, because error: any Error) throws {
         let node = nodes[number]
         switch error {
         case is DiskStalled where hasHung(node.diskHangsSince, node.diskHangsUntil): break
@@ -266,11 +267,13 @@ extension Simulation {
         case let past as RolledBackDisks where node.disk.isRolledBack:
             node.disk.disown(past, seconds: UInt32(node.clock.time.wall().milliseconds / 1_000))
         case let error as StoreError where error.code == .noSpace && node.disk.isFull: break
+        case is UnsupportedFormat: break
         default:
             throw Violation("a node exits only for an expected reason", "node \(node.id): \(error)")
         }
         note("node \(node.id) exited: \(error)")
         try halt(number, keeping: diskRandom.below(node.disk.unsyncedCount + 1))
+        if let error = error as? UnsupportedFormat { try upgrade(node, stoppedBy: error) }
         // A supervisor restarts the process after a short delay, and the restart needs a writable
         // disk.
         let next = now + diskRandom.within(Span.milliseconds(500)...Span.seconds(2))

@@ -30,13 +30,18 @@ extension Simulation {
         // Until the peers have detected a rollback, only they know what the node had acknowledged.
         guard !nodes.contains(where: \.disk.isRolledBack) else { return }
         let target = victim(of: fault)
+        guard !Fault.Kind.upgrading.contains(fault.kind) else {
+            return try beginUpgradeFault(fault, preferring: target)
+        }
         guard !fault.kind.isDiskFault else {
             let before = report.faults
             try beginDiskFault(fault, at: target)
             // The other disk faults end the process, and a new process does not trust its local
             // state without confirmation.
             let keepsRunning = [.corruptEntries, .fatalDiskHang].contains(fault.kind)
-            if keepsRunning, report.faults > before { markImpaired(fault, of: target) }
+            if keepsRunning, report.faults > before {
+                markImpaired(fault.kind, of: target, for: fault.lasts)
+            }
             return
         }
         let node = nodes[target]
@@ -92,13 +97,14 @@ extension Simulation {
         case .joining: join(fault)
         case .drain: effect = drain(target, fault)
         case .removal: remove(target)
-        case .corruptEntries, .lostDisks, .rolledBackDisks, .fullDisk, .fatalDiskHang:
-            preconditionFailure("disk faults are handled separately")
+        case .corruptEntries, .lostDisks, .rolledBackDisks, .fullDisk, .fatalDiskHang, .upgrade,
+            .downgrade, .finalization:
+            preconditionFailure("disk faults and upgrades are handled separately")
         }
         if ![.crash, .longOutage, .joining].contains(fault.kind) {
             note("\(fault) on node \(node.id)")
         }
-        markImpaired(fault, of: target)
+        markImpaired(fault.kind, of: target, for: fault.lasts)
         report.faults += 1
         guard let effect else { return }
         activeFaults[fault.number] = effect

@@ -5,18 +5,20 @@ import Partitions
 import Primitives
 import Raft
 
-/// The simulated cluster operator, who changes the nodes and the placement policy one command at a
-/// time and retries unanswered commands on another node.
+/// The simulated cluster operator, who changes the nodes, the placement policy and the feature
+/// level one command at a time and retries unanswered commands on another node.
 struct Operator {
     enum Request {
         case node(Int, ChangeNode.Change)
         case placement(PlacementPolicy)
+        case featureLevel(SetFeatureLevel)
 
         fileprivate var action: Command.Action {
             switch self {
             case .node(let number, let change):
                 .changeNode(ChangeNode(NodeID(UInt32(number) + 1), change))
             case .placement(let policy): .setPlacementPolicy(SetPlacementPolicy(policy))
+            case .featureLevel(let command): .setFeatureLevel(command)
             }
         }
     }
@@ -79,6 +81,7 @@ extension Simulation {
         let node = nodes[number]
         note("\(fault) on node \(node.id)")
         enqueue(.join(NodeDescription(name: "n\(node.id)", address: "")), of: number)
+        chooseRelease(for: node)
         // Some machines start before the cluster knows about them.
         install(number, startingAt: now + fault.lasts)
     }
@@ -131,8 +134,8 @@ extension Simulation {
             at: now + Span.seconds(3)
         )
         guard let process = nodes[clusterOperator.node].process else {
-            // With regions, the setup must not use up the fault phase.
-            guard options.regions != nil else { return }
+            // With regions or upgrades, the requests must not use up the fault phase.
+            guard options.regions != nil || options.upgrades != nil else { return }
             let retry = now + Span.milliseconds(100)
             return events.add(.clusterOperator(attempt: clusterOperator.startAttempt()), at: retry)
         }
@@ -158,6 +161,7 @@ extension Simulation {
                     events.add(.decommission(node: number), at: now + Span.milliseconds(200))
                 }
             case .placement: note("the placement policy was committed")
+            case .featureLevel: break
             }
             events.add(.clusterOperator(attempt: clusterOperator.startAttempt()), at: now)
         // The operator frees space and retries.
@@ -167,10 +171,17 @@ extension Simulation {
                 at: now + Span.seconds(1)
             )
         case .rejected(let error):
-            throw Violation(
-                "permitted requests are not rejected",
-                "\(clusterOperator.requests[0]) was rejected: \(error.message)"
-            )
+            // A finalization is rejected if a member has not confirmed the level.
+            let request = clusterOperator.finish()
+            guard case .featureLevel = request else {
+                throw Violation(
+                    "permitted requests are not rejected",
+                    "\(request) was rejected: \(error.message)"
+                )
+            }
+            note("the finalization was rejected: \(error.message)")
+            count(.interruptedFinalization)
+            events.add(.clusterOperator(attempt: clusterOperator.startAttempt()), at: now)
         case .unavailable, .outcomeUnknown:
             events.add(
                 .clusterOperator(attempt: clusterOperator.startAttempt()),

@@ -3,6 +3,7 @@ import MessageLog
 import MultiRaft
 import Partitions
 import Primitives
+import Projections
 import Raft
 
 /// The steps of the simulated machines and their effects on the rest of the cluster.
@@ -30,6 +31,8 @@ extension Simulation {
                 awaySeconds: options.awaySeconds,
                 snapshots: options.snapshots
             )
+        } catch let error as UnsupportedFormat {
+            return try end(number, because: error)
         } catch {
             throw Violation("a node starts from any disk state", "node \(node.id): \(error)")
         }
@@ -171,18 +174,20 @@ extension Simulation {
             }
             let slot = slots[partition]
             let before = histories[slot].membersSince
-            let rows = node.disk.state.digest(of: partition)
+            let layout = node.release.layout
+            let rows = node.disk.state.digest(of: partition, in: layout)
             try histories[slot].apply(
                 // A rebuilt replica starts from the beginning of the log.
                 from: index < node.applied[slot] ? .zero : node.applied[slot],
                 to: index,
                 rows: rows,
+                in: layout,
                 at: node.id,
                 nodes.map { $0.disk.durable[slot] },
                 own: number
             )
             try extendReference(slot)
-            try references[slot].check(rows: rows, at: index, on: node.id)
+            try references[slot].check(rows: rows, in: layout, at: index, on: node.id)
             node.applied[slot] = index
             if histories[slot].membersSince != before {
                 note("members of \(partition): \(histories[slot].members)")
@@ -227,6 +232,10 @@ extension Simulation {
     // MARK: Messages
 
     private func send(_ message: PeerMessage, from number: Int, to receiver: NodeID) throws {
+        try observer.levels.check(
+            message.requiredLevel,
+            of: "a message from node \(nodes[number].id)"
+        )
         switch message {
         case .raft(let partition, let content):
             try check(content, in: slots[partition], from: nodes[number])

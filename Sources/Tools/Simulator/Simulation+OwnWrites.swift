@@ -53,14 +53,13 @@ extension Simulation {
     }
 
     /// Checks the `/sync` response that a client has just processed.
-    func checkOwnWrites(_ number: Int) throws {
+    func checkOwnWrites(in response: NodeOutput.Sync) throws {
+        let number = response.client
         guard let syncClient = population.clients[number].syncClient else { return }
         let writes = syncClient.ownWrites
         guard now - writes.pollStart < Self.confirmationTimeout, !writes.missing.isEmpty else {
             return
         }
-        // A sync omits the partitions that are out of service on that node.
-        let withheld = nodes[syncClient.node].process?.node.view().withheld ?? []
         let user = population.clients[number].user
         let missing = writes.missing.filter { write in
             if case .event(let event, _) = write, retention.expired.contains(event) { return false }
@@ -69,7 +68,7 @@ extension Simulation {
                 case .event(_, let room), .room(let room): map.partition(of: room)
                 case .accountData: map.partition(of: user)
                 }
-            guard !withheld.contains(home) else { return false }
+            guard !response.withheld.contains(home) else { return false }
             guard options.regions != nil else { return true }
             let isCutOff = [home, map.partition(of: user)].contains { partition in
                 let replica = LocalReadHistory.Replica(
@@ -83,7 +82,7 @@ extension Simulation {
         guard let first = missing.first else { return }
         throw Violation(
             "clients read their own writes",
-            "the sync of \(user) on node \(nodes[syncClient.node].id), started at "
+            "the sync of \(user) on node \(response.node), started at "
                 + "\(Span.text(writes.pollStart)), omitted the acknowledged write \(first)"
         )
     }

@@ -4,6 +4,7 @@ import MessageLog
 import MultiRaft
 import Partitions
 import Primitives
+import Projections
 import RaftSnapshots
 
 /// The checks of Raft snapshots and log truncation.
@@ -16,11 +17,21 @@ extension Simulation {
             try references[slot].append(entry)
             try retention.observe(entry)
             try delayed.observe(entry, at: now)
+            try observer.levels.observe(committed: entry, nodes)
+            if finalizedAt == nil, featureLevel > .first {
+                note("the upgrade was finalized")
+                finalizedAt = now
+                count(.finalization)
+            }
         }
     }
 
     /// Checks that a node could start from what is durable on its disk.
     func checkSnapshots(on node: SimulatedNode) throws {
+        if options.upgrades != nil {
+            let hasLostData = lastNodeWithLoss.map { nodes[$0].id } == node.id
+            try observer.levels.checkLogs(of: node, hasLostData: hasLostData)
+        }
         for slot in slots.data {
             let (base, last) = (node.disk.durable[slot].base, node.disk.durable[slot].last)
             let index = node.disk.durable[slot].snapshots.index
@@ -43,6 +54,9 @@ extension Simulation {
         let node = nodes[number]
         note("node \(node.id) installed a Raft snapshot of \(partition)")
         report.installations += 1
+        if node.disk.durable[slots[partition]].snapshots.current?.layout != node.release.layout {
+            count(.convertedSnapshot)
+        }
         guard let gateway = node.process?.readPath?.gateway else { return }
         let check = gateway.checkOfEndedSessions(devices.revoked.filter { $0.home == partition })
         events.add(

@@ -51,6 +51,7 @@ package final class Simulation {
         case retention
         /// A delayed event is scheduled, restarted or cancelled.
         case delayedEvents
+        indirect case upgrade(UpgradeStep)
         /// Records which nodes are cut off.
         case sampleConnectivity
         case heal
@@ -78,7 +79,7 @@ package final class Simulation {
     var retention = RetentionChecker()
     var delayed: DelayedEventHistory
     /// The observer of all writes to all disks.
-    let observer = LogEntryObserver()
+    let observer: LogEntryObserver
     var population: Population
     var clusterOperator = Operator()
     var devices: Devices
@@ -103,6 +104,9 @@ package final class Simulation {
     var diskRandom: RandomStreams
     var machineRandom: RandomStreams
     var retentionRandom: RandomStreams
+    var upgradeRandom: RandomStreams
+    /// The time at which a node first applied the entry that finalizes the upgrade.
+    var finalizedAt: UInt64?
     /// The last node whose disk lost data.
     var lastNodeWithLoss: Int?
     /// The time at which the last full disk has free space again.
@@ -122,6 +126,8 @@ package final class Simulation {
         diskRandom = RandomStreams(options.seed, .disks)
         machineRandom = RandomStreams(options.seed, .machines)
         retentionRandom = RandomStreams(options.seed, .retention)
+        upgradeRandom = RandomStreams(options.seed, .upgrades, 1)
+        observer = LogEntryObserver(initialNodes: options.nodes)
         delayed = DelayedEventHistory(RandomStreams(options.seed, .delayedEvents))
         let usual = FaultPlan.draw(
             options.faults,
@@ -140,6 +146,14 @@ package final class Simulation {
             let random = RandomStreams(options.seed, .regions, 1)
             planned.append(
                 FaultPlan.regionLoss(number: planned.count + 1, until: faultPhaseEnd, random)
+            )
+        }
+        if let upgrades = options.upgrades {
+            planned += UpgradePlan.draw(
+                completes: upgrades.completes,
+                after: planned,
+                until: faultPhaseEnd,
+                RandomStreams(options.seed, .upgrades, 2)
             )
         }
         faults = planned
@@ -177,8 +191,9 @@ package final class Simulation {
             RandomStreams(options.seed, .devices)
         )
         histories = slots.partitions.map { ReplicaHistory($0) }
+        let layouts = [Release.current, options.upgrades?.next].compactMap { $0?.layout }
         references = slots.partitions.map { [map] in
-            ReferenceLog($0, isData: map.all.contains($0))
+            ReferenceLog($0, layouts: map.all.contains($0) ? layouts : [])
         }
         try bootstrap()
     }
@@ -210,6 +225,7 @@ package final class Simulation {
             events.add(.read(node: number), at: Span.seconds(2))
         }
         if let regions = options.regions { setUp(regions) }
+        if options.upgrades != nil { setUpUpgrades() }
         for fault in faults where !options.without.contains(fault.number) {
             events.add(.faultBegins(fault.number), at: fault.begins)
         }
@@ -282,6 +298,7 @@ package final class Simulation {
         case .read(let node): try read(node)
         case .retention: try runRetention()
         case .delayedEvents: try runDelayedEvents()
+        case .upgrade(let step): try run(step)
         case .sampleConnectivity: sampleConnectivity()
         case .heal: try healFaults()
         case .checkConvergence: try checkConvergence()
@@ -327,7 +344,7 @@ package final class Simulation {
         if population.isIdle, devices.isIdle(at: now), areMembersSettled, isEqual, areDisksHealthy,
             isAllClosed, placementProblem == nil, finalRoundsLeft > 1 || isAtRest,
             finalRoundsLeft > 1 || snapshotProblem == nil, delayed.pending.isEmpty,
-            try areMessagesApplied
+            try upgradeProblem == nil, try areMessagesApplied
         {
             if report.settledAfter == 0 { report.settledAfter = passed }
             finalRoundsLeft -= 1
@@ -354,6 +371,12 @@ package final class Simulation {
                 throw Violation(
                     "all partitions have the same voters, and all other nodes are learners",
                     "after 120 s without a fault: \(memberships)"
+                )
+            }
+            if let problem = try upgradeProblem {
+                throw Violation(
+                    "an upgrade can be finalized or rolled back after recovery",
+                    "after 120 s without a fault, \(problem)"
                 )
             }
             try checkPlacementAtDeadline()
@@ -440,73 +463,5 @@ package struct Trace: Sendable {
     mutating func add(_ line: String) {
         lines.append(line)
         if lines.count > Self.linesMax * 2 { lines.removeFirst(Self.linesMax) }
-    }
-}
-
-/// The statistics of a run, or the sum of several runs.
-package struct SimulationReport: Sendable {
-    package var nanoseconds: UInt64 = 0
-    package var events = 0
-    package var iterations = 0
-    package var requests = 0
-    package var faults = 0
-    package var leaderChanges = 0
-    package var restarts = 0
-    /// The number of checked reads that a node served without a read barrier.
-    package var localReads = 0
-    /// The number of acknowledged writes to the rooms of a region.
-    package var regionalWrites = 0
-    package var lostRegions = 0
-    /// The number of committed entries in the data partitions.
-    package var dataEntries = 0
-    /// The number of Raft snapshots on which the replicas agreed.
-    package var snapshots = 0
-    /// The number of Raft snapshots that a replica installed from another node.
-    package var installations = 0
-    package var expiredEvents = 0
-    /// The number of delayed events that reached their rooms.
-    package var delayedEvents = 0
-    /// The time from the end of the faults until convergence, in nanoseconds.
-    package var settledAfter: UInt64 = 0
-    package var isSettled = false
-    /// A hash that is identical for runs with the same seed and options.
-    package var fingerprint: UInt64 = 0
-
-    package init() {}
-
-    package var minutes: Double { Double(nanoseconds) / 60e9 }
-
-    /// Whether the run had enough requests, faults, leader changes and Raft snapshots to be
-    /// meaningful.
-    package var hasEnoughLoad: Bool {
-        Double(requests) >= 600 * minutes && Double(faults) >= 6 * minutes
-            && Double(leaderChanges) >= minutes && snapshots * 100 >= dataEntries
-    }
-
-    /// Whether a run with regions had enough local reads and regional writes to be meaningful.
-    package var hasEnoughRegionalLoad: Bool {
-        Double(localReads) >= 100 * minutes && Double(regionalWrites) >= 5 * minutes
-    }
-
-    package static func + (one: SimulationReport, other: SimulationReport) -> SimulationReport {
-        var sum = one
-        sum.nanoseconds += other.nanoseconds
-        sum.events += other.events
-        sum.iterations += other.iterations
-        sum.requests += other.requests
-        sum.faults += other.faults
-        sum.leaderChanges += other.leaderChanges
-        sum.restarts += other.restarts
-        sum.localReads += other.localReads
-        sum.regionalWrites += other.regionalWrites
-        sum.lostRegions += other.lostRegions
-        sum.dataEntries += other.dataEntries
-        sum.snapshots += other.snapshots
-        sum.installations += other.installations
-        sum.expiredEvents += other.expiredEvents
-        sum.delayedEvents += other.delayedEvents
-        sum.settledAfter = max(one.settledAfter, other.settledAfter)
-        sum.fingerprint = one.fingerprint &* 31 &+ other.fingerprint
-        return sum
     }
 }

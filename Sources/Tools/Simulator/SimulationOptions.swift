@@ -22,6 +22,8 @@ package struct SimulationOptions: Sendable {
     var members = MemberPlan.Settings()
     /// The regions of the nodes, or nil for a cluster without labels and without a policy.
     private(set) var regions: RegionScenario?
+    /// The upgrade that the run simulates, or nil if all nodes keep the current release.
+    private(set) var upgrades: UpgradeScenario?
     /// The time after which an unreachable voter is replaced by a learner.
     var awaySeconds: UInt64 = 6
     var clients = Population.Settings()
@@ -84,6 +86,17 @@ package struct SimulationOptions: Sendable {
     /// Enables or disables membership changes.
     package mutating func changeMembers(_ isOn: Bool) { members.isOn = isOn }
 
+    /// Whether this build contains a second release, which `useUpgrades` requires.
+    package static var supportsUpgrades: Bool { UpgradeScenario.successor != nil }
+
+    /// Turns the run into one in which nodes are upgraded and downgraded.
+    package mutating func useUpgrades() {
+        var random = RandomStreams(seed, .upgrades)
+        upgrades = UpgradeScenario.successor.map {
+            UpgradeScenario(next: $0, completes: random.happens(.perMille(750)))
+        }
+    }
+
     /// Turns the run into one with regions. The nodes and the partitions then follow the layout.
     ///
     /// - Parameter layout: The layout, or nil to draw it from the seed.
@@ -123,7 +136,8 @@ extension SimulationOptions: CustomStringConvertible {
             disk \(disk); drift \(driftPerMillion) ppm; Raft snapshots every \
             \(snapshots.intervalSeconds) s in chunks of \(snapshots.chunkBytes) bytes\
             \(lifetimeMilliseconds.map { "; expiry after \($0) ms" } ?? "")\
-            \(delaysEvents ? "; delayed events" : ""); faults: \(kinds)
+            \(delaysEvents ? "; delayed events" : "")\(upgrades == nil ? "" : "; upgrades"); \
+            faults: \(kinds)
             """
     }
 }

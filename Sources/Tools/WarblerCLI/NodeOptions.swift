@@ -102,6 +102,49 @@ struct NodeOptions: ParsableArguments {
         try call(key, NoArguments())
     }
 
+    /// The result of a command that the caller may repeat.
+    enum Attempt<Response> {
+        case response(Response)
+        case refused(AdminFailure)
+        case unreachable(String)
+    }
+
+    /// Sends a command like `call`, but returns a refusal or a lost connection without printing it.
+    /// A local node that is silent for `attemptSeconds` counts as unreachable.
+    func attempt<Request, Response>(
+        _ key: CommandKey<Request, Response>,
+        _ arguments: Request
+    ) throws -> Attempt<Response> {
+        let request = AdminRequest(key, arguments)
+        let result: AdminValue
+        if let login = try login() {
+            do throws(RemoteServer.Problem) {
+                result = try login.server.call(request, token: login.token) { _ in }
+            } catch {
+                switch error {
+                case .refused(let failure): return .refused(failure)
+                case .unreachable(let reason), .interrupted(let reason): return .unreachable(reason)
+                }
+            }
+        } else {
+            let path = try socketPath()
+            let client = AdminClient(socketPath: path, timeoutSeconds: Self.attemptSeconds)
+            do throws(AdminClient.Problem) { result = try client.call(request) } catch {
+                switch error {
+                case .refused(let failure): return .refused(failure)
+                case .interrupted(let reason): return .unreachable(reason)
+                case .unreachable(let cause):
+                    // Waiting does not help a user who may not open the socket.
+                    if cause.number == EACCES { throw outcome(of: error, at: path) }
+                    return .unreachable(cause.description)
+                }
+            }
+        }
+        return .response(try Self.decode(result))
+    }
+
+    private static var attemptSeconds: Int { 20 }
+
     private static func decode<Response: Decodable>(_ result: AdminValue) throws -> Response {
         guard let response = try? result.decode(Response.self, isReply: true) else {
             throw Outcome.incompleteResponse("the node sent a malformed response")

@@ -52,6 +52,9 @@ struct WarblerSim: ParsableCommand {
     )
     var layout: String?
 
+    @Flag(help: "Upgrade and downgrade nodes at random. Only test builds have a second release.")
+    var upgrades = false
+
     @Option(
         parsing: .upToNextOption,
         help: ArgumentHelp("The numbers of the faults to omit.", valueName: "fault")
@@ -104,6 +107,11 @@ struct WarblerSim: ParsableCommand {
         }
         guard !regions || (nodes == nil && members == nil) else {
             throw ValidationError("--regions cannot be combined with --nodes or --members")
+        }
+        guard !upgrades || (SimulationOptions.supportsUpgrades && !regions) else {
+            throw ValidationError(
+                "--upgrades requires a test build, and cannot be combined with --regions"
+            )
         }
     }
 
@@ -158,6 +166,12 @@ struct WarblerSim: ParsableCommand {
             )
             throw ExitCode(2)
         }
+        if upgrades,
+            let event = UpgradeEvent.allCases.first(where: { total.upgradeEvents[$0] == nil })
+        {
+            printLine("Too little activity: the runs contain no \(event.rawValue). Run more seeds.")
+            throw ExitCode(2)
+        }
     }
 
     private func measureDetection() throws {
@@ -183,6 +197,7 @@ struct WarblerSim: ParsableCommand {
         if let nodes { options.nodes = nodes }
         if let members { options.changeMembers(members) }
         if regions { options.useRegions(layout.flatMap { RegionLayout(rawValue: $0) }) }
+        if upgrades { options.useUpgrades() }
         return options
     }
 
@@ -190,6 +205,7 @@ struct WarblerSim: ParsableCommand {
         var text = nodes.map { " --nodes \($0)" } ?? ""
         if let members { text += members ? " --members" : " --no-members" }
         if regions { text += " --regions" }
+        if upgrades { text += " --upgrades" }
         if let layout { text += " --layout \(layout)" }
         if let plant { text += " --plant \(plant)" }
         if !found.without.isEmpty {
@@ -203,6 +219,10 @@ struct WarblerSim: ParsableCommand {
         let regional =
             "\nwith regions: \(total.localReads) local reads, \(total.regionalWrites) writes to "
             + "regional rooms, \(total.lostRegions) regions lost"
+        let upgraded =
+            "\nwith upgrades: "
+            + UpgradeEvent.allCases.map { "\(total.upgradeEvents[$0] ?? 0) \($0.rawValue)" }
+            .joined(separator: ", ")
         return """
 
             \(seeds) runs, \(tenths(total.minutes)) simulated minutes in \(tenths(seconds)) s \
@@ -215,7 +235,8 @@ struct WarblerSim: ParsableCommand {
             \(total.installations) installations, \(total.expiredEvents) expired events, \
             \(total.delayedEvents) delayed events
             converged at most \(tenths(Double(total.settledAfter) / 1e9)) s after the last fault; \
-            fingerprint \(String(total.fingerprint, radix: 16))\(regions ? regional : "")
+            fingerprint \(String(total.fingerprint, radix: 16))\(regions ? regional : "")\
+            \(upgrades ? upgraded : "")
             """
     }
 

@@ -1,3 +1,6 @@
+import Homeserver
+import Keyspace
+import Keyspace
 import MultiRaft
 import Partitions
 import Primitives
@@ -37,6 +40,60 @@ struct ClusterStatusTests {
         #expect(lost.losingQuorum(without: NodeID(1)) == [], "there is nothing left to lose")
         // During joint consensus, the outgoing voters also need a quorum.
         #expect(status(up: [1, 2, 3], of: 3, outgoing: [1]).failuresLeft == 0)
+    }
+
+    @Test("Only a voter that leader balancing can choose is expected to lead a partition")
+    func leadershipExemption() {
+        func isExempt(
+            up: [UInt32] = [1, 2, 3],
+            voters: [UInt32] = [1, 2, 3],
+            drained: UInt32 = 0,
+            home: String? = nil,
+            regions: [String] = ["r1", "r2", "r3"],
+            pausedUntil: WallTime = .zero
+        ) -> Bool {
+            var cluster = status(up: up, of: 3)
+            cluster.groups[0].voters = voters.map { NodeID($0) }
+            for voter in voters { cluster.nodes[Int(voter) - 1].votes = 1 }
+            let topology = Topology(
+                PartitionMap(count: 16),
+                members: (1...3).map {
+                    .init(NodeID($0), region: regions[Int($0) - 1], isDraining: $0 == drained)
+                },
+                policy: home.map { PlacementPolicy(homeRegion: $0, goal: .region) },
+                balancingPausedUntil: pausedUntil
+            )
+            return cluster.leadershipExemption(topology, at: WallTime(milliseconds: 5)) != nil
+        }
+        #expect(!isExempt())
+        #expect(!isExempt(up: [1, 2], voters: [1]), "a learner that is down has no effect")
+        #expect(!isExempt(up: [1, 2], home: "r1"))
+        #expect(isExempt(voters: [2]))
+        #expect(isExempt(drained: 1))
+        #expect(isExempt(drained: 2))
+        #expect(isExempt(up: [1, 2]))
+        #expect(isExempt(home: "r2"))
+        #expect(
+            isExempt(home: "r1", regions: ["r1", "r1", "r3"]),
+            "two voters share one partition"
+        )
+        #expect(isExempt(pausedUntil: WallTime(milliseconds: 6)))
+    }
+
+    @Test("A new node has lagging replicas until it has received all partitions")
+    func laggingReplicas() throws {
+        let cluster = try GrowingCluster()
+        for node in 2...3 as ClosedRange<UInt32> { try cluster.join(node) }
+        try cluster.run { try $0.isHeld(by: [1, 2, 3]) }
+        try cluster.run(for: 3)
+        let first = try #require(cluster.machines[NodeID(1)]?.node)
+        func lagging() -> [Bool] {
+            first.clusterStatus()?.nodes.map { $0.laggingReplicas > 0 } ?? []
+        }
+        #expect(lagging() == [false, false, false])
+        try cluster.join(4)
+        try cluster.run { _ in lagging() == [false, false, false, true] }
+        try cluster.run { _ in lagging() == [false, false, false, false] }
     }
 
     @Test("Leader loss is reported after quorum loss but not during an election")

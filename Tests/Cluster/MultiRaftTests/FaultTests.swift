@@ -112,22 +112,20 @@ struct FaultTests {
         try await servesOthers(fixture, without: partition)
     }
 
-    @Test(
-        "An entry from a newer release takes only its partition out of service when it is applied"
-    )
+    @Test("A malformed entry takes only its partition out of service when it is applied")
     func unreadableEntry() async throws {
         let fixture = try await FaultFixture()
         let partition = try fixture.other
         var log = try fixture.memory.recovery().recover(partition).log
         var batch = WriteBatch()
-        // The entry body has a format version that does not exist yet.
+        // The entry body has a known version, but it ends before the number of facts.
         try log.append(
             [
                 LogEntry(
                     term: log.lastTerm,
                     index: log.lastIndex.next,
                     clock: log.tail.clock,
-                    body: [0xEE]
+                    body: [EntryBody.version]
                 )
             ],
             into: &batch

@@ -25,6 +25,8 @@ final class GrowingCluster {
         var watermark: DurabilityWatermark?
         var node: SteppedNode<Store>?
         var serving = Flag()
+        /// The release with which the machine starts next.
+        var release = Release.current
 
         static func emptyLog() -> Store {
             Store(families: LogFamilies.all + [.default], durability: .synced)
@@ -94,6 +96,7 @@ final class GrowingCluster {
         settings.peers = machines.keys.filter { $0 != id }.sorted()
         let machine = machines[id] ?? Machine()
         machines[id] = machine
+        settings.release = machine.release
         let node = Node(
             settings: settings,
             log: machine.log,

@@ -1,3 +1,4 @@
+#if TEST_FEATURE_LEVEL
 import Encryption
 import Foundation
 import Homeserver
@@ -18,18 +19,15 @@ import MultiRaft
 /// left.
 @Suite("Changes of row layout")
 struct LayoutTests {
-    private static let older = RowLayout(1)
-    private static let newer = RowLayout(2)
-
     /// One node's log, state store, keys and watermark, on any store implementation.
     private struct NodeStorage<Store: KeyValueStore> {
         let log: Store
         let state: Store
         let memory: MemoryNode
 
-        func start(_ layout: RowLayout) throws -> Node<Store> {
+        func start(_ release: Release) throws -> Node<Store> {
             var settings = NodeSettings(serverName: "test.example", partitions: 4)
-            settings.layout = layout
+            settings.release = release
             // Write rows in many batches so that a crash can occur between any two.
             settings.scheduler.passRowBytes = 1
             let node = Node(
@@ -54,10 +52,9 @@ struct LayoutTests {
 
     /// Creates a room with messages and flushes its rows to disk.
     private func fill<Store>(
-        _ storage: NodeStorage<Store>,
-        _ layout: RowLayout
+        _ storage: NodeStorage<Store>
     ) async throws -> (room: RoomID, timeline: [StoredEvent]) {
-        let node = try storage.start(layout)
+        let node = try storage.start(.current)
         defer { node.stop() }
         let alice = try await node.createAccount("@alice:test.example")
         let room = try await node.createRoom(by: alice)
@@ -67,15 +64,18 @@ struct LayoutTests {
     }
 
     private func checkRebuild<Store>(_ storage: NodeStorage<Store>) async throws {
-        let (room, timeline) = try await fill(storage, Self.older)
-        let node = try storage.start(Self.newer)
+        let (room, timeline) = try await fill(storage)
+        let node = try storage.start(.next)
         defer { node.stop() }
         let partition = node.map.partition(of: room)
         #expect(node.replay.entries > 40, "all of the log, as if there were no rows")
         #expect(node.view().reader(partition).keys.space == RowSpace(partition, Generation(2)))
         #expect(try node.timeline(of: room) == timeline)
-        #expect(try storage.rows(.first, of: partition) > 40, "until the new ones are on disk")
-        #expect(try node.dropOldRows() == 7)
+        #expect(try storage.rows(.first, of: partition) > 40, "until finalization")
+        #expect(try node.dropOldRows() == 1, "only the key partition")
+        let finalize = SetFeatureLevel(level: .test, confirmedBy: [node.number])
+        _ = await node.run(.setFeatureLevel(finalize), in: .control)
+        #expect(try node.dropOldRows() == 6)
         for each in node.map.groups {
             #expect(try storage.rows(.first, of: each) == 0)
             #expect(try RowGenerations(of: each, in: storage.state).layouts.count == 1)
@@ -87,7 +87,7 @@ struct LayoutTests {
     }
 
     @Test(
-        "In memory, rows of an older layout are rebuilt and dropped once the new rows are durable"
+        "In memory, rows of an older layout are rebuilt and dropped after finalization"
     )
     func memory() async throws {
         let memory = MemoryNode()
@@ -95,7 +95,7 @@ struct LayoutTests {
     }
 
     @Test(
-        "On RocksDB, rows of an older layout are rebuilt and dropped once the new rows are durable"
+        "On RocksDB, rows of an older layout are rebuilt and dropped after finalization"
     )
     func rocks() async throws {
         let directory = NSTemporaryDirectory() + "layout-\(UUID().uuidString)"
@@ -136,22 +136,23 @@ struct LayoutTests {
         )
         let memory = MemoryNode()
         let storage = NodeStorage(log: memory.log, state: state, memory: memory)
-        let (room, timeline) = try await fill(storage, Self.older)
-        func restart(_ layout: RowLayout, flushes: Bool = false) throws -> UInt64 {
+        let (room, timeline) = try await fill(storage)
+        func restart(_ release: Release, flushes: Bool = false) throws -> UInt64 {
             memory.log.crash()
             state.crash()
-            let node = try storage.start(layout)
+            let node = try storage.start(release)
             defer { node.stop() }
             #expect(try node.timeline(of: room) == timeline)
             if flushes { try node.flush() }
             return node.replay.entries
         }
-        #expect(try restart(Self.newer) > 40)
+        #expect(try restart(.next) > 40)
         // The rebuild resumes from whatever a flush saved, which may be nothing.
-        _ = try restart(Self.newer, flushes: true)
-        #expect(try restart(Self.newer) < 40)
+        _ = try restart(.next, flushes: true)
+        #expect(try restart(.next) < 40)
         // A downgrade to the previous release finds its rows untouched.
-        #expect(try restart(Self.older) < 40)
-        #expect(try restart(Self.newer) < 40)
+        #expect(try restart(.current) < 40)
+        #expect(try restart(.next) < 40)
     }
 }
+#endif

@@ -181,7 +181,7 @@ struct RaftSnapshotTests {
         #expect(try status(cluster, follower).snapshot.problem == nil)
     }
 
-    @Test("A node does not start if it needs a snapshot with another layout")
+    @Test("A node with a snapshot of an unknown layout does not start and changes nothing")
     func layout() throws {
         let cluster = try makeCluster()
         try awaitCompaction(cluster, of: write("#a:t.example", cluster), at: 1)
@@ -192,8 +192,9 @@ struct RaftSnapshotTests {
         var batch = WriteBatch()
         RaftSnapshotStore.makeCurrent(snapshot, into: &batch)
         try stopped.log.write(batch, sync: true)
-        stopped.state = GrowingCluster.Machine.emptyState()
-        #expect(throws: UnknownSnapshotLayout.self) { try cluster.start(1) }
+        let before = [stopped.log, stopped.state].map { $0.sequenceNumbers().latest }
+        #expect(throws: UnsupportedFormat.self) { try cluster.start(1) }
+        #expect([stopped.log, stopped.state].map { $0.sequenceNumbers().latest } == before)
     }
 
     @Test("Chunks and their description match their golden bytes")

@@ -20,15 +20,19 @@ struct SchedulerFixture {
     static let partition = PartitionID(1)
     let memory = MemoryNode()
     let factory: ReplicaFactory
-    var scheduler = ReplicaScheduler()
+    var scheduler: ReplicaScheduler
     /// The log batches that were submitted to the disk but are not yet written.
     var unwritten: [LogBatch] = []
     var wall: WallTime = 1_700_000_000_000
 
     init(
         voters: [UInt64] = [1],
+        release: Release = .current,
         _ configure: (inout RaftSettings) -> Void = { _ in }
     ) throws {
+        var settings = SchedulerSettings()
+        settings.release = release
+        scheduler = ReplicaScheduler(settings: settings)
         var log = try MessageLog.recover(Self.partition, from: memory.log, watermark: nil).log
         var bootstrap = Bootstrap(
             ClusterID(high: 1, low: 2),
@@ -430,7 +434,7 @@ struct ReplicaSchedulerTests {
         #expect(!after.isReady, "the new term's first entry is not applied")
     }
 
-    @Test("An unreadable membership change takes the partition out of service")
+    @Test("A membership change of an unknown version stops the node and keeps the replica")
     func unreadableChange() throws {
         var world = try SchedulerFixture(voters: [1, 2, 3])
         var append = Message(.append, from: ReplicaID(2), to: ReplicaID(1), term: Term(2))
@@ -440,9 +444,8 @@ struct ReplicaSchedulerTests {
         ]
         append.commit = LogIndex(2)
         _ = try world.run([.message(SchedulerFixture.partition, append)])
-        let fault = try #require(try world.sync().faults.first)
-        #expect((fault.cause as? UnreadableChange)?.index == LogIndex(2))
-        #expect(world.replica == nil, "the partition is out of service")
+        #expect(throws: UnsupportedFormat.self) { try world.sync() }
+        #expect(world.replica != nil)
     }
 
     @Test("A new leader timestamps entries above all its existing entries, committed or not")

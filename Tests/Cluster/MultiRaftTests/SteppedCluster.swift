@@ -49,17 +49,23 @@ final class SteppedCluster {
     private let network = Network()
     private let ring: ClusterKeyRing
     private let companion: Companion?
+    private let release: Release
+    private let initialLevel: FeatureLevel
     /// Returns false to drop a message.
     var delivers: (Envelope) -> Bool = { _ in true }
 
     init(
         nodes count: Int,
         partitions: Int = 2,
+        release: Release = .current,
+        level: FeatureLevel = .first,
         firstNode: MemoryNode = MemoryNode(),
         with companion: Companion? = nil
     ) throws {
         map = PartitionMap(count: partitions)
         self.companion = companion
+        self.release = release
+        initialLevel = level
         ring = firstNode.ring
         let ids = (1...UInt32(count)).map { NodeID($0) }
         for id in ids {
@@ -73,7 +79,8 @@ final class SteppedCluster {
     private func bootstrap(_ memory: MemoryNode, as node: NodeID, among all: [NodeID]) throws {
         var initial = Bootstrap(
             ClusterID(bytes: ring.clusterID),
-            clock: HybridTimestamp(milliseconds: 1_700_000_000_000)
+            clock: HybridTimestamp(milliseconds: 1_700_000_000_000),
+            level: initialLevel
         )
         for partition in map.groups {
             var log = try MessageLog.recover(partition, from: memory.log, watermark: nil).log
@@ -92,8 +99,10 @@ final class SteppedCluster {
         let memory = memories[id]!
         let clock = self.clock
         let network = self.network
+        var settings = NodeSettings(serverName: "test.example", partitions: map.count)
+        settings.release = release
         let node = Node(
-            settings: NodeSettings(serverName: "test.example", partitions: map.count),
+            settings: settings,
             log: memory.log,
             state: memory.state,
             ring: companion?.ring(id) ?? ring,

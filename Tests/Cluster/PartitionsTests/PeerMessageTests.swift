@@ -229,7 +229,7 @@ struct PeerMessageTests {
         (
             .nodeReport(nodeReport),
             "1d01" + "03312e32" + "01ac02" + "05060207" + "fffffffffffffffe" + "010000000200000009"
-                + "0000000a0000000b" + "010000000c" + "00"
+                + "0000000a0000000b" + "010000000c" + "00" + "01030203" + "02" + "0000000d"
         ),
         (
             .usageHistory(usageHistory),
@@ -265,6 +265,10 @@ struct PeerMessageTests {
         report.clockOffsetMilliseconds = -2
         report.roundTripMilliseconds = [NodeID(2): 9]
         (report.usage.bucket, report.usage.messages, report.usage.latencyCounts) = (10, 11, [12])
+        report.upgrade = .init(levels: .first...FeatureLevel(3), recordedLevel: FeatureLevel(2))
+        report.upgrade.requestedLevel = FeatureLevel(3)
+        (report.upgrade.allowsAutoFinalization, report.upgrade.snapshotsPaused) = (false, true)
+        report.upgrade.healthySeconds = 13
         return report
     }
 

@@ -174,7 +174,7 @@ struct PeerLinksTests {
         }
     }
 
-    @Test("Nodes with an older or newer protocol version are refused", arguments: [UInt16(7), 9])
+    @Test("Nodes with an older or newer protocol version are refused", arguments: [UInt16(8), 10])
     func otherVersion(version: UInt16) async throws {
         let (now, later) = (try LinkedNode(1), try LinkedNode(2, version: version))
         try await LinkedNode.with([now, later]) {
@@ -194,7 +194,7 @@ struct PeerLinksTests {
         let error = #expect(throws: LinkFailure.self) {
             try JoinRequest(Frame(kind: .join, body: [0, 7]), by: LinkProtocol.version)
         }
-        #expect(error == .refused(.otherVersion(8)))
+        #expect(error == .refused(.otherVersion(LinkProtocol.version)))
     }
 
     @Test(

@@ -32,6 +32,21 @@ struct AlertRuleTests {
         }.sorted()
     }
 
+    @Test("An upgrade is a warning until the cluster has reached the new level")
+    func unfinishedUpgrade() {
+        let report = UpgradeReport(levels: .first...FeatureLevel(2), recordedLevel: .first)
+        let node = UpgradeStatus.Member(
+            id: NodeID(1),
+            name: "a",
+            isUp: true,
+            release: ("2", report)
+        )
+        let pending = AlertObservation(upgrade: UpgradeStatus(level: .first, members: [node]))
+        #expect(summary(pending) == ["upgrade_unfinished  warning"])
+        let finalized = UpgradeStatus(level: FeatureLevel(2), members: [node])
+        #expect(AlertObservation(upgrade: finalized).isClear(AlertKey(.upgradeUnfinished)))
+    }
+
     @Test("Values at the thresholds raise nothing, and values beyond them raise one alert")
     func thresholds() {
         #expect(summary(observe { _ in }) == [])

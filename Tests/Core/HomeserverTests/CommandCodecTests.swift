@@ -119,18 +119,22 @@ struct CommandCodecTests {
         case .admitNode: "admitNode"
         case .setPlacementPolicy: "setPlacementPolicy"
         case .pauseLeaderBalancing: "pauseLeaderBalancing"
+        case .setFeatureLevel: "setFeatureLevel"
         case .setRetentionPolicy: "setRetentionPolicy"
         case .resumeExpiry: "resumeExpiry"
         case .expireEvents: "expireEvents"
         case .sweepRows: "sweepRows"
         case .appendRecord: "appendRecord"
+        #if TEST_FEATURE_LEVEL
+        case .setTestMarker: "setTestMarker"
+        #endif
         }
     }
 
     @Test("Every decodable command kind has golden bytes")
     func complete() {
         let golden = Set(GoldenCommand.all.map { bytes($0.hex)[0] })
-        let known = (UInt8.min...UInt8.max).filter { kind in
+        let known = releaseKinds.filter { kind in
             do throws(DecodeError) {
                 _ = try Command((bytes(Self.head) + [kind, 1])[...])
                 return true

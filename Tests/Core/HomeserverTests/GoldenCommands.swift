@@ -665,9 +665,14 @@ struct GoldenCommand: Sendable, CustomStringConvertible {
         ),
         GoldenCommand(
             action: .admitNode(
-                AdmitNode(tokenHash: [9, 8], key: [1, 2], address: "h:1")
+                AdmitNode(
+                    tokenHash: [9, 8],
+                    key: [1, 2],
+                    address: "h:1",
+                    levels: .first...FeatureLevel(2)
+                )
             ),
-            hex: "480102090802010203683a31"
+            hex: "480102090802010203683a310102"
         ),
         GoldenCommand(
             action: .changeNode(ChangeNode(NodeID(258), .label(region: "eu", zone: "a"))),
@@ -681,6 +686,12 @@ struct GoldenCommand: Sendable, CustomStringConvertible {
         ),
         GoldenCommand(action: .setPlacementPolicy(SetPlacementPolicy(nil)), hex: "4b0100"),
         GoldenCommand(action: .pauseLeaderBalancing(PauseLeaderBalancing()), hex: "4c01"),
+        GoldenCommand(
+            action: .setFeatureLevel(
+                SetFeatureLevel(level: FeatureLevel(3), confirmedBy: [NodeID(1), NodeID(258)])
+            ),
+            hex: "4d0103020000000100000102"
+        ),
         GoldenCommand(
             action: .setRetentionPolicy(
                 SetRetentionPolicy(

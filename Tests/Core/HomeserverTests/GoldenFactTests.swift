@@ -110,6 +110,7 @@ struct GoldenFactTests {
         case .backupDrilled: "backupDrilled"
         case .clusterRestored: "clusterRestored"
         case .placementSet: "placementSet"
+        case .featureLevelSet: "featureLevelSet"
         case .retentionPolicySet: "retentionPolicySet"
         case .expiryPauseSet: "expiryPauseSet"
         case .eventsExpired: "eventsExpired"
@@ -119,6 +120,9 @@ struct GoldenFactTests {
         case .snapshotSealed: "snapshotSealed"
         case .recordAppended: "recordAppended"
         case .commandCompleted: "commandCompleted"
+        #if TEST_FEATURE_LEVEL
+        case .testMarkerSet: "testMarkerSet"
+        #endif
         }
     }
 
@@ -126,7 +130,7 @@ struct GoldenFactTests {
     func complete() {
         let golden = Set(GoldenFact.all.map { bytes($0.hex)[0] })
         // Decoding an empty body shows whether a kind with this number exists.
-        let known = (UInt8.min...UInt8.max).filter { kind in
+        let known = releaseKinds.filter { kind in
             var reader = ByteReader([kind, 1])
             do {
                 _ = try Fact(from: &reader)
@@ -180,3 +184,6 @@ struct GoldenFactTests {
         #expect(try CommandResult(bytes(golden)) == result)
     }
 }
+
+/// The kinds of facts and commands that a release may use. Kind 254 belongs to the test-only level.
+let releaseKinds = (UInt8.min...UInt8.max).filter { $0 != 254 }

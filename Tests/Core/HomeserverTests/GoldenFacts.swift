@@ -648,6 +648,7 @@ struct GoldenFact: Sendable, CustomStringConvertible {
             ),
             hex: "5f010102657502027573026575ac02"
         ),
+        GoldenFact(fact: .featureLevelSet(FeatureLevelSet(FeatureLevel(3))), hex: "600103"),
         GoldenFact(
             fact: .snapshotDue(SnapshotDue(layout: RowLayout(8), chunkBytes: 300, time: 5)),
             hex: "e00100000008ac0205"

@@ -223,6 +223,7 @@ struct GoldenRowTests {
             "0102090880d095ffbc31"
         )
         try check(PlacementRow(regions: ["eu"], balancingPausedUntil: 300), "010001026575ac02")
+        try check(FeatureLevelRow(FeatureLevel(3)), "0103")
     }
 
     @Test("The row of the last Raft snapshot matches its golden bytes")

@@ -21,7 +21,9 @@ struct JoinTokenTests {
     }
 
     private func admit(_ hash: UInt8, _ key: UInt8) -> Command.Action {
-        .admitNode(AdmitNode(tokenHash: [hash], key: [key], address: "h:\(key)"))
+        .admitNode(
+            AdmitNode(tokenHash: [hash], key: [key], address: "h:\(key)", levels: .first ... .first)
+        )
     }
 
     /// Runs a command and returns whether it produced a log entry.

@@ -543,6 +543,8 @@ struct RandomFacts {
             let index = LogIndex(UInt64(below(99)))
             return .snapshotSealed(SnapshotSealed(index: index, digest: .zero, byteCount: 7))
         case 10: return .recordAppended(RecordAppended(bytes: sealed()))
+        case 9 where target == 0 && below(2) == 0:
+            return .featureLevelSet(FeatureLevelSet(FeatureLevel(UInt8(below(5)))))
         case 9 where target == 0:
             return .placementSet(PlacementSet(PlacementRow(regions: ["r\(below(5))"])))
         case 9:

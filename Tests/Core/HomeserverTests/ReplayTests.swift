@@ -98,13 +98,16 @@ struct ReplayTests {
         let replayed = (1...4).flatMap { RandomFacts.entries(Self.count, seed: $0) }
         let kinds = Set(replayed.flatMap { $0.facts.map { type(of: $0.payload).kind } })
         // Kinds 64, 65 and 133 are never applied directly.
-        #expect(kinds.count == 88)
+        #expect(kinds.count == 89)
         let store = makeStore()
         try apply(entries[...], into: store) { 1 }
         // No fact writes these tables. An outbox floor comes from an accepted data loss, the
         // partition's group from the first log entry, and the list of generations from startup.
         let unwritten = Set([Table.outboxFloor, .group, .generations].map(\.rawValue))
-        let written = Set(Table.allCases.map(\.rawValue)).subtracting(unwritten)
+        // The tables from 0xFC on belong to the test-only level.
+        let written = Set(Table.allCases.map(\.rawValue).filter { $0 < 0xFC }).subtracting(
+            unwritten
+        )
         // A table that is empty at the end of one history is populated by another.
         var tables = Set(try rows(store).keys.map { $0[RowSpace.prefixBytes] })
         for seed in 2...60 as ClosedRange<UInt64> where tables != written {

@@ -10,7 +10,7 @@ import re
 from urllib.parse import quote
 
 _TOKENS = re.compile(rb'"(next_batch|prev_batch|start|end)":\s*"[^"]*"')
-_CLOCKS = re.compile(rb'"(age|last_seen_ts)":\s*\d+')
+_CLOCKS = re.compile(rb'"(age|last_seen_ts)":\s*-?\d+')
 
 
 def normalize(body):

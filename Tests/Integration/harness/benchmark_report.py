@@ -31,12 +31,16 @@ def cpu(node):
     return time.clock_gettime(~node.pid << 3 | 2)
 
 
-def mxload(node, *words):
+def mxload_program():
     program = os.environ.get("MXLOAD")
     if not program:
         sys.exit("MXLOAD is not set. Build mxload and set MXLOAD to its path, as described in Tests/Benchmarks/README.md.")
+    return program
+
+
+def mxload(node, *words):
     report = node.root / "mxload.json"
-    command = [program, "-base", node.url, "-pids", str(node.pid), "-json", str(report), *words]
+    command = [mxload_program(), "-base", node.url, "-pids", str(node.pid), "-json", str(report), *words]
     done = subprocess.run(command, capture_output=True, text=True)
     if done.returncode != 0:
         sys.exit(f"mxload ended with {done.returncode}\n{done.stdout}{done.stderr}")

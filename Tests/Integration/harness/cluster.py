@@ -4,20 +4,23 @@ import json
 import subprocess
 
 from .eventually import eventually
-from .node import NotReady, binary, free_port
+from .node import NotReady, Release, free_port
 from .wire import hosts
 
 
 class Cluster:
     """A cluster that the first node creates and that the others join through `warbler cluster add`."""
 
-    def __init__(self, context, count, settings=None, network=None, disk=None, first_node=None):
+    def __init__(
+        self, context, count, settings=None, network=None, disk=None, first_node=None, release=Release.CURRENT
+    ):
         """`network` gives each node its own network namespace, and `disk` returns each node's data directory.
-        `first_node` is an optional first node that is already running."""
+        `first_node` is an optional first node that is already running. New nodes run `release`."""
         self.context = context
         self.settings = settings or {}
         self.network = network
         self.disk = disk
+        self.release = release
         #: Whether nodes that exit by themselves are restarted while a test waits for the cluster status.
         self.has_service_manager = False
         self.nodes = {}
@@ -29,7 +32,7 @@ class Cluster:
     def make(self, name):
         """Creates a node that does not belong to a cluster yet."""
         data = self.disk(name) if self.disk else None
-        node = self.context.node(name, settings=self.settings, data=data)
+        node = self.context.node(name, settings=self.settings, data=data, release=self.release)
         if self.network:
             self.network.attach(node)
         return node
@@ -48,7 +51,7 @@ class Cluster:
         """Returns the `warblerd --join` command for a node. The command reads the token from standard input."""
         # Other processes on this machine may look for a free port at the same time.
         host = f"{host or hosts.get(node.port, '127.0.0.1')}:{free_port()}"
-        words = [*node.wrapper, binary("warblerd"), "--config", str(node.config)]
+        words = [*node.wrapper, *node.release.command("warblerd"), "--config", str(node.config)]
         return [*words, "--join", "-", "--advertise-address", host, *more]
 
     def join(self, node, token, *more, host=None):

@@ -174,10 +174,13 @@ class Project:
         self.podman("rm", "--all", "--force", "--time=0")
         self.podman("volume", "rm", "--all")
 
+    @property
+    def command(self):
+        """The command that runs podman-compose. A pod needs cgroups, which the sandbox does not have."""
+        return [sys.executable, "-m", "podman_compose", f"--podman-path={self.podman.program}", "--in-pod=false"]
+
     def __call__(self, *arguments, **options):
-        """Runs podman-compose. A pod needs cgroups, which the sandbox does not have."""
-        command = [sys.executable, "-m", "podman_compose", f"--podman-path={self.podman.program}", "--in-pod=false"]
-        return self.podman.inside(*command, *arguments, directory=self.directory, **options)
+        return self.podman.inside(*self.command, *arguments, directory=self.directory, **options)
 
     def exec(self, service, *command, **options):
         return self("exec", "-T", service, *command, **options)

@@ -11,6 +11,7 @@ import socket
 import subprocess
 import time
 import unittest
+from enum import Enum
 from pathlib import Path
 
 from .wire import Connection, hosts
@@ -25,7 +26,7 @@ DETECTION_KINDS = (
 )  # fmt: skip
 
 # Rate limits are effectively disabled. Tests of rate limits set their own values.
-_UNLIMITED = {
+UNLIMITED = {
     f"{group}_{kind}": 1_000_000
     for group in (
         "message", "join", "invite", "create_room", "profile", "report", "registration",
@@ -70,6 +71,26 @@ def binary(name):
     return str(path)
 
 
+class Release(Enum):
+    """The release that a node runs. A value is the content of WARBLER_TEST_RELEASE, which only the test build reads."""
+
+    #: The programs in WARBLER_BIN.
+    CURRENT = None
+    #: An imaginary successor with a higher feature level and a new row layout.
+    NEXT = "next"
+    #: The successor with a fault: it becomes ready, but fails many client requests.
+    BROKEN = "broken"
+
+    def command(self, name):
+        """Returns the command that runs a program of this release."""
+        if self is Release.CURRENT:
+            return [binary(name)]
+        path = Path(binary(name)).parents[1] / ".build-test" / name
+        if not path.exists():
+            raise Missing(f"{path} does not exist: run `Deploy/build test {name}`")
+        return ["env", f"WARBLER_TEST_RELEASE={self.value}", str(path)]
+
+
 #: Linux assigns ports from 32768 upwards to outgoing connections, so tests listen below that range.
 _PORTS = range(10_000, 32_000)
 #: One abstract Unix socket for each reserved port. The kernel allows one owner per name and releases the name
@@ -111,7 +132,7 @@ class Node:
     """A node with the directories config (with the root key), data and log under `root`. It runs one daemon at a time.
     """
 
-    def __init__(self, root, *, settings=None, flags=(), data=None, config=None, port=None):
+    def __init__(self, root, *, settings=None, flags=(), data=None, config=None, port=None, release=Release.CURRENT):
         self.root = Path(root)
         self.config_folder = Path(config or self.root / "config")
         self.data = Path(data or self.root / "data")
@@ -123,6 +144,8 @@ class Node:
         # A socket's path is limited to 107 bytes, so the socket is not under `root`.
         self.socket = f"/tmp/warbler-{os.getpid()}-{self.port}.sock"
         self.flags = list(flags)
+        #: The release of the next start, and of `cli` and `offline`.
+        self.release = release
         #: A command prefix for the daemon. It must exec the daemon.
         self.wrapper = []
         #: Whether `launch` first initialises an empty data directory.
@@ -151,7 +174,7 @@ class Node:
             "storage": {"reserve_low_bytes": 0, "reserve_critical_bytes": 0},
             "passwords": {"argon2_memory_bytes": 8 << 20, "argon2_passes": 1},
             "limits": {"rooms_per_user_per_day": 100_000, "invites_per_user_per_day": 100_000},
-            "rate_limits": dict(_UNLIMITED),
+            "rate_limits": dict(UNLIMITED),
             # With the limits lifted, many tests behave like attackers.
             "detection": dict.fromkeys(DETECTION_KINDS, "off"),
             "metrics": {"serve": "loopback"},
@@ -190,7 +213,7 @@ class Node:
     def launch(self):
         """Starts the daemon and does not wait for it."""
         assert not self.is_running(), "the node already runs"
-        command = [*self.wrapper, binary("warblerd"), "--config", str(self.config), *self.flags]
+        command = [*self.wrapper, *self.release.command("warblerd"), "--config", str(self.config), *self.flags]
         if self.initialises and not (self.data / "identity").exists():
             # If this fails, the start fails for the same reason and the test sees that failure.
             subprocess.run([*command, "--init"], stdin=subprocess.DEVNULL, capture_output=True, cwd=self.root)
@@ -255,6 +278,12 @@ class Node:
         self.process.send_signal(signal.SIGTERM)
         self.wait_clean_exit(seconds)
 
+    def restart_as(self, release):
+        """Shuts the node down gracefully, starts `release` on the same data and waits until the node is ready."""
+        self.stop()
+        self.release = release
+        return self.start()
+
     def wait_clean_exit(self, seconds=STOP_SECONDS):
         """Waits for exit status 0 from a node that was asked to stop or was removed from its cluster."""
         status = self.wait_exit(seconds)
@@ -318,7 +347,7 @@ class Node:
     def cli(self, *words, input=None, check=True, timeout=60):
         """Runs `warbler … --socket`; returns the finished process."""
         done = subprocess.run(
-            [binary("warbler"), *words, "--socket", self.socket],
+            [*self.release.command("warbler"), *words, "--socket", self.socket],
             input=input, capture_output=True, text=True, timeout=timeout,
         )  # fmt: skip
         if check and done.returncode != 0:
@@ -328,7 +357,7 @@ class Node:
 
     def offline(self, command, arguments=None, timeout=120):
         """Runs `warblerd --offline COMMAND` on the stopped node's data."""
-        words = [binary("warblerd"), "--offline", command, "--config", str(self.config)]
+        words = [*self.release.command("warblerd"), "--offline", command, "--config", str(self.config)]
         if arguments is not None:
             words += ["--arguments", json.dumps(arguments)]
         return subprocess.run(words, capture_output=True, text=True, timeout=timeout)

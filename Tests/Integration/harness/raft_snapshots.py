@@ -14,12 +14,13 @@ def data_partitions(node):
     return {int(one["partition"]): one for one in numbered if one["partition"] != "0"}
 
 
-def await_snapshots(node, seconds=120):
+def await_snapshots(node, seconds=120, earlier=None):
     """Waits until every entry that the node has now is in a Raft snapshot and has left the node's disk.
 
     The node needs a short `testing.snapshot_interval_seconds`. Returns the status of its data partitions.
+    With `earlier`, a previous result of `data_partitions`, the function waits only for the entries of that time.
     """
-    ends = {number: one["last_index"] for number, one in data_partitions(node).items()}
+    ends = {number: one["last_index"] for number, one in (earlier or data_partitions(node)).items()}
 
     def is_done(one, end):
         # The entry that seals the last snapshot of an idle partition remains in the log.

@@ -29,10 +29,10 @@ PERMISSIONS = {
     "tokens.manage":    ("✓ ✓ ✓ ✓ ✓ ✓", "token create, token list, token revoke"),
     "cluster.read":     ("✓ ✓ ✓ - ✓ -", "status, doctor, keys status, backup status, backup history, backup report, backup signer, cluster status, "
                                         "alert list, settings show, history show, "
-                                        "cluster show, cluster can-stop, cluster token list, cluster placement, retention status"),
+                                        "cluster show, cluster can-stop, cluster check, cluster token list, cluster placement, retention status"),
     "cluster.manage":   ("✓ ✓ ✓ - - -", "keys rotate, log verify, log inspect, log digest, rebuild, backup drill, "
                                         "cluster drain, cluster undrain, cluster transfer-leadership, cluster remove, "
-                                        "cluster address, cluster token revoke, cluster placement set"),
+                                        "cluster address, cluster token revoke, cluster placement set, cluster finalize"),
     "alerts.manage":    ("✓ ✓ ✓ - - -", "alert silence, alert unsilence, alert test"),
     "backups.stop":     ("✓ - - - - -", "backup stop, backup preview, backup keep"),
     "data.export":      ("- - - - - -", "backup start, snapshot export, cluster add, cluster recover, log accept-loss, "

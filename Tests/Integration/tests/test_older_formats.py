@@ -48,11 +48,11 @@ def test_older_data_is_refused_and_left_unchanged(context):
 
     identity = old.data / "identity"
     title, rest = identity.read_text().split("\n", 1)
-    assert title == "warbler 8"
-    identity.write_text("warbler 7\n" + rest)
-    _set_version(snapshot, 6, 5)
+    assert title == "warbler 9"
+    identity.write_text("warbler 8\n" + rest)
+    _set_version(snapshot, 7, 6)
     for manifest in target.glob("manifests/*"):
-        _set_version(manifest, 9, 8)
+        _set_version(manifest, 10, 9)
     (old.data / "lock").unlink()
     before = _contents(old.data, saved)
 

@@ -33,7 +33,7 @@ def restore(node, key, place=None, moment=None, keys_of=None, accept_loss=False)
     if accept_loss:
         words.append("--accept-loss")
     return subprocess.run(
-        [binary("warblerd"), "--config", str(node.config), *words],
+        [*node.release.command("warblerd"), "--config", str(node.config), *words],
         capture_output=True, text=True, timeout=120,
     )  # fmt: skip
 

@@ -81,6 +81,18 @@ final class BackupDamageTests {
         #expect(try !unmounted.repairIdentity(id, lineage: [], signedBy: signer.publicKey))
     }
 
+    @Test("A manifest of a higher feature level is refused, and no earlier manifest replaces it")
+    func higherLevel() throws {
+        var manifest = newest
+        manifest.number += 1
+        manifest.state.level = FeatureLevel(.max)
+        try target.write(manifest, signedBy: signer)
+        let error = try #require(throws: ArchiveError.self) {
+            try target.newestManifest(signedBy: signer.publicKey)
+        }
+        #expect(ArchiveError.versionCode(of: error) == "E-BACKUP-VERSION")
+    }
+
     @Test("A list of destroyed keys that is older than the key set is not used")
     func erasedKeys() throws {
         let ids = RangeSet<UInt64>([4..<5, 1 << 50..<(1 << 50) + 3])

@@ -59,11 +59,11 @@ struct BackupManifestTests {
 
     @Test(
         "A manifest of another version is rejected",
-        arguments: [0, 1, 2, 3, 4, 8, 10] as [UInt8]
+        arguments: [0, 1, 2, 3, 4, 9, 11] as [UInt8]
     )
     func otherVersion(version: UInt8) throws {
         var body = Array(try manifest().signed(by: signer).dropLast(BackupSigner.signatureCount))
-        #expect(body[9] == 9)
+        #expect(body[9] == 10)
         body[9] = version
         let bytes = try body + signer.signature(of: body)
         #expect(throws: ArchiveError.self) { try BackupManifest(bytes, signedBy: signer.publicKey) }

@@ -1,4 +1,5 @@
 import NodeRuntime
+import Primitives
 import Testing
 
 /// Tests the creation of a data directory's identity file and the refusal of mismatched
@@ -8,7 +9,8 @@ struct DataDirectoryIdentityTests {
     private let identity = DataDirectoryIdentity(
         serverName: "a.example",
         partitions: 8,
-        mode: "encrypted"
+        mode: "encrypted",
+        level: .first
     )
 
     @Test("The first start writes the identity file, and a later start accepts it")
@@ -18,7 +20,7 @@ struct DataDirectoryIdentityTests {
             for _ in 0..<2 { try identity.check(in: directory) { initialized.append($0) } }
             #expect(initialized == [directory])
             let text = try contents(ofFile: directory + "/identity")
-            #expect(text == "warbler 8\nserver a.example\npartitions 8\nmode encrypted\n")
+            #expect(text == "warbler 9\nserver a.example\npartitions 8\nmode encrypted\nlevel 1\n")
             let stored = try DataDirectoryIdentity.read(in: directory)
             #expect(stored.serverName == "a.example")
             #expect(stored.partitions == 8)
@@ -38,7 +40,8 @@ struct DataDirectoryIdentityTests {
                 let changed = DataDirectoryIdentity(
                     serverName: name,
                     partitions: partitions,
-                    mode: mode
+                    mode: mode,
+                    level: .first
                 )
                 expectStartFailure(code) { try changed.check(in: directory) { _ in } }
             }
@@ -59,11 +62,42 @@ struct DataDirectoryIdentityTests {
 
     @Test(
         "A directory of another format version is refused before any file is created",
-        arguments: ["warbler 7", "warbler 80"]
+        arguments: ["warbler 8", "warbler 90"]
     )
     func otherVersion(title: String) throws {
         try withTemporaryDirectory { directory in
             try TextFile.write(title + "\nserver a.example\n", to: directory + "/identity")
+            expectStartFailure("E-NODE-VERSION") { try NodeFiles.claimDirectory(directory) }
+            let names = try entries(ofDirectory: directory)
+            #expect(names == ["identity"])
+        }
+    }
+
+    @Test("A release accepts only the levels in its range, and a start keeps the recorded level")
+    func featureLevels() throws {
+        var release = Release.current
+        release.levels = FeatureLevel(2)...FeatureLevel(3)
+        try withTemporaryDirectory { directory in
+            for level in (1...4).map(FeatureLevel.init) {
+                var stored = identity
+                stored.level = level
+                try stored.write(in: directory)
+                let check = { try DataDirectoryIdentity.checkVersion(in: directory, for: release) }
+                if release.levels.contains(level) {
+                    try check()
+                } else {
+                    expectStartFailure("E-NODE-VERSION", check)
+                }
+                try identity.check(in: directory) { _ in }
+                #expect(try DataDirectoryIdentity.read(in: directory).level == level)
+            }
+        }
+    }
+
+    @Test("A directory of a later level is refused before any file is created")
+    func laterLevel() throws {
+        try withTemporaryDirectory { directory in
+            try TextFile.write("warbler 9\nunknown line\nlevel 200\n", to: directory + "/identity")
             expectStartFailure("E-NODE-VERSION") { try NodeFiles.claimDirectory(directory) }
             let names = try entries(ofDirectory: directory)
             #expect(names == ["identity"])

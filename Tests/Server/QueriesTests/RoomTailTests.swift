@@ -1,3 +1,4 @@
+import ChangeFeeds
 import Homeserver
 import Keyspace
 import MatrixModel
@@ -123,6 +124,71 @@ struct RoomTailTests {
                 since[number] = try JSONDocument(parsing: response).root.nextBatch
             }
         }
+    }
+
+    @Test("Syncs with receipts and typing equal syncs without caches", arguments: 0..<4)
+    func ephemeralMatchesUncached(seed: UInt64) throws {
+        var random = SeededGenerator(seed: seed)
+        let world = SyncWorld()
+        // The room has more receipts than the cache holds.
+        let users = [alice, bob] + (0..<18).map { UserID(trusted: "@user\($0):t") }
+        world.room(room, by: alice)
+        world.room(neighbour, by: alice)
+        for member in users.dropFirst() { world.member(room, member, "join") }
+        let readers = users.prefix(4).map(world.user)
+        var since: [String?] = try readers.map { try world.sync($0).nextBatch }
+        var sent = [world.send(room, alice, "first")]
+        var typist: UserID?
+        func type(on feed: ChangeFeed, _ isTyping: Bool) {
+            let now = world.clock.withLock { $0 }
+            let until = isTyping ? now.adding(milliseconds: 1_000_000) : nil
+            if let typist { feed.setTyping(roomID: room, userID: typist, until: until, now: now) }
+        }
+        for _ in 0..<80 {
+            world.clock.withLock { $0 = $0.adding(milliseconds: 100) }
+            switch Int.random(in: 0..<10, using: &random) {
+            case 0: applyRandomChange(world, users, &sent, &random)
+            case 1, 2: sent.append(world.send(room, users.last!, "message"))
+            case 3: for user in users.dropFirst(2) { world.receipt(room, user, sent.last!) }
+            default: world.receipt(room, users.randomElement(using: &random)!, sent.last!)
+            }
+            if Bool.random(using: &random) {
+                type(on: world.feed, false)
+                typist = users.dropLast().randomElement(using: &random)
+                type(on: world.feed, true)
+            }
+            for (number, user) in readers.enumerated() where random.next() % 3 > 0 {
+                let request = SyncRequest(requester: user, since: since[number])
+                let response = try world.service.sync(request)
+                let (uncached, feed) = world.restarted()
+                type(on: feed, true)
+                #expect(
+                    String(decoding: response, as: UTF8.self)
+                        == String(decoding: try uncached.sync(request), as: UTF8.self)
+                )
+                since[number] = try JSONDocument(parsing: response).root.nextBatch
+            }
+        }
+    }
+
+    @Test("Only the first member who receives a receipt reads the state store")
+    func sharedReceipt() throws {
+        let world = SyncWorld()
+        world.room(room, by: alice)
+        let members = [bob, "@carol:t"]
+        for member in members { world.member(room, member, "join") }
+        let event = world.send(room, alice, "one")
+        let readers = members.map(world.user)
+        let tokens = try readers.map { try world.sync($0).nextBatch }
+        world.receipt(room, alice, event)
+        let reads = try zip(readers, tokens).map { reader, token in
+            try world.reads.during {
+                let section = try world.sync(reader, since: token).at("rooms", "join")?.at(room)
+                #expect(section?.at("ephemeral", "events") != nil)
+                #expect(section?.at("unread_notifications", "notification_count")?.integer == 1)
+            }
+        }
+        #expect(reads[0] > 0 && reads[1] == 0)
     }
 
     @Test("An incremental sync of a known room reads only the new event")

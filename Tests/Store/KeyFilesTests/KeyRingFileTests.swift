@@ -85,6 +85,17 @@ struct KeyRingFileTests {
         #expect(code { _ = try file.load(root: root) } == .ringCorrupt)
     }
 
+    @Test("An intact key ring of a later version is refused, and the previous one is not used")
+    func laterVersion() throws {
+        _ = try file.create(root: root, milliseconds: 5)
+        _ = try file.rotate(.data, root: root, milliseconds: 6)
+        var bytes = Array(try #require(directory.read("KEYRING")).dropLast(Digest.count))
+        // The low byte of the version, which follows the magic.
+        bytes["WBLRING1".utf8.count + 1] += 1
+        directory.write("KEYRING", bytes + Cipher.sha256(bytes))
+        #expect(code { _ = try file.load(root: root) } == .ringUnsupported)
+    }
+
     @Test("If one key ring file is unreadable, the other is used and the next change repairs both")
     func unreadable() throws {
         let ring = try file.create(root: root, milliseconds: 5)

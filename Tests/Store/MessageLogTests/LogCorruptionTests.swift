@@ -20,6 +20,27 @@ struct LogCorruptionTests {
         return fixture
     }
 
+    @Test(
+        "A record of an unknown version with a valid chain value is unsupported, not corrupt",
+        arguments: [1, 12] as [UInt64]
+    )
+    func unknownVersion(index: UInt64) throws {
+        let fixture = try fixture()
+        var row = try #require(fixture.row(index))
+        row[0] += 1
+        let previous = try fixture.log.chain(at: LogIndex(index - 1))
+        previous.chained(with: row[..<RecordHeader.count]).withUnsafeBytes {
+            row.replaceSubrange(RecordHeader.count..<RecordHeader.count + Digest.count, with: $0)
+        }
+        fixture.overwrite(index, row)
+        let expected = LogError.unsupported(fixture.partition, LogIndex(index), .unknownVersion(3))
+        #expect(throws: expected) { try fixture.log.verify() }
+        let watermark = fixture.log.watermarkEntry
+        #expect(throws: expected) {
+            try MessageLog.recover(fixture.partition, from: fixture.store, watermark: watermark)
+        }
+    }
+
     @Test("Verification reports every flipped bit in the row of an entry")
     func flippedRow() throws {
         let fixture = try fixture()

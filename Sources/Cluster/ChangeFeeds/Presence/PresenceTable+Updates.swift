@@ -88,9 +88,10 @@ extension PresenceTable {
         round += 2
         let (known, new) = (round, round + 1)
         for room in users[viewer].rooms { rooms[Int(room)].round = known }
-        for room in newRooms.compactMap({ roomNumbers[$0] }) { rooms[Int(room)].round = new }
+        let entered = newRooms.compactMap { roomNumbers[$0] }
+        for room in entered { rooms[Int(room)].round = new }
         var found: [Int] = []
-        for number in stamps.indices {
+        for number in candidates(for: viewer, since: from, entered) {
             let isUnseen = stamps[number] > from
             guard isUnseen || !newRooms.isEmpty, stamps[number] > .zero else { continue }
             // A client treats a user for whom it has no presence as offline.
@@ -103,6 +104,23 @@ extension PresenceTable {
         }
         if found.count > Self.updatesMax { found.sort { stamps[$0] < stamps[$1] } }
         return found
+    }
+
+    /// Returns, in ascending order, a superset of the users that `changed` reports. During a morning
+    /// wave of logins almost every sync gets here, so the work must not grow with the whole table.
+    private func candidates(for viewer: Int, since from: WallTime, _ entered: [Int32]) -> [Int] {
+        let active = users[viewer].rooms.filter { rooms[Int($0)].changed > from }
+        let work = (active + entered).reduce(0) { $0 + rooms[Int($1)].members.count }
+        // The rooms of a user who is in many large rooms overlap.
+        guard work < users.count else { return Array(users.indices) }
+        var candidates: Set = [viewer]
+        for room in entered { candidates.formUnion(rooms[Int(room)].members) }
+        for room in active {
+            for member in rooms[Int(room)].members where stamps[member] > from {
+                candidates.insert(member)
+            }
+        }
+        return candidates.sorted()
     }
 
     /// Returns a cursor that precedes the stamps of all future changes.

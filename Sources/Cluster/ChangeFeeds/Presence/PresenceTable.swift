@@ -99,7 +99,8 @@ struct PresenceTable: Sendable {
 
     struct Room: Sendable {
         let id: RoomID
-        var users = 0
+        /// The numbers of the members, in no particular order.
+        var members: [Int] = []
         /// The stamp of the last presence change of any user in the room.
         var changed = WallTime.zero
         /// A marker for the rooms of the viewer whose updates are being collected. See `updates`.
@@ -388,10 +389,13 @@ struct PresenceTable: Sendable {
         users[number].rooms = now
         let entered = now.filter { !before.contains($0) }
         for room in entered {
-            rooms[Int(room)].users += 1
+            rooms[Int(room)].members.append(number)
             rooms[Int(room)].changed = max(rooms[Int(room)].changed, stamps[number])
         }
-        for room in before.subtracting(now) { leave(room) }
+        for room in before.subtracting(now) {
+            rooms[Int(room)].members.removeAll { $0 == number }
+            freeIfEmpty(room)
+        }
         // Clients may have skipped a user whose presence was published before these rooms were
         // known.
         let isLate = users[number].hasRooms ? users[number].published != .offline : isSynchronised
@@ -412,9 +416,8 @@ struct PresenceTable: Sendable {
         return number
     }
 
-    private mutating func leave(_ room: Int32) {
-        rooms[Int(room)].users -= 1
-        guard rooms[Int(room)].users == 0 else { return }
+    private mutating func freeIfEmpty(_ room: Int32) {
+        guard rooms[Int(room)].members.isEmpty else { return }
         roomNumbers[rooms[Int(room)].id] = nil
         freeRooms.append(room)
     }
@@ -434,14 +437,19 @@ struct PresenceTable: Sendable {
         for number in evicted {
             knownSince = max(knownSince, stamps[number])
             unread[users[number].userID] = nil
-            for room in users[number].rooms { leave(room) }
         }
         let kept = users.indices.filter { !evicted.contains($0) }
         users = kept.map { users[$0] }
         due = kept.map { due[$0] }
         stamps = kept.map { stamps[$0] }
         numbers = [:]
-        for (number, user) in users.enumerated() { numbers[user.userID] = number }
+        let usedRooms = roomNumbers.values.sorted()
+        for room in usedRooms { rooms[Int(room)].members = [] }
+        for (number, user) in users.enumerated() {
+            numbers[user.userID] = number
+            for room in user.rooms { rooms[Int(room)].members.append(number) }
+        }
+        for room in usedRooms { freeIfEmpty(room) }
         wakeCursor = 0
     }
 }

@@ -11,6 +11,22 @@ extension Node {
         to partition: PartitionID,
         _ done: @escaping @Sendable (CommandOutcome) -> Void
     ) {
+        guard command.action.requiredLevel > featureLevel else {
+            return enqueue(command, for: partition, done)
+        }
+        // Another node may have just finalized an upgrade. The scheduler must not reject the
+        // command because of a stale level.
+        readBarrier([.control]) { [self] error in
+            if let error { return done(.unavailable(error.description)) }
+            enqueue(command, for: partition, done)
+        }
+    }
+
+    private func enqueue(
+        _ command: Command,
+        for partition: PartitionID,
+        _ done: @escaping @Sendable (CommandOutcome) -> Void
+    ) {
         submit(done) {
             scheduler.inbox.put(.input(.command(partition, command, after: $0, token: $1)))
         }
@@ -23,6 +39,9 @@ extension Node {
         to partition: PartitionID,
         _ done: @escaping @Sendable (CommandOutcome) -> Void
     ) {
+        guard command.action.requiredLevel <= featureLevel else {
+            return submit(command, to: partition, done)
+        }
         submit(done) {
             scheduler.submitInline(.input(.command(partition, command, after: $0, token: $1)))
         }

@@ -30,12 +30,19 @@ extension Node {
         var next = (applied?.index ?? .zero).next
         let end = min(log.committed, log.lastIndex).next
         guard next >= log.firstIndex, next.raw + Self.replayEntriesMin <= end.raw else { return }
-        var projector = Projector(space: space, store: stateStore, applied: applied)
+        var projector = Projector(
+            space: space,
+            store: stateStore,
+            applied: applied,
+            layout: settings.layout
+        )
         while next < end {
             let entries: [LogEntry]
             do {
                 entries = try log.entries(next..<end, maxBytes: NodeBounds.applyingBytes)
-                for entry in entries { try projector.apply(ApplyInput(entry)) }
+                for entry in entries {
+                    try projector.apply(ApplyInput(entry, of: log.partition, for: settings.release))
+                }
             } catch { return }
             let batch = projector.takeBatch().0
             try stateStore.write(batch, sync: false)

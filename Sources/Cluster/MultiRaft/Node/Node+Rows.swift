@@ -3,6 +3,8 @@ import Keyspace
 import Partitions
 import Primitives
 import Projections
+import RaftSnapshots
+import Synchronization
 
 /// The selection and removal of state store generations. See `RowGenerations`.
 extension Node {
@@ -22,6 +24,14 @@ extension Node {
         var replacesRows = false
         for partition in partitions {
             var generations = try RowGenerations(of: partition, in: stateStore)
+            // After a rollback, these rows would be ahead of the new replica's log.
+            if isNewReplica, generations.invalidateLayouts(otherThan: layout) {
+                batch.put(RowGenerations.key(of: partition), generations.encoded, in: .state)
+                replacesRows = true
+            }
+            if generations.layouts.contains(where: { ![layout, .incomplete].contains($0.layout) }) {
+                shared.leases.hasOtherLayouts.store(true, ordering: .relaxed)
+            }
             if let generation = generations.generation(of: settings.layout) {
                 let space = RowSpace(partition, generation)
                 let isLeftOver = try isNewReplica && space.isUsed(in: stateStore)
@@ -60,30 +70,55 @@ extension Node {
         return spaces
     }
 
-    /// Deletes replaced generations, after flushing the generations in use to disk.
+    /// Deletes replaced generations, after flushing the generations in use to disk. The rows that a
+    /// rollback would continue are kept.
     ///
     /// The call blocks while files are rewritten, and does nothing if there are no replaced
     /// generations. Unfinished work is resumed at the next start. Calls must not overlap.
     ///
     /// - Returns: The number of partitions that had a replaced generation.
     @discardableResult
-    package func dropOldRows() throws -> Int { try dropOldRows(of: map.groups) }
+    package func dropOldRows() throws -> Int {
+        try drop(map.groups.flatMap { try oldRowSpaces(of: $0) })
+    }
 
-    /// Like `dropOldRows`, for the generations that Raft snapshots and new replicas of the data
-    /// partitions have replaced since the last call.
+    /// Like `dropOldRows`, for the generations that have become obsolete since the last call,
+    /// through Raft snapshots, new replicas of the data partitions or finalization.
     package func dropReplacedRows() throws {
+        if !snapshotsPaused, shared.leases.hasOtherLayouts.exchange(false, ordering: .relaxed) {
+            shared.leases.noteOldRows()
+        }
         guard shared.leases.takeHasOldRows() else { return }
-        do { _ = try dropOldRows(of: map.all) } catch {
+        do {
+            _ = try drop(
+                map.groups.flatMap {
+                    try oldRowSpaces(of: $0, onlyOtherLayouts: !$0.hasRaftSnapshots)
+                }
+            )
+        } catch {
             shared.leases.noteOldRows()
             throw error
         }
     }
 
-    private func oldRowSpaces(of partition: PartitionID) throws -> [RowSpace] {
+    private func oldRowSpaces(
+        of partition: PartitionID,
+        onlyOtherLayouts: Bool = false
+    ) throws -> [RowSpace] {
         try shared.leases.changingGenerations {
-            try RowGenerations(of: partition, in: stateStore).layouts.compactMap {
-                each -> RowSpace? in
+            let generations = try RowGenerations(of: partition, in: stateStore)
+            // Old rows of the key partition would preserve destroyed keys. A rollback rebuilds that
+            // partition from its log, which restates all keys.
+            let keepsRows = snapshotsPaused && partition != .keys
+            let kept =
+                keepsRows
+                ? generations.generation(of: RowLayout(at: settings.release.levels.lowerBound))
+                : nil
+            return generations.layouts.compactMap { each -> RowSpace? in
                 let space = RowSpace(partition, each.generation)
+                if each.generation == kept || onlyOtherLayouts && each.layout == layout {
+                    return nil
+                }
                 // A partition with a corrupt log cannot be replayed yet, so its old rows are the
                 // only copy.
                 guard space != shared.spaces[partition], !shared.leases.isLeased(space),
@@ -94,8 +129,7 @@ extension Node {
         }
     }
 
-    private func dropOldRows(of partitions: [PartitionID]) throws -> Int {
-        let replaced = try partitions.flatMap { try oldRowSpaces(of: $0) }
+    private func drop(_ replaced: [RowSpace]) throws -> Int {
         guard !replaced.isEmpty else { return 0 }
         // The replacement rows must be durable first.
         try flush()

@@ -6,17 +6,15 @@ package import Primitives
 package import Projections
 import RaftSnapshots
 
-/// The error thrown when a partition's rows must be loaded from a Raft snapshot whose layout this
-/// release cannot read.
-package struct UnknownSnapshotLayout: Error, Sendable {
-    package var partition: PartitionID
-    package var layout: RowLayout
-    /// The layout that this release reads.
-    package var expected: RowLayout
-}
-
 /// Starts partitions from their Raft snapshots, and tells the scheduler what backups still need.
 extension Node {
+    /// The layout of this node's rows.
+    package var layout: RowLayout { settings.layout }
+
+    /// Whether the node neither takes Raft snapshots nor truncates the logs of the data partitions,
+    /// because it has a new row layout and the upgrade has not been finalized.
+    package var snapshotsPaused: Bool { layout.level > featureLevel }
+
     /// Reports, for each data partition, the last index that no backup target needs any more. All
     /// nodes keep the later entries, for a limited time. Repeat the call every few seconds, because
     /// the message to the other nodes can be lost.
@@ -24,11 +22,10 @@ extension Node {
         scheduler.inbox.put(.input(.shipped(ShippedEnds(ends), isLocal: true)))
     }
 
-    /// Returns a partition's current snapshot, or nil if it has none that this node can use. The
-    /// replica then asks its leader for a new one.
+    /// Returns a partition's current snapshot, or nil if it is missing or corrupt. The replica
+    /// then asks its leader for a new one.
     func usableSnapshot(of partition: PartitionID) throws -> RaftSnapshot? {
-        let snapshot = try ignoringCorruption { try RaftSnapshotStore(logStore).current(partition) }
-        return snapshot?.layout == settings.layout ? snapshot : nil
+        try ignoringCorruption { try RaftSnapshotStore(logStore).current(partition) }
     }
 
     /// Loads the rows of each data partition whose log alone cannot bring its rows up to date.
@@ -37,7 +34,7 @@ extension Node {
     /// it as lost.
     ///
     /// - Parameter usesThreads: Whether to load several partitions at once.
-    /// - Throws: `UnknownSnapshotLayout`, before any row is changed.
+    /// - Throws: `UnsupportedFormat`, before any row is changed.
     func loadRowsFromSnapshots(usesThreads: Bool, _ progress: (String) -> Void) throws {
         let partitions = try map.all.filter(needsRowsFromSnapshot)
         guard !partitions.isEmpty else { return }
@@ -52,22 +49,21 @@ extension Node {
 
     private func needsRowsFromSnapshot(_ partition: PartitionID) throws -> Bool {
         let store = RaftSnapshotStore(logStore)
-        guard let snapshot = try ignoringCorruption({ try store.current(partition) }) else {
-            return false
+        let found = try ignoringCorruption {
+            try store.checkFormat(of: partition, against: layout)
+            return try store.current(partition)
         }
-        var recovery = LogRecovery(log: logStore, rows: stateStore, watermark: nil)
-        recovery.layout = settings.layout
+        guard let snapshot = found else { return false }
+        var recovery = LogRecovery(
+            log: logStore,
+            rows: stateStore,
+            watermark: nil,
+            release: settings.release
+        )
         recovery.settings.recoveryEntries = 1
         let applied = try recovery.applied(partition)
         guard applied < snapshot.index else { return false }
-        let isBehindLog = try applied < recovery.recover(partition).log.base.index
-        if snapshot.layout == settings.layout { return isBehindLog || applied == .zero }
-        guard isBehindLog else { return false }
-        throw UnknownSnapshotLayout(
-            partition: partition,
-            layout: snapshot.layout,
-            expected: settings.layout
-        )
+        return try applied == .zero || applied < recovery.recover(partition).log.base.index
     }
 
     /// Replaces the rows in `space` with those of the partition's current snapshot. Does nothing if
@@ -84,7 +80,7 @@ extension Node {
             guard isIntact == true else { return }
         }
         let isLoaded = try ignoringCorruption {
-            try store.load(snapshot, into: space, of: stateStore)
+            try store.load(snapshot, into: space, of: stateStore, as: layout)
             return true
         }
         guard isLoaded == nil else { return }

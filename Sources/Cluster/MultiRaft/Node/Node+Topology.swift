@@ -1,7 +1,7 @@
 package import Homeserver
 import KeyValue
 import Keyspace
-import Primitives
+package import Primitives
 import Projections
 
 /// The locations of nodes and partitions.
@@ -9,12 +9,21 @@ extension Node {
     /// The topology according to this node's replica of the control partition. It is cached, so it
     /// is cheap and available without a quorum.
     package var topology: Topology { shared.topology }
+
+    /// The release that this node runs.
+    package var release: Release { settings.release }
+
+    /// The cluster's feature level according to this node's replica of the control partition. It
+    /// is cached, and can be lower than the true level while that replica is behind.
+    package var featureLevel: FeatureLevel { shared.featureLevel }
 }
 
 extension NodeShared {
-    /// Updates the cached topology. If the control partition is unreadable, the previous value
-    /// remains, and the scheduler reports the fault when it reads the same rows.
+    /// Updates the cached topology and feature level. If the control partition is unreadable, the
+    /// previous values remain, and the scheduler reports the fault when it reads the same rows.
     func readTopology(from store: any KeyValueReader, _ map: PartitionMap) {
-        if let found = try? StateReader(spaces[.control], store).topology(map) { topology = found }
+        let control = StateReader(spaces[.control], store)
+        if let found = try? control.topology(map) { topology = found }
+        if let found = try? control.featureLevel() { raiseFeatureLevel(to: found) }
     }
 }

@@ -103,6 +103,7 @@ package final class Node<Store: KeyValueStore>: Sendable {
         let shared = NodeShared(entropy: entropy)
         self.shared = shared
         shared.topology = Topology(map)
+        shared.raiseFeatureLevel(to: settings.release.levels.lowerBound)
         self.time = time
         self.writeWatermark = writeWatermark
         self.send = send
@@ -423,9 +424,13 @@ package final class Node<Store: KeyValueStore>: Sendable {
     ) throws -> (
         logs: [PartitionID: RecoveredLog], findings: [LogFinding], awaited: AwaitedReplicas
     ) {
-        var recovery = LogRecovery(log: logStore, rows: stateStore, watermark: watermark)
+        var recovery = LogRecovery(
+            log: logStore,
+            rows: stateStore,
+            watermark: watermark,
+            release: settings.release
+        )
         recovery.settings.cacheBytesMax = NodeBounds.logCacheBytes
-        recovery.layout = settings.layout
         var logs: [PartitionID: RecoveredLog] = [:]
         var findings: [LogFinding] = []
         var lost: [LogFinding] = []
@@ -468,10 +473,10 @@ package final class Node<Store: KeyValueStore>: Sendable {
 
     /// Bootstraps a single-node cluster at the first start. Other nodes can join it later.
     private func bootstrapCluster(_ logs: inout [PartitionID: RecoveredLog]) throws {
-        let clock = HybridTimestamp(time.wall())
         var bootstrap = Bootstrap(
             ClusterID(bytes: keys.ring.clusterID),
-            clock: clock
+            clock: HybridTimestamp(time.wall()),
+            level: settings.release.levels.upperBound
         )
         for partition in logs.keys.sorted() {
             try bootstrap.begin(&logs[partition]!.log)
@@ -490,6 +495,7 @@ package final class Node<Store: KeyValueStore>: Sendable {
             server: ServerName(trusted: serverName)
         )
         maker.limits = settings.accounts
+        maker.layout = settings.layout
         maker.commandObserver = { [shared] in shared.runningCommand = $0 }
         maker.hasPeers = !settings.peers.isEmpty
         maker.raft.usesStoreLiveness = true

@@ -8,9 +8,14 @@ package struct NodeSettings: Sendable {
     package var serverName: String
     package var partitions: Int
     package var scheduler = SchedulerSettings()
+    /// The release that this node runs.
+    package var release: Release {
+        get { scheduler.release }
+        set { scheduler.release = newValue }
+    }
     package var accounts = AccountLimits()
-    /// The state store layout. Partitions whose rows have another layout are replayed at startup.
-    package var layout = RowLayout.current
+    /// The state store layout. Partitions whose rows have another layout are rebuilt at startup.
+    package var layout: RowLayout { release.layout }
     /// The node's ID in the cluster. A stored ID takes precedence.
     package var node = NodeID(1)
     /// The other nodes to contact until the state store lists any. A node with no peers and empty

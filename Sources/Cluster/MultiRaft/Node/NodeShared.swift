@@ -52,6 +52,7 @@ final class NodeShared: Sendable {
     private let running = Mutex<Command?>(nil)
     private let history = Mutex<Timeline?>(nil)
     private let locations = Mutex(Topology.none)
+    private let level = Atomic(FeatureLevel.first.raw)
     let leases = RowSpaceLeases()
 
     init(entropy: @escaping @Sendable (Int) -> [UInt8]) { random = entropy }
@@ -145,6 +146,12 @@ final class NodeShared: Sendable {
     var topology: Topology {
         get { locations.withLock { $0 } }
         set { locations.withLock { $0 = newValue } }
+    }
+
+    var featureLevel: FeatureLevel { FeatureLevel(level.load(ordering: .acquiring)) }
+
+    func raiseFeatureLevel(to found: FeatureLevel) {
+        level.max(found.raw, ordering: .acquiringAndReleasing)
     }
 
     func setTimeline(_ timeline: Timeline) { history.withLock { $0 = timeline } }

@@ -68,9 +68,7 @@ extension Node {
     }
 
     private var stored: LogRecovery<Store, Store> {
-        var recovery = LogRecovery(log: logStore, rows: stateStore, watermark: nil)
-        recovery.layout = settings.layout
-        return recovery
+        LogRecovery(log: logStore, rows: stateStore, watermark: nil, release: settings.release)
     }
 
     /// Returns the applied index of a partition, even if it is out of service. The partition's log

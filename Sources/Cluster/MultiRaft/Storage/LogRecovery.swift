@@ -17,9 +17,15 @@ package struct LogRecovery<Log: KeyValueReader, Rows: KeyValueReader>: Sendable 
     package let watermark: DurabilityWatermark?
     package var settings = MessageLogSettings()
     /// The state store layout. Rows with another layout are treated as absent.
-    package var layout = RowLayout.current
+    package let layout: RowLayout
 
-    package init(log: Log, rows: Rows, watermark: DurabilityWatermark?) {
+    package init(
+        log: Log,
+        rows: Rows,
+        watermark: DurabilityWatermark?,
+        release: Release = .current
+    ) {
+        layout = release.layout
         self.log = log
         self.rows = rows
         self.watermark = watermark

@@ -95,7 +95,7 @@ extension TransferThread {
                     shared.leases.retire(replaced)
                     // If a crash loses this write, startup loads the snapshot again.
                     var generations = try RowGenerations(of: space.partition, in: state)
-                    generations.complete(space.generation, as: snapshot.layout)
+                    generations.complete(space.generation, as: loaded.layout)
                     var batch = WriteBatch()
                     batch.put(
                         RowGenerations.key(of: space.partition),

@@ -37,6 +37,8 @@ final class RowSpaceLeases: Sendable {
     private let registry = Registry()
     private let currentPin = Mutex(ReaderPin())
     private let generations = Mutex(())
+    /// Whether startup found rows of another layout whose deletion has not been requested yet.
+    let hasOtherLayouts = Atomic(false)
 
     var readerPin: ReaderPin { currentPin.withLock { $0 } }
 

@@ -154,20 +154,14 @@ struct SnapshotReceiver<Store: KeyValueStore> {
         guard var snapshot = try? RaftSnapshot(versioned: description[...]),
             snapshot.digest == offer.digest, snapshot.partition == partition
         else { return false }
-        guard snapshot.layout == node.settings.layout else {
-            throw TransferFailure(
-                description:
-                    "the snapshot has row layout \(snapshot.layout), but this node has layout "
-                    + "\(node.settings.layout); run the same release on all nodes"
-            )
-        }
+        try snapshot.checkLayout(against: node.layout)
         // The digest does not cover the chain hash, which must be the leader's.
         snapshot.tail = offer.tail
         let lease = try node.beginIncompleteGeneration(of: partition)
         loading[partition] = Loading(
             snapshot: snapshot,
             lease: lease,
-            loader: RaftSnapshotLoader(into: lease.space)
+            loader: try RaftSnapshotLoader(snapshot, into: lease.space, as: node.layout)
         )
         downloads[partition]?.expect(chunkCount: snapshot.chunks.count)
         node.transfers.record(.downloading(byteCount: snapshot.byteCount), in: partition)
@@ -224,13 +218,14 @@ struct SnapshotReceiver<Store: KeyValueStore> {
         try node.logStore.write(batch, sync: false)
     }
 
-    /// Runs `body`. An error ends only this partition's download, unless a store has failed.
+    /// Runs `body`. An error ends only this partition's download, unless a store has failed or
+    /// the snapshot needs a newer release.
     private mutating func isolatingFailures(
         of partition: PartitionID,
         _ body: (inout Self) throws -> Void
     ) throws {
         do { try body(&self) } catch {
-            if error is StoreError { throw error }
+            if error is StoreError || error is UnsupportedFormat { throw error }
             node.transfers.record(.failed(reason: "\(error)"), in: partition)
             pausedUntil[partition] = node.time.monotonic().adding(
                 milliseconds: Self.pauseMilliseconds

@@ -27,6 +27,13 @@ package struct ForwardedRequest: Versioned {
         self.content = content
     }
 
+    package var requiredLevel: FeatureLevel {
+        switch content {
+        case .command(let command): command.action.requiredLevel
+        case .receipts(let receipts): receipts.requiredLevel
+        }
+    }
+
     package func encode(into writer: inout ByteWriter) {
         writer.u16(partition.raw)
         writer.u64(clock.raw)

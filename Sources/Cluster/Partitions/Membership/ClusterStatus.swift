@@ -20,6 +20,9 @@ package struct ClusterStatus: Hashable, Sendable {
         /// The number of committed entries that the node is known to lack, or `nil` if it has not
         /// reported.
         package var behind: UInt64?
+        /// The number of the node's replicas that are missing, out of service, or too far behind
+        /// to take over a leadership.
+        package var laggingReplicas = 0
         /// The disk space that the node reports.
         package var space = StorageSpace.enough
         /// The network round-trip time from this node, or `nil` for this node itself and for a node
@@ -119,6 +122,7 @@ extension ReplicaScheduler {
         var nodes: [NodeID: ClusterStatus.Node] = [:]
         var groups: [ClusterStatus.Group] = []
         var behind: [NodeID: UInt64] = [:]
+        var lagging: [NodeID: Int] = [:]
         func node(_ id: NodeID) -> ClusterStatus.Node {
             let silent = membership.lastContact[id].map { tick - $0 }
             return nodes[id] ?? ClusterStatus.Node(id: id, silentTicks: silent)
@@ -127,10 +131,10 @@ extension ReplicaScheduler {
             let found = with(id) { replica in
                 (
                     replica.raft.id, replica.raft.configuration, replica.raft.leader,
-                    replica.raft.commitIndex
+                    replica.raft.commitIndex, replica.applied
                 )
             }
-            guard let (here, members, leader, commit) = found else { continue }
+            guard let (here, members, leader, commit, applied) = found else { continue }
             own = here.node
             for member in members.members {
                 nodes[member.node] = node(member.node)
@@ -164,10 +168,23 @@ extension ReplicaScheduler {
             group.committed = reportedCommits.reduce(commit, max)
             group.leader = leader == .none ? nil : leader.node
             groups.append(group)
+            func isCurrent(_ applied: LogIndex) -> Bool {
+                applied.raw + Self.unappliedEntriesMax >= group.committed.raw
+            }
+            if !isCurrent(applied) { lagging[here.node, default: 0] += 1 }
+            for peer in peerTracker.nodes {
+                let heartbeat = peerTracker.lastHeartbeats[peer]?.first {
+                    $0.partition == id && $0.state != .gone
+                }
+                if heartbeat.map({ isCurrent($0.closed.index) }) != true {
+                    lagging[peer, default: 0] += 1
+                }
+            }
         }
         guard let own = own ?? membership.awaited.values.first?.replica.node else { return nil }
         for peer in membership.peers { nodes[peer] = node(peer) }
         for (id, records) in behind { nodes[id]?.behind = records }
+        for (id, count) in lagging { nodes[id]?.laggingReplicas = count }
         for (id, space) in peerTracker.spaces { nodes[id]?.space = space }
         for id in peerTracker.ended.union(peerTracker.stopping) { nodes[id]?.hasEnded = true }
         for grant in peerTracker.support?.received ?? [] where reaches(grant.by) {
@@ -178,6 +195,7 @@ extension ReplicaScheduler {
         var this = node(own)
         this.unreached = unreached(by: own)
         this.silentTicks = 0
+        this.laggingReplicas += membership.awaited.count
         this.space = space
         nodes[own] = this
         var status = ClusterStatus(

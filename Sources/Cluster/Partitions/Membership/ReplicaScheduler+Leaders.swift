@@ -33,7 +33,7 @@ extension ReplicaScheduler {
     /// until it times out.
     private static var transferCooldownTicks: UInt64 { 300 }
     /// A voter that has more entries than this to apply would keep clients waiting as the leader.
-    private static var unappliedEntriesMax: UInt64 { 1_000 }
+    static var unappliedEntriesMax: UInt64 { 1_000 }
 
     /// Starts the leadership transfers that are due. Call it once per `memberTicks`.
     mutating func moveLeaders(_ reading: ClockReading) {

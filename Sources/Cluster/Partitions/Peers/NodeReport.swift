@@ -25,6 +25,8 @@ package struct NodeReport: PeerPayload {
     package var roundTripMilliseconds: [NodeID: UInt32] = [:]
     /// The requests that the sender has served in the current bucket of the usage history.
     package var usage = NodeUsage(bucket: 0)
+    /// The sender's feature levels and its part in an upgrade.
+    package var upgrade = UpgradeReport(levels: .first ... .first, recordedLevel: .first)
 
     package init(version: String, startedAt: WallTime, sentAt: WallTime) {
         (self.version, self.startedAt, self.sentAt) = (version, startedAt, sentAt)
@@ -45,6 +47,7 @@ package struct NodeReport: PeerPayload {
             writer.u32(milliseconds)
         }
         usage.encode(into: &writer)
+        upgrade.encode(into: &writer)
     }
 
     package init(from reader: inout ByteReader) throws(DecodeError) {
@@ -69,5 +72,6 @@ package struct NodeReport: PeerPayload {
             roundTripMilliseconds[node] = try reader.u32()
         }
         usage = try NodeUsage(from: &reader)
+        upgrade = try UpgradeReport(from: &reader)
     }
 }

@@ -15,6 +15,8 @@ package struct PeerRequest: PeerPayload {
         self.request = request
     }
 
+    package var requiredLevel: FeatureLevel { request.requiredLevel }
+
     package func encode(into writer: inout ByteWriter) {
         writer.u32(from.raw)
         writer.u64(number)
@@ -43,6 +45,8 @@ package struct PeerOutcome: PeerPayload {
         self.number = number
         self.outcome = outcome
     }
+
+    package var requiredLevel: FeatureLevel { outcome.requiredLevel }
 
     package func encode(into writer: inout ByteWriter) {
         writer.u16(partition.raw)

@@ -55,6 +55,31 @@ package struct ApplyInput: Sendable {
         }
     }
 
+    /// Decodes an intact log entry for a node that runs `release`.
+    ///
+    /// The cluster's feature level is irrelevant here: a data partition can commit an entry of a
+    /// new level before this node's control partition has applied that level.
+    ///
+    /// - Throws: `UnsupportedFormat` if the entry needs a later release, and `DecodeError` if it is
+    ///   malformed.
+    package init(_ record: LogEntry, of partition: PartitionID, for release: Release) throws {
+        do throws(DecodeError) {
+            try self.init(record)
+            #if TEST_FEATURE_LEVEL
+            // A test build can decode facts that the release it imitates does not know.
+            if let fact = facts.first(where: { $0.requiredLevel > release.levels.upperBound }) {
+                throw .unknownKind(UInt64(type(of: fact.payload).kind))
+            }
+            #endif
+        } catch { throw error.classified(record.index, of: partition) }
+        for case .featureLevelSet(let fact) in facts where fact.level > release.levels.upperBound {
+            throw UnsupportedFormat(
+                "Log entry \(index) of partition \(partition) raises the cluster to feature level "
+                    + "\(fact.level), which release \(release.version) does not support"
+            )
+        }
+    }
+
     /// The replica group that this entry defines if it is the first of a log.
     var firstGroup: ReplicaGroup? {
         get throws(DecodeError) {
@@ -62,6 +87,14 @@ package struct ApplyInput: Sendable {
             guard case .keyLogBegun(let begun)? = facts.first else { return nil }
             return try ReplicaGroup(decoding: begun.group)
         }
+    }
+}
+
+extension DecodeError {
+    /// Returns an `UnsupportedFormat` if a log entry has an unknown kind or version, and otherwise
+    /// this error.
+    fileprivate func classified(_ index: LogIndex, of partition: PartitionID) -> any Error {
+        UnsupportedFormat(self, in: "Log entry \(index) of partition \(partition)") ?? self
     }
 }
 
@@ -103,6 +136,14 @@ extension LogEntry {
         case .change, .changes: true
         case .facts: body.isEmpty
         case .timelineStarted, .lost, .lossAccepted: false
+        }
+    }
+
+    /// Converts a Raft entry like `init(_:after:)`, but throws `UnsupportedFormat` if its envelope
+    /// has an unknown kind or version.
+    init(_ entry: Entry, of partition: PartitionID, after previous: HybridTimestamp) throws {
+        do throws(DecodeError) { try self.init(entry, after: previous) } catch {
+            throw error.classified(entry.index, of: partition)
         }
     }
 

@@ -1,3 +1,4 @@
+import Homeserver
 package import KeyValue
 package import MessageLog
 package import Primitives
@@ -12,16 +13,20 @@ package struct Bootstrap: Sendable {
 
     package let timeline: Timeline
     package let clock: HybridTimestamp
+    private let level: FeatureLevel
     package private(set) var rows = WriteBatch()
     /// The durability watermarks that apply once `rows` are on disk.
     package private(set) var watermarks: [WatermarkEntry] = []
 
-    package init(_ cluster: ClusterID, clock: HybridTimestamp) {
+    /// - Parameter level: The feature level at which the cluster starts.
+    package init(_ cluster: ClusterID, clock: HybridTimestamp, level: FeatureLevel = .first) {
         timeline = Timeline(cluster: cluster, number: 1)
         self.clock = clock
+        self.level = level
     }
 
-    /// Writes the first entry of an empty log.
+    /// Writes the first entry of an empty log. In the control partition, a second entry records
+    /// any feature level above the first.
     ///
     /// - Parameter replica: The replica that owns the log.
     /// - Parameter voters: The partition's initial voters.
@@ -34,22 +39,17 @@ package struct Bootstrap: Sendable {
         let begun = TimelineBegun(
             ReplicaGroup(timeline, members: VoterConfiguration(voters: voters))
         )
-        let first = LogIndex(1)
+        var contents: [(kind: RecordKind, body: [UInt8])] = [(.timelineStarted, begun.encoded)]
+        if log.partition == .control, level > .first {
+            contents.append((.facts, EntryBody.encode([.featureLevelSet(FeatureLevelSet(level))])))
+        }
+        let entries = zip(UInt64(1)..., contents).map {
+            LogEntry(term: Term(1), index: LogIndex($0), kind: $1.kind, clock: clock, body: $1.body)
+        }
         // No leader was elected in this term. The first leader is elected in the next one.
-        log.noteCommitted(first)
+        log.noteCommitted(LogIndex(UInt64(entries.count)))
         log.setHardState(term: Term(1), vote: .none, replica: replica, into: &rows)
-        try log.append(
-            [
-                LogEntry(
-                    term: Term(1),
-                    index: first,
-                    kind: .timelineStarted,
-                    clock: clock,
-                    body: begun.encoded
-                )
-            ],
-            into: &rows
-        )
+        try log.append(entries, into: &rows)
         watermarks.append(log.watermarkEntry)
     }
 }

@@ -130,12 +130,8 @@ extension PartitionReplica {
     }
 
     private func decode(_ entry: Entry) throws -> ApplyInput {
-        do throws(DecodeError) {
-            return try ApplyInput(LogEntry(entry, after: projector.applied?.clock ?? .zero))
-        } catch {
-            guard entry.kind != .normal else { throw error }
-            throw UnreadableChange(partition: id, index: entry.index, reason: error)
-        }
+        let record = try LogEntry(entry, of: id, after: projector.applied?.clock ?? .zero)
+        return try ApplyInput(record, of: id, for: release)
     }
 
     private mutating func settle(

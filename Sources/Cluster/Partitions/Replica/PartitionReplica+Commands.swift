@@ -173,6 +173,11 @@ extension PartitionReplica {
         into output: inout SchedulerOutput
     ) throws {
         let facts = proposal.facts
+        if let fact = facts.first(where: { $0.requiredLevel > featureLevel }) {
+            try discardSpeculativeState()
+            let error = MatrixError.needsFinalization(fact.requiredLevel, at: featureLevel)
+            return refuse(proposal, .rejected(error), &output)
+        }
         // An entry with more facts could not be decoded. This can happen for an account in tens of
         // thousands of rooms.
         guard facts.count <= EntryBody.factsMax else {

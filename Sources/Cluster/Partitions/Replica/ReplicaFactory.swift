@@ -18,6 +18,8 @@ package struct ReplicaFactory: Sendable {
     package var keys: any KeyReader
     package var server: ServerName
     package var limits = AccountLimits()
+    /// The layout of the rows.
+    package var layout = RowLayout.current
     /// Whether the cluster had other nodes, as far as this node last knew.
     package var hasPeers = false
     /// The Raft settings of every replica, apart from the ID and the seed.
@@ -63,7 +65,7 @@ package struct ReplicaFactory: Sendable {
             id: log.partition,
             raft: node,
             decider: decider(in: space, random: random),
-            projector: Projector(space: space, store: rows, applied: applied),
+            projector: Projector(space: space, store: rows, applied: applied, layout: layout),
             clock: HybridClock(last: max(applied.clock, log.tail.clock)),
             applied: applied.index,
             membersKnownFrom: hasPeers ? log.lastIndex : .zero

@@ -39,7 +39,7 @@ package struct ReplicaLog: LogReader, Sendable {
         } catch {
             switch error {
             case .compacted: throw .compacted
-            case .corrupt(_, let index, _): throw .faulty(index)
+            case .corrupt(_, let index, _), .unsupported(_, let index, _): throw .faulty(index)
             case .beyondEnd, .refused, .store: throw .faulty(range.lowerBound)
             }
         }
@@ -126,7 +126,7 @@ package struct ReplicaLog: LogReader, Sendable {
         var records: [LogEntry] = []
         records.reserveCapacity(task.entries.count)
         for entry in task.entries {
-            let record = try LogEntry(entry, after: clock)
+            let record = try LogEntry(entry, of: log.partition, after: clock)
             clock = record.clock
             records.append(record)
         }

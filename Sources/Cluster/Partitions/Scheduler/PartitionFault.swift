@@ -21,6 +21,8 @@ package struct PartitionFault: Error, Sendable, CustomStringConvertible {
         guard isShared || !Self.isVital(partition) else { return nil }
         switch cause {
         case is StoreError, LogError.store(_): return nil
+        // A replacement would receive the same data, so the node must stop instead.
+        case is UnsupportedFormat, LogError.unsupported(_, _, _): return nil
         // The leader knows of more entries in this log than it contains.
         case StepError.logLost(commit: _, lastIndex: _): break
         // Any other invalid message implies nothing about the local data.

@@ -90,11 +90,16 @@ extension ReplicaScheduler {
         guard let lead = lead(of: target) else { return }
         for outgoing in with(source, { $0.outbox.dispatch(to: target, atMost: most) }) ?? [] {
             var reader = ByteReader(outgoing.fact)
+            let fact: Fact
+            do throws(DecodeError) { fact = try Fact(from: &reader) } catch {
+                let subject = "A message in the outbox of partition \(source)"
+                throw UnsupportedFormat(error, in: subject) ?? error
+            }
             let message = DeliverMessage(
                 source: source,
                 sequence: outgoing.sequence,
                 after: outgoing.after,
-                message: try Fact(from: &reader)
+                message: fact
             )
             let command = Command(
                 id: CommandID(high: UInt64(source.raw), low: outgoing.sequence),

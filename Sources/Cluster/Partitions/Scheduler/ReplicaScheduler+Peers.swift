@@ -145,6 +145,13 @@ extension ReplicaScheduler {
         _ output: inout SchedulerOutput
     ) throws {
         let request = peerRequest.request
+        let level = request.requiredLevel
+        #if TEST_FEATURE_LEVEL
+        // The release that this build imitates could not decode the request, and would drop it.
+        guard level <= settings.release.levels.upperBound else { return }
+        #endif
+        // The sender has checked the level, which the local control partition may not show yet.
+        raiseFeatureLevel(to: level)
         let partition = request.partition
         let token = numbers.take()
         requests.addInbound(

@@ -51,6 +51,8 @@ package struct ReplicaScheduler: Sendable {
     private var settled = HybridTimestamp.zero
     var peerTracker = PeerTracker()
     var snapshots = SnapshotCoordinator()
+    /// The highest feature level that the cluster is known to have reached.
+    package internal(set) var featureLevel: FeatureLevel
 
     /// - Parameter floor: The node's stored clock floor.
     /// - Parameter numbers: The tokens under which other nodes respond. No other scheduler or boot
@@ -63,6 +65,10 @@ package struct ReplicaScheduler: Sendable {
     ) {
         snapshots.stores = snapshotStores
         self.settings = settings
+        featureLevel = settings.release.levels.lowerBound
+        #if PLANTED_BUGS
+        if PlantedBug.levelAssumed.isActive { featureLevel = settings.release.levels.upperBound }
+        #endif
         self.numbers = numbers
         self.floor = ClockFloorTracker(floor)
         knownTime = KnownTime(floor: floor)
@@ -76,7 +82,8 @@ package struct ReplicaScheduler: Sendable {
     package mutating func add(_ replica: PartitionReplica) {
         touched.insert(replica.id)
         replicas.add(replica, as: replica.id)
-        with(replica.id) { [acceptsProposals, space, snapshots] in
+        with(replica.id) { [acceptsProposals, space, snapshots, settings, featureLevel] in
+            ($0.release, $0.featureLevel) = (settings.release, featureLevel)
             if $0.id.hasRaftSnapshots { $0.snapshotLayout = snapshots.stores?.layout }
             $0.raft.acceptsProposals = acceptsProposals
             $0.decider.space = space
@@ -121,7 +128,8 @@ package struct ReplicaScheduler: Sendable {
     /// Runs one iteration. The rows of the previous iteration must have been written.
     ///
     /// - Parameter entropy: 32 fresh random bytes.
-    /// - Throws: Only if the node must stop because its log or state store cannot be trusted.
+    /// - Throws: Only if the node must stop because its log or state store cannot be trusted,
+    ///   or contains an `UnsupportedFormat`.
     package mutating func run(
         _ inputs: [SchedulerInput],
         now: WallTime,
@@ -131,6 +139,7 @@ package struct ReplicaScheduler: Sendable {
         var reading = ClockReading(wallTime: now, tick: tick, entropy: entropy)
         correctTime(&reading)
         membership.seconds = UInt32(truncatingIfNeeded: now.milliseconds / 1_000)
+        try readFeatureLevel()
         let written = unwritten
         unwritten.removeAll(keepingCapacity: true)
         if written.contains(.keys) { carryClockOfKeys() }
@@ -301,6 +310,11 @@ package struct ReplicaScheduler: Sendable {
     ) throws {
         switch input {
         case .command(let partition, let command, let clock, let token):
+            let level = command.action.requiredLevel
+            guard level <= featureLevel else {
+                let error = MatrixError.needsFinalization(level, at: featureLevel)
+                return output.responses.append(.command(token: token, .rejected(error)))
+            }
             guard replicas.contains(partition) else {
                 if !forward(.command(command), to: partition, after: clock, token, &output) {
                     output.responses.append(.command(token: token, outcomeWithout(partition)))
@@ -548,9 +562,10 @@ package struct ReplicaScheduler: Sendable {
                 }
                 replica.campaignIfDue()
             }
-            // If other nodes hold the partition, the entry is fetched from them instead.
-            if let index = replica.raft.faultAt, replica.isAlone {
-                throw UnappliableEntry(partition: id, index: index)
+            if let index = replica.raft.faultAt {
+                try replica.checkFormat(ofUnreadable: index)
+                // If other nodes hold the partition, the entry is fetched from them instead.
+                if replica.isAlone { throw UnappliableEntry(partition: id, index: index) }
             }
             replica.releaseReads(&output)
             replica.releaseRepeats(reading, &output)

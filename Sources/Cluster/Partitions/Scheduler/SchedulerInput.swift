@@ -135,14 +135,6 @@ package struct UnappliableEntry: Error, Sendable {
     package var index: LogIndex
 }
 
-/// The error thrown for a membership change that this release cannot decode. Other replicas may
-/// have applied it, so skipping it would make this replica count a different quorum.
-package struct UnreadableChange: Error, Sendable {
-    package var partition: PartitionID
-    package var index: LogIndex
-    package var reason: DecodeError
-}
-
 /// The scheduler's response to a command or a read.
 package enum SchedulerResponse: Sendable {
     case command(token: UInt64, CommandOutcome)

@@ -1,6 +1,10 @@
+package import Primitives
+
 /// The limits and timeouts of the `ReplicaScheduler`. Ticks are Raft ticks, of which there are ten
 /// a second.
 package struct SchedulerSettings: Sendable {
+    /// The release that this node runs.
+    package var release = Release.current
     /// A partition requests more keys when it has fewer IDs left than this.
     package var keysLow: UInt64 = 32
     package var keyBlock = 64

@@ -4,7 +4,7 @@ package import Keyspace
 import MatrixModel
 import MessageLog
 package import Primitives
-import Projections
+package import Projections
 import Raft
 package import RaftSnapshots
 
@@ -26,6 +26,9 @@ package final class LoadedSnapshot: Sendable {
     /// A reference that prevents the deletion of the rows.
     private let lease: any Sendable
 
+    /// The layout of the rows in `space`, which can be newer than that of the snapshot.
+    package var layout: RowLayout { projector.layout }
+
     /// Reads the position and the members from the rows in `space`.
     package init(
         _ snapshot: RaftSnapshot,
@@ -45,7 +48,12 @@ package final class LoadedSnapshot: Sendable {
         self.lease = lease
         members = try ReplicaGroup(decoding: group.group).members
         decider = factory.decider(in: space, random: RandomStream(seed: seed))
-        projector = Projector(space: space, store: factory.rows, applied: applied)
+        projector = Projector(
+            space: space,
+            store: factory.rows,
+            applied: applied,
+            layout: factory.layout
+        )
         // The role cache cannot read these itself, because the partition may be out of service.
         var changes = [Change.partitionReplaced(space.partition)]
         try rows.accounts { user, account in

@@ -17,6 +17,9 @@ import RaftSnapshots
 ///
 /// Nothing about an unfinished snapshot is stored. A replica that restarts reports that it missed
 /// the snapshot, and the leader proposes a new one.
+///
+/// No snapshot begins while the nodes have different row layouts, or before the upgrade to a new
+/// layout is finalized. A replica ignores a `SnapshotDue` entry of another layout.
 extension ReplicaScheduler {
     /// The interval between passes over all replicas when nothing happens (200 ms).
     private static var passTicks: UInt64 { 2 }
@@ -26,6 +29,10 @@ extension ReplicaScheduler {
     private static var reportLifetimeTicks: UInt64 { 30 }
 
     var dataPartitions: [PartitionID] { partitions.filter(\.hasRaftSnapshots) }
+
+    /// Whether the previous release could not read a snapshot of this node's rows. A rollback then
+    /// needs the current snapshots and the logs after them.
+    var snapshotsPaused: Bool { snapshots.stores?.layout.level ?? .first > featureLevel }
 
     /// Starts to write the snapshot for which `cut` ended a batch of rows.
     ///
@@ -188,9 +195,10 @@ extension ReplicaScheduler {
             \.report.replicas
         )
         let ids = dataPartitions
-        // A node with another layout could neither take nor install the snapshot.
+        // A node with another layout could not take the snapshot.
         var mayStart =
-            space != .critical && known.allSatisfy { $0.report.layout == layout }
+            space != .critical && !snapshotsPaused
+            && known.allSatisfy { $0.report.layout == layout }
             && !own.values.contains { $0.progress == .writing }
             && with(snapshots.lastStarted) { $0.awaitsSnapshotEntry } != true
         let last = snapshots.lastStarted

@@ -40,7 +40,7 @@ extension ReplicaScheduler {
                     && replica.snapshotIndex <= replica.visible
             } ?? false
         }
-        guard !pending.isEmpty else { return }
+        guard !pending.isEmpty, !snapshotsPaused else { return }
         // A control partition that is behind may not know of a target yet.
         let hasNoTargets =
             try isServing(.control)

@@ -9,8 +9,15 @@ package struct JoinRequest: Hashable, Sendable {
     /// The advertised address of the new node. An empty host means the source address of the
     /// connection.
     package var address: PeerAddress
+    /// The feature levels at which the new node can run. Probes and seed queries need not set them.
+    package var levels: ClosedRange<FeatureLevel>
 
-    package init(secret: [UInt8], address: PeerAddress) {
+    package init(
+        secret: [UInt8],
+        address: PeerAddress,
+        levels: ClosedRange<FeatureLevel> = Release.current.levels
+    ) {
+        self.levels = levels
         self.secret = secret
         self.address = address
     }
@@ -21,6 +28,7 @@ package struct JoinRequest: Hashable, Sendable {
         writer.blob(secret)
         writer.string(address.host)
         writer.u16(address.port)
+        writer.featureLevels(levels)
         return Frame(kind: .join, body: writer.bytes)
     }
 
@@ -32,6 +40,7 @@ package struct JoinRequest: Hashable, Sendable {
             }
             secret = Array(try reader.blob())
             address = PeerAddress(host: try reader.string(), port: try reader.u16())
+            levels = try reader.featureLevels()
             try reader.expectEnd()
         } catch let failure as LinkFailure {
             throw failure
@@ -57,6 +66,8 @@ package struct JoinAcceptance: Hashable, Sendable {
     /// index.
     package var history: UInt64
     /// All nodes, including the new one.
+    /// The cluster's feature level, which the new node records in its data directory.
+    package var level: FeatureLevel
     package var peers: [NamedPeer]
     package var keyRing: KeyRingHandover
 
@@ -65,6 +76,7 @@ package struct JoinAcceptance: Hashable, Sendable {
         serverName: String,
         partitions: UInt16,
         history: UInt64,
+        level: FeatureLevel,
         peers: [NamedPeer],
         keyRing: KeyRingHandover
     ) {
@@ -72,6 +84,7 @@ package struct JoinAcceptance: Hashable, Sendable {
         self.serverName = serverName
         self.partitions = partitions
         self.history = history
+        self.level = level
         self.peers = peers
         self.keyRing = keyRing
     }
@@ -83,6 +96,7 @@ package struct JoinAcceptance: Hashable, Sendable {
         writer.string(serverName)
         writer.u16(partitions)
         writer.u64(history)
+        writer.u8(level.raw)
         writer.varint(peers.count)
         for peer in peers {
             writer.u32(peer.peer.node.raw)
@@ -102,6 +116,7 @@ package struct JoinAcceptance: Hashable, Sendable {
         serverName = try reader.string()
         partitions = try reader.u16()
         history = try reader.u64()
+        level = FeatureLevel(try reader.u8())
         peers = []
         for _ in 0..<(try reader.count(limit: Self.nodesMax)) {
             let node = NodeID(try reader.u32())

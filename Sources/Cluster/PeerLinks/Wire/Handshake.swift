@@ -17,7 +17,7 @@ package struct PeerAddress: Hashable, Sendable, CustomStringConvertible {
 package enum LinkProtocol {
     /// The protocol version, which must be equal on both nodes. Increment it when a frame changes.
     /// Messages are versioned separately.
-    package static let version: UInt16 = 8
+    package static let version: UInt16 = 9
 }
 
 /// The handshake request that a node sends first on an outbound connection. The TLS handshake

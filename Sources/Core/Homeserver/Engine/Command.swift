@@ -127,6 +127,7 @@ package struct Command: Hashable, Sendable {
         case admitNode(AdmitNode)
         case setPlacementPolicy(SetPlacementPolicy)
         case pauseLeaderBalancing(PauseLeaderBalancing)
+        case setFeatureLevel(SetFeatureLevel)
         // Retention
         case setRetentionPolicy(SetRetentionPolicy)
         case resumeExpiry(ResumeExpiry)
@@ -134,6 +135,9 @@ package struct Command: Hashable, Sendable {
         case sweepRows(SweepRows)
         // Log benchmark
         case appendRecord(AppendRecord)
+        #if TEST_FEATURE_LEVEL
+        case setTestMarker(SetTestMarker)
+        #endif
     }
 }
 
@@ -230,11 +234,15 @@ extension Command.Action {
         case .admitNode(let command): command
         case .setPlacementPolicy(let command): command
         case .pauseLeaderBalancing(let command): command
+        case .setFeatureLevel(let command): command
         case .setRetentionPolicy(let command): command
         case .resumeExpiry(let command): command
         case .expireEvents(let command): command
         case .sweepRows(let command): command
         case .appendRecord(let command): command
+        #if TEST_FEATURE_LEVEL
+        case .setTestMarker(let command): command
+        #endif
         }
     }
 
@@ -346,11 +354,15 @@ extension Command.Action {
             self = .setPlacementPolicy(try .read(version, from: &reader))
         case PauseLeaderBalancing.kind:
             self = .pauseLeaderBalancing(try .read(version, from: &reader))
+        case SetFeatureLevel.kind: self = .setFeatureLevel(try .read(version, from: &reader))
         case SetRetentionPolicy.kind: self = .setRetentionPolicy(try .read(version, from: &reader))
         case ResumeExpiry.kind: self = .resumeExpiry(try .read(version, from: &reader))
         case ExpireEvents.kind: self = .expireEvents(try .read(version, from: &reader))
         case SweepRows.kind: self = .sweepRows(try .read(version, from: &reader))
         case AppendRecord.kind: self = .appendRecord(try .read(version, from: &reader))
+        #if TEST_FEATURE_LEVEL
+        case SetTestMarker.kind: self = .setTestMarker(try .read(version, from: &reader))
+        #endif
         default: throw .unknownKind(UInt64(kind))
         }
     }
@@ -361,6 +373,16 @@ extension Command.Action {
         case .audited(let command): command.action.typeName
         case .confirmed(let command): command.action.typeName
         default: "\(type(of: payload))"
+        }
+    }
+
+    /// The lowest feature level at which the command may be decided or forwarded.
+    package var requiredLevel: FeatureLevel {
+        switch self {
+        case .sendEvent(let send): send.requiredLevel
+        case .audited(let command): max(command.requiredLevel, command.action.requiredLevel)
+        case .confirmed(let command): max(command.requiredLevel, command.action.requiredLevel)
+        default: payload.requiredLevel
         }
     }
 

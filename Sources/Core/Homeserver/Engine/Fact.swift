@@ -99,6 +99,7 @@ package enum Fact: Sendable, Hashable {
     case backupDrilled(BackupDrilled)
     case clusterRestored(ClusterRestored)
     case placementSet(PlacementSet)
+    case featureLevelSet(FeatureLevelSet)
     // Retention
     case retentionPolicySet(RetentionPolicySet)
     case expiryPauseSet(ExpiryPauseSet)
@@ -112,6 +113,9 @@ package enum Fact: Sendable, Hashable {
     case recordAppended(RecordAppended)
     // Command results
     case commandCompleted(CommandCompleted)
+    #if TEST_FEATURE_LEVEL
+    case testMarkerSet(TestMarkerSet)
+    #endif
 
     package var payload: any FactPayload {
         switch self {
@@ -200,6 +204,7 @@ package enum Fact: Sendable, Hashable {
         case .backupDrilled(let fact): fact
         case .clusterRestored(let fact): fact
         case .placementSet(let fact): fact
+        case .featureLevelSet(let fact): fact
         case .retentionPolicySet(let fact): fact
         case .expiryPauseSet(let fact): fact
         case .eventsExpired(let fact): fact
@@ -209,6 +214,19 @@ package enum Fact: Sendable, Hashable {
         case .snapshotSealed(let fact): fact
         case .recordAppended(let fact): fact
         case .commandCompleted(let fact): fact
+        #if TEST_FEATURE_LEVEL
+        case .testMarkerSet(let fact): fact
+        #endif
+        }
+    }
+
+    /// The lowest feature level at which the fact may be proposed.
+    package var requiredLevel: FeatureLevel {
+        // The most frequent facts avoid the cost of the existential.
+        switch self {
+        case .eventAppended(let fact): fact.requiredLevel
+        case .commandCompleted(let fact): fact.requiredLevel
+        default: payload.requiredLevel
         }
     }
 
@@ -312,6 +330,7 @@ package enum Fact: Sendable, Hashable {
         case BackupDrilled.kind: self = .backupDrilled(try read(version, &reader))
         case ClusterRestored.kind: self = .clusterRestored(try read(version, &reader))
         case PlacementSet.kind: self = .placementSet(try read(version, &reader))
+        case FeatureLevelSet.kind: self = .featureLevelSet(try read(version, &reader))
         case RetentionPolicySet.kind: self = .retentionPolicySet(try read(version, &reader))
         case ExpiryPauseSet.kind: self = .expiryPauseSet(try read(version, &reader))
         case EventsExpired.kind: self = .eventsExpired(try read(version, &reader))
@@ -321,6 +340,9 @@ package enum Fact: Sendable, Hashable {
         case SnapshotSealed.kind: self = .snapshotSealed(try read(version, &reader))
         case RecordAppended.kind: self = .recordAppended(try read(version, &reader))
         case CommandCompleted.kind: self = .commandCompleted(try read(version, &reader))
+        #if TEST_FEATURE_LEVEL
+        case TestMarkerSet.kind: self = .testMarkerSet(try read(version, &reader))
+        #endif
         default: throw .unknownKind(UInt64(kind))
         }
     }

@@ -10,6 +10,8 @@ package import Projections
 /// `FactPayload.apply`.
 package struct Projector: Sendable {
     package let keys: StateKeys
+    /// The layout of the rows that the projector writes.
+    package let layout: RowLayout
     /// The rows that are not yet written to the store.
     package internal(set) var batch = RowBatch()
     package private(set) var changes: [Change] = []
@@ -41,7 +43,13 @@ package struct Projector: Sendable {
     ///
     /// - Parameter applied: The last entry that the store reflects. An entry without its own clock
     ///   inherits the clock of the previous entry, even across a restart.
-    package init(space: RowSpace, store: any KeyValueReader, applied: AppliedRow? = nil) {
+    package init(
+        space: RowSpace,
+        store: any KeyValueReader,
+        applied: AppliedRow? = nil,
+        layout: RowLayout = .current
+    ) {
+        self.layout = layout
         self.store = store
         self.applied = applied
         keys = StateKeys(space)
@@ -91,7 +99,13 @@ package struct Projector: Sendable {
             if rooms.count > 16_384 { rooms.removeAll() }
             if threadCounts.count > 4_096 { threadCounts.removeAll() }
         }
+        #if TEST_FEATURE_LEVEL
+        var rows = batch.take()
+        layout.convert(&rows, from: .current)
+        return (rows, changes)
+        #else
         return (batch.take(), changes)
+        #endif
     }
 
     /// Records that all batches taken so far have been written to the store.

@@ -21,23 +21,24 @@ extension AdminCommands {
     func waiting<Value: Sendable>(
         _ body: @escaping @Sendable () async throws -> Value
     ) throws(AdminFailure) -> Value {
-        do {
-            return try gateway.waiting(body)
-        } catch let refusal as PermissionDenied {
-            throw .denied(refusal.reason)
-        } catch NodeError.unconfirmed {
-            throw Health.withoutQuorum
-        } catch let error as MatrixError {
+        do { return try gateway.waiting(body) } catch { throw failure(for: error) }
+    }
+
+    /// Converts an error of the gateway.
+    func failure(for error: any Error) -> AdminFailure {
+        switch error {
+        case let refusal as PermissionDenied: return .denied(refusal.reason)
+        case NodeError.unconfirmed: return Health.withoutQuorum
+        case let error as MatrixError:
             // Without a quorum, the usual advice to try again would not help.
             let lacksQuorum = error.status == 503 && health.lacksQuorum
-            guard !lacksQuorum else { throw Health.withoutQuorum }
+            guard !lacksQuorum else { return Health.withoutQuorum }
             let isFull = error == MatrixError.storageFull
-            throw AdminFailure(
+            return AdminFailure(
                 code: isFull ? "E-DISK-LOW" : error.code.rawValue,
                 message: error.message
             )
-        } catch {
-            throw AdminFailure(code: "E-ADMIN-UNKNOWN", message: "\(error)")
+        default: return AdminFailure(code: "E-ADMIN-UNKNOWN", message: "\(error)")
         }
     }
 

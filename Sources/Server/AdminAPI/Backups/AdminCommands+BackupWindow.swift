@@ -31,10 +31,14 @@ extension AdminCommands {
         let snapshot =
             settings.expiryIntervalSeconds + settings.snapshotIntervalSeconds
             + max(settings.backupDaySeconds / 24, Self.removalSlackMin)
-        return ContentRemoval(
+        var removal = ContentRemoval(
             fromNodesWithinSeconds: Int64(snapshot + settings.truncationWaitSeconds),
             fromTargetsWithinSeconds: Int64(snapshot) + Int64((window.removalTime + 999) / 1_000)
         )
+        if ClusterView(node: node, links: cluster).snapshotsPaused {
+            removal.delayedUntil = "the upgrade is finalized or rolled back"
+        }
+        return removal
     }
 
     /// Returns what a new backup window would delete, without changing anything.

@@ -7,7 +7,7 @@ import KeyValue
 import Media
 import MultiRaft
 package import NodeRuntime
-import Observability
+package import Observability
 import Partitions
 import Primitives
 package import Queries
@@ -29,7 +29,8 @@ package struct NodeStatusReporter: Sendable {
     let keyRings: ClusterKeyRingService
     let blobReplicator: BlobReplicator
     let providerSync: ProviderSync?
-    private let started = WallTime.now
+    let metrics: Metrics
+    let started = WallTime.now
 
     package init(
         configuration: Configuration,
@@ -44,7 +45,8 @@ package struct NodeStatusReporter: Sendable {
         health: Health,
         keyRings: ClusterKeyRingService,
         blobReplicator: BlobReplicator,
-        providerSync: ProviderSync?
+        providerSync: ProviderSync?,
+        metrics: Metrics
     ) {
         self.configuration = configuration
         self.node = node
@@ -59,6 +61,7 @@ package struct NodeStatusReporter: Sendable {
         self.keyRings = keyRings
         self.blobReplicator = blobReplicator
         self.providerSync = providerSync
+        self.metrics = metrics
     }
 
     func value() throws -> StatusResponse {

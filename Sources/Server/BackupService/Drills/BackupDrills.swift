@@ -229,7 +229,7 @@ package final class BackupDrills: Sendable {
                 while let item = try reader.next() {
                     try checkNotStopped()
                     switch item {
-                    case .raftSnapshot(let snapshot): rows.begin(snapshot)
+                    case .raftSnapshot(let snapshot): try rows.begin(snapshot)
                     case .raftSnapshotChunk(let partition, let number, let bytes):
                         try rows.load(chunk: number, bytes, of: partition)
                     case .records(let partition, let entries):

@@ -71,7 +71,12 @@ struct QuorumLossRecoverySource: RestoreSource {
         var snapshots: [PartitionID: SurvivingSnapshot] = [:]
         for partition in source.node.map.all {
             let rows = stored.reader(partition)
-            snapshots[partition] = try SurvivingSnapshot(of: partition, in: all, rows: rows)
+            snapshots[partition] = try SurvivingSnapshot(
+                of: partition,
+                in: all,
+                rows: rows,
+                layout: source.node.layout
+            )
         }
         let starts = snapshots.mapValues(\.snapshot.index)
         // A Raft snapshot contains only committed entries.

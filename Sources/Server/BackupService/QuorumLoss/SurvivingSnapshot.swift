@@ -20,7 +20,12 @@ struct SurvivingSnapshot {
     /// Reads and verifies the snapshot. Returns nil if the partition begins with its first entry.
     ///
     /// - Parameter rows: The partition in a view of the state store that is older than `cut`.
-    init?(of partition: PartitionID, in cut: LogCut<RocksView>, rows: StateReader) throws {
+    init?(
+        of partition: PartitionID,
+        in cut: LogCut<RocksView>,
+        rows: StateReader,
+        layout: RowLayout
+    ) throws {
         let end = try cut.end(of: partition).index
         do {
             if let stored = try cut.snapshot(of: partition) {
@@ -44,7 +49,7 @@ struct SurvivingSnapshot {
             chain: base.chain
         )
         // The description precedes the chunks, so the rows are encoded twice.
-        var first = RaftSnapshotWriter(rows.keys.space, in: rows.store, at: tail)
+        var first = RaftSnapshotWriter(rows.keys.space, in: rows.store, at: tail, layout: layout)
         writer = first
         while try first.nextChunk() != nil {}
         snapshot = first.snapshot

@@ -44,10 +44,11 @@ struct RestoredDirectory {
             manifest.keyLogEnd = max(manifest.keyLogEnd, last.keyLogEnd)
             manifest.nextKeyID = max(manifest.nextKeyID, last.nextKeyID)
         }
-        let identity = DataDirectoryIdentity(
+        var identity = DataDirectoryIdentity(
             serverName: manifest.serverName,
             partitions: Int(manifest.partitions),
-            mode: mode.name
+            mode: mode.name,
+            level: manifest.level
         )
         try identity.write(in: directory)
         try NodeFiles.createDirectory(directory + "/keys")
@@ -139,6 +140,8 @@ struct RestoredDirectory {
                 progress(percent, Int(left))
             }
         let watermarks = try writer.finish()
+        identity.level = writer.level
+        try identity.write(in: directory)
         try files.log.flush(wait: true)
         try files.watermark.save(watermarks)
         isClosed = true

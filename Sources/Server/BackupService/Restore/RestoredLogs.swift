@@ -55,6 +55,9 @@ struct RestoredLogs {
     private var backupTargets: Set<ByteString> = []
     private let end: HybridTimestamp
     private(set) var records: UInt64 = 0
+    /// The feature level of the restored data. It is lower than the source's if the restore point
+    /// precedes a finalization.
+    private(set) var level = FeatureLevel.first
     /// The end of the committed entries, or nil if all restored entries were committed.
     var agreed: AgreedEnd?
     /// The IDs of destroyed keys that are restored. `revivedOwners` lists the users and rooms that
@@ -157,15 +160,8 @@ struct RestoredLogs {
 
     /// Begins a partition's log with a Raft snapshot, whose chunks follow.
     mutating func take(_ snapshot: RaftSnapshot) throws {
-        guard snapshot.layout == .current else {
-            throw StartFailure(
-                "E-BACKUP-VERSION",
-                "The backup contains rows of layout \(snapshot.layout), but this version of "
-                    + "Warbler uses layout \(RowLayout.current). Restore it with the version that "
-                    + "wrote it.",
-                exitStatus: 78
-            )
-        }
+        try ArchiveError.checkSupported(snapshot.layout)
+        level = max(level, snapshot.requiredLevel)
         guard snapshot.tail.clock <= end else {
             throw StartFailure(
                 "E-RESTORE-TIME",
@@ -261,12 +257,14 @@ struct RestoredLogs {
 
     /// Processes a fact from before the restore point.
     private mutating func keep(_ fact: Fact, of partition: PartitionID) {
+        level = max(level, fact.requiredLevel)
         roles.keep(fact)
         ipRules.add(fact, isKept: true)
         sessions[partition, default: RestoredSessions()].keep(fact)
         switch fact {
         // The targets stay disabled until an administrator starts them again.
         case .backupPlanSet(let one): backupTargets.insert(ByteString(one.target))
+        case .featureLevelSet(let one): level = max(level, one.level)
         case .accountCreated(let one): noteOwner(ByteString(one.userID), of: one.keyID)
         case .roomCreated(let one): noteOwner(ByteString(one.roomID), of: one.keyID)
         default: break
@@ -337,6 +335,8 @@ struct RestoredLogs {
                     )
                 }
                 facts.append(.clusterRestored(restored))
+                // A Raft snapshot can need a higher level than the control partition records.
+                if level > .first { facts.append(.featureLevelSet(FeatureLevelSet(level))) }
                 facts += roles.facts + ipRules.facts
                 facts += laterErasures.sorted { $0.key < $1.key }.map(\.value)
                 if pausesExpiry { facts.append(.expiryPauseSet(ExpiryPauseSet(isPaused: true))) }
@@ -367,6 +367,7 @@ struct RestoredLogs {
     }
 
     mutating func finish() throws -> [WatermarkEntry] {
+        try ArchiveError.checkSupported(level)
         try endLogs()
         try rewrap(keys, isLast: true)
         if let keyLog { restoration.finish(keyLog) }

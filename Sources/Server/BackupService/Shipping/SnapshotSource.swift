@@ -141,6 +141,7 @@ package struct SnapshotSource: Sendable {
         let known = try node.storedView().reader(.control).nodes().last?.id
         let timeline = try node.storedTimeline()
         return SnapshotManifest(
+            level: node.featureLevel,
             serverName: identity.serverName,
             partitions: UInt16(identity.partitions),
             mode: identity.mode,

@@ -471,6 +471,8 @@ final class TargetShipper: @unchecked Sendable {
             throw CutFailure(description: "this node has not received all keys yet")
         }
         state.clock = next.state.clock
+        // After a restore to an earlier time, the target still holds objects of the higher level.
+        state.level = max(state.level, next.state.level)
         (next.state, next.term, next.writtenAt) = (state, writer.term, now)
         next.number += 1
         return next

@@ -167,7 +167,7 @@ extension ConsoleContext {
         case .detection:
             guard can(\.detectionList) else { return "" }
             return linkButton(t("Review", "Prüfen", "查看"), url("security"))
-        case .nodeDown, .quorumLost, .diskFilling, .clockSkew:
+        case .nodeDown, .quorumLost, .diskFilling, .clockSkew, .upgradeUnfinished:
             guard can(\.clusterStatus) else { return "" }
             return linkButton(t("View cluster", "Cluster anzeigen", "查看集群"), url("cluster"))
         case .backupMissing, .backupStale, .drillFailed:
@@ -197,6 +197,7 @@ extension ConsoleContext {
             case .certificateExpiring: t("Certificate expiring", "Zertifikat läuft ab", "证书即将过期")
             case .clockSkew: t("Clock out of sync", "Uhr weicht ab", "时钟不同步")
             case .auditDivergence: t("Audit logs differ", "Audit-Logs weichen ab", "审计日志不一致")
+            case .upgradeUnfinished: t("Upgrade unfinished", "Upgrade nicht abgeschlossen", "升级未完成")
             case .detection: t("Suspicious activity", "Verdächtige Aktivität", "可疑活动")
             case .test: t("Test alert", "Testalarm", "测试告警")
             case nil: kind

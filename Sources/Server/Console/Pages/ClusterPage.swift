@@ -121,7 +121,9 @@ private struct ClusterPage {
             "Aus Sicht des Knotens \(status.reportedBy).",
             "以节点 \(status.reportedBy) 的视角显示。"
         )
-        let tiles = [c.nodesTile(status), c.toleranceTile(status), versionTile, placementTile]
+        let tiles = [
+            c.nodesTile(status), c.toleranceTile(status), c.versionTile(status), placementTile,
+        ]
         let advice: HTML =
             status.nextStep == "none"
             ? ""
@@ -142,19 +144,9 @@ private struct ClusterPage {
         return """
             \(c.header(c.t("Cluster", "Cluster", "集群"), subtitle))
             <div id="health">\(c.clusterProblem(status) ?? advice)</div>\(c.stats(tiles))
+            <div id="upgrade">\(c.upgradeCard(status.upgrade))</div>
             \(nodes)\(c.columns([latencyCard, addNodeCard]))
             """
-    }
-
-    private var versionTile: HTML {
-        let versions = status.members.compactMap(\.version)
-        let label = c.t("Version", "Version", "版本")
-        guard versions.allSatisfy({ $0 == versions.first }) else {
-            let note = c.t("Finish the upgrade", "Upgrade abschließen", "请完成升级")
-            return c.stat(label, c.t("Mixed", "Gemischt", "不一致"), note, tone: .warning)
-        }
-        let note = c.t("The same on all nodes", "Auf allen Knoten gleich", "所有节点一致")
-        return c.stat(label, versions.first ?? "–", note)
     }
 
     private var placementTile: HTML {

@@ -31,11 +31,11 @@ extension ClusterLinks {
             // A caller without a valid token must not cause an outbound connection. The admission
             // command rejects it.
             guard tokens?.contains(where: { $0.token.hash == token }) == true else {
-                return admit(token, machine, at: address, node, reply)
+                return admit(token, machine, request, node, reply)
             }
             Task { [self] in
                 guard let failure = await JoinClient.probe(at: address, of: machine, with: key)
-                else { return admit(token, machine, at: address, node, reply) }
+                else { return admit(token, machine, request, node, reply) }
                 reply(
                     .rejected(
                         "The cluster cannot connect to this machine at \(address) "
@@ -51,19 +51,20 @@ extension ClusterLinks {
     func admit(
         _ token: [UInt8],
         _ machine: PeerKey,
-        at address: PeerAddress,
+        _ request: JoinRequest,
         _ node: RocksNode,
         _ reply: @escaping @Sendable (JoinReply) -> Void
     ) {
         let admission = AdmitNode(
             tokenHash: token,
             key: machine.bytes,
-            address: address.description
+            address: request.address.description,
+            levels: request.levels
         )
         guard let recorder = recorder.withLock({ $0 }) else {
             return reply(.retryLater("the node is still starting"))
         }
-        let auditEvent = AuditEvent("cluster.join", address: address.description)
+        let auditEvent = AuditEvent("cluster.join", address: admission.address)
         recorder.submit(.admitNode(admission), as: auditEvent) { [self] outcome in
             switch outcome {
             case .completed(.text(let number), _):
@@ -84,7 +85,8 @@ extension ClusterLinks {
 
     private func joinReply(_ number: String, _ node: RocksNode) -> JoinReply {
         guard let id = UInt32(number), let peers = try? Self.registeredPeers(of: node),
-            let history = try? node.historyID()
+            let history = try? node.historyID(),
+            let level = try? node.view().reader(.control).featureLevel()
         else {
             return .retryLater("the node cannot read its state store")
         }
@@ -104,6 +106,7 @@ extension ClusterLinks {
                 serverName: serverName,
                 partitions: UInt16(node.map.count),
                 history: history,
+                level: level,
                 peers: peers,
                 keyRing: clusterRing.ring.handover
             )

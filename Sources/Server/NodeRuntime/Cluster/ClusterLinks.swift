@@ -67,6 +67,7 @@ package final class ClusterLinks: Sendable {
     package let auditMonitor = AuditDivergenceMonitor()
     package let splitBrain = SplitBrainMonitor()
     package let reports: NodeReports
+    package let upgrades: UpgradeCoordinator
     let directory: String
     let serverName: String
     private let settings: SharedSettings
@@ -95,7 +96,8 @@ package final class ClusterLinks: Sendable {
         serverName = configuration.server.name
         settings = SharedSettings(configuration)
         sharedNames = configuration.shared.keys.sorted().map { ByteString($0) }
-        reports = NodeReports(directory: files.directory)
+        reports = try NodeReports(directory: files.directory, configuration, logger)
+        upgrades = UpgradeCoordinator(configuration, logger)
         publisher = NodeDescriptionPublisher(configuration.cluster)
         clusterRing = files.clusterRing
         key = Self.key(of: files.nodeRing.ring)
@@ -147,6 +149,7 @@ package final class ClusterLinks: Sendable {
 
     package func stop() {
         splitBrain.stop()
+        upgrades.stop()
         reports.stop()
         queue.sync {
             state.withLock { $0.node = nil }
@@ -166,8 +169,14 @@ package final class ClusterLinks: Sendable {
     }
 
     /// Sends messages to other nodes. Safe to call from any thread.
+    ///
+    /// A message that needs a higher feature level than the cluster's is dropped, because a node
+    /// of the previous release could not decode it.
     package func send(_ messages: [(to: NodeID, message: PeerMessage)]) {
-        guard let links = state.withLock({ $0.links }) else { return }
+        let (current, level) = state.withLock { ($0.links, $0.node?.featureLevel ?? .first) }
+        guard let links = current else { return }
+        var messages = messages
+        messages.removeAll { $0.message.requiredLevel > level }
         guard let last = messages.first(where: { $0.message.isKeyDestructionConfirmation }) else {
             return links.send(messages)
         }

@@ -18,6 +18,7 @@ package struct ClusterMetrics: Sendable {
 
     package func register(with metrics: Metrics) {
         registerQuorum(with: metrics)
+        metrics.gauge(.featureLevel) { Double(view.node.featureLevel.raw) }
         metrics.family(.peerUp) {
             let reachable = cluster.reachable
             return peers.compactMap { id, name in

@@ -103,10 +103,11 @@ package struct ClusterView: Sendable {
         let settings = links.compareSettings()
         let missing = isQuick ? [:] : filesMissing(clusterStatus)
         let auditLog = auditLogStatus(members)
+        let upgrade = try upgradeStatus()
         let next =
             missing.values.contains { $0 > 0 } && members.count > 2 && members.count == up
             ? "Wait until no media files are missing before you remove a node."
-            : advice(clusterStatus, members)
+            : advice(clusterStatus, members, upgrade)
         var response = ClusterStatusResponse(
             reportedBy: own,
             nodesUp: "\(up) of \(members.count)",
@@ -122,6 +123,7 @@ package struct ClusterView: Sendable {
                         : "unknown: \(settings.unreported.joined(separator: ", ")) did not respond"
                 ) : .array(settings.differences.map { .string($0) }),
             placement: placement(clusterStatus),
+            upgrade: links.upgrades.describe(upgrade, isQuick: isQuick),
             nodes: nodes.map { node in
                 let files = missing[node.id].map { AdminValue.integer(Int64($0)) } ?? "unknown"
                 return line(node, clusterStatus, filesMissing: isQuick ? .none : .some(files))
@@ -208,7 +210,11 @@ package struct ClusterView: Sendable {
         return line
     }
 
-    private func advice(_ clusterStatus: ClusterStatus, _ nodes: [KnownNode]) -> String {
+    private func advice(
+        _ clusterStatus: ClusterStatus,
+        _ nodes: [KnownNode],
+        _ upgrade: UpgradeStatus
+    ) -> String {
         if let link = clusterStatus.brokenLink,
             let from = nodes.first(where: { $0.id == link.from }),
             let to = nodes.first(where: { $0.id == link.to })
@@ -250,7 +256,7 @@ package struct ClusterView: Sendable {
         {
             return "Free disk space on node \(node.name). The node exits when its disk is full."
         }
-        if let advice = placementAdvice(clusterStatus) { return advice }
+        if let advice = placementAdvice(clusterStatus) ?? upgrade.advice { return advice }
         switch nodes.count {
         case 1: return "For high availability, add two nodes with `warbler cluster add NAME`."
         case 2:
@@ -261,44 +267,5 @@ package struct ClusterView: Sendable {
             return staying > 2 && clusterStatus.failuresLeft < 1
                 ? "Wait until the new nodes have caught up and become voters." : "none"
         }
-    }
-
-    package func canStop(_ request: CanStopRequest) throws(AdminFailure) -> CanStopResponse {
-        let clusterStatus = try clusterStatus()
-        let node =
-            try (request.name == "" ? nil : request.name).map { name throws(AdminFailure) in
-                try find(name, clusterStatus)
-            } ?? KnownNode(id: clusterStatus.own)
-        guard clusterStatus.awaited == 0 else {
-            throw AdminFailure(
-                code: "E-CLUSTER-QUORUM",
-                message:
-                    "This node is still receiving its replicas. Run the command on another node."
-            )
-        }
-        let lost = clusterStatus.withoutQuorum
-        guard lost.isEmpty else {
-            throw AdminFailure(
-                code: "E-CLUSTER-QUORUM",
-                message:
-                    "Do not stop the node: \(lost.count) of \(clusterStatus.groups.count) partitions already have no quorum."
-            )
-        }
-        let losing = clusterStatus.losingQuorum(without: node.id)
-        guard losing.isEmpty else {
-            throw AdminFailure(
-                code: "E-CLUSTER-QUORUM",
-                message:
-                    "Do not stop the node: \(losing.count) of \(clusterStatus.groups.count) partitions would lose "
-                    + "their quorum."
-            )
-        }
-        if let files = try filesBehind(without: node.id, clusterStatus, isPermanent: false) {
-            throw AdminFailure(
-                code: "E-CLUSTER-MEDIA",
-                message: "Do not stop the node: some media would become unavailable. \(files.text)"
-            )
-        }
-        return CanStopResponse(canStop: true)
     }
 }

@@ -5,6 +5,7 @@ import Encryption
 import Glibc
 import KeyFiles
 import LogFiles
+import Observability
 import PeerLinks
 import Primitives
 import RocksKeyValue
@@ -149,7 +150,8 @@ package struct JoinCluster {
         let identity = DataDirectoryIdentity(
             serverName: admission.serverName,
             partitions: Int(admission.partitions),
-            mode: mode.name
+            mode: mode.name,
+            level: admission.level
         )
         try identity.write(in: directory)
         let file = PeersFile(own: admission.node, port: port, nodes: admission.peers)
@@ -267,7 +269,11 @@ package struct JoinCluster {
         }
         defer { try? blocking { await listener.stop() } }
         let proof = seeds?.proof(of: .join, client: key.peerKey, at: own, server: token.host)
-        let request = JoinRequest(secret: proof ?? token.secret, address: own)
+        let request = JoinRequest(
+            secret: proof ?? token.secret,
+            address: own,
+            levels: BuildInfo.release.levels
+        )
         var reason = ""
         for attempt in 1...Self.attemptsMax {
             let reply: JoinReply

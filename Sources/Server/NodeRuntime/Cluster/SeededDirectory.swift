@@ -5,7 +5,6 @@ import KeyFiles
 import KeyValue
 import MessageLog
 import Primitives
-import Projections
 import RaftSnapshots
 import RocksKeyValue
 
@@ -58,9 +57,7 @@ package struct SeededDirectory {
         while let item = try reader.next() {
             if batch.byteSize > Self.batchBytes { try write() }
             if case .raftSnapshot(let snapshot) = item {
-                guard snapshot.layout == .current else {
-                    throw ArchiveError.unrecognized("another version of Warbler wrote the snapshot")
-                }
+                try ArchiveError.checkSupported(snapshot.layout)
                 var log = begin(snapshot.partition)
                 log.setHardState(term: snapshot.tail.term, vote: .none, into: &batch)
                 log.reset(to: snapshot.tail, into: &batch)

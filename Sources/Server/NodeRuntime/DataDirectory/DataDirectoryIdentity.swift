@@ -1,62 +1,96 @@
 import Configuration
+import Observability
+package import Primitives
 
 /// The identity of the server that owns a data directory. It is stored in a plain-text file at the
-/// first start or when joining a cluster.
+/// first start or when joining a cluster. See `Specs/Reference/Formats/DataDirectory.md`.
 package struct DataDirectoryIdentity {
-    /// The format version of the data directory. Increase it when existing data becomes unreadable.
-    private static let title = "warbler 8"
+    /// The format version of the data directory. Later changes raise `level` instead.
+    private static let title = "warbler 9"
 
     package var serverName: String
     package var partitions: Int
     package var mode: String
+    /// The feature level that a release must support in order to open the directory.
+    package var level: FeatureLevel
 
-    package init(serverName: String, partitions: Int, mode: String) {
+    package init(serverName: String, partitions: Int, mode: String, level: FeatureLevel) {
         self.serverName = serverName
         self.partitions = partitions
         self.mode = mode
+        self.level = level
     }
 
     private static func path(in directory: String) -> String { directory + "/identity" }
 
+    /// The lines that never change.
     private var lines: [String] {
         [Self.title, "server \(serverName)", "partitions \(partitions)", "mode \(mode)"]
     }
 
-    private var text: String { lines.joined(separator: "\n") + "\n" }
+    private var text: String { lines.joined(separator: "\n") + "\nlevel \(level)\n" }
 
     package func write(in directory: String) throws {
         try TextFile.write(text, to: Self.path(in: directory))
     }
 
-    /// Throws `E-NODE-VERSION` if the directory has an identity file of another format version.
-    static func checkVersion(in directory: String) throws {
-        guard let found = try TextFile.read(path(in: directory))?.prefix(while: { $0 != "\n" }),
-            found != title
-        else { return }
-        throw StartFailure(
-            "E-NODE-VERSION",
-            "The data directory \(directory) has the format '\(found)', but this version of "
-                + "Warbler supports only '\(title)'. Nothing was changed. Run the version that "
-                + "created the directory, or use an empty directory.",
-            exitStatus: 78
+    /// Throws `E-NODE-VERSION` if `release` cannot use the directory, because the identity file has
+    /// another format version or an unsupported feature level. It reads no other file.
+    package static func checkVersion(in directory: String, for release: Release) throws {
+        guard let text = try TextFile.read(path(in: directory)) else { return }
+        func failure(_ reason: String) -> StartFailure {
+            StartFailure(
+                "E-NODE-VERSION",
+                "The data directory \(directory) \(reason)",
+                exitStatus: 78
+            )
+        }
+        let found = text.prefix { $0 != "\n" }
+        guard found == title else {
+            throw failure(
+                "has the format '\(found)', but this version of Warbler supports only "
+                    + "'\(title)'. Nothing was changed. Run the version that created the "
+                    + "directory, or use an empty directory."
+            )
+        }
+        guard let level = level(in: text), !release.levels.contains(level) else { return }
+        throw failure(
+            level > release.levels.upperBound
+                ? "is at feature level \(level), but Warbler \(release.version) supports levels "
+                    + "up to \(release.levels.upperBound). Nothing was changed. Start the newer "
+                    + "release again. A finalized upgrade can be undone only by restoring a backup."
+                : "is at feature level \(level), but Warbler \(release.version) needs level "
+                    + "\(release.levels.lowerBound) or higher. Nothing was changed. Upgrade one "
+                    + "release at a time, and run `warbler cluster finalize` after each upgrade."
         )
+    }
+
+    /// Returns the feature level in an identity file, to which a later level may have added lines.
+    private static func level(in text: String) -> FeatureLevel? {
+        let prefix = "level "
+        return text.split(separator: "\n").first { $0.hasPrefix(prefix) }
+            .flatMap { UInt8($0.dropFirst(prefix.count)) }.map { FeatureLevel($0) }
     }
 
     /// Reads the identity file of a data directory.
     package static func read(in directory: String) throws -> DataDirectoryIdentity {
-        let lines = (try TextFile.read(path(in: directory)) ?? "").split(separator: "\n")
+        let text = try TextFile.read(path(in: directory)) ?? ""
+        let lines = text.split(separator: "\n")
         let words = lines.map { $0.split(separator: " ", maxSplits: 1).last.map(String.init) ?? "" }
-        guard lines.count == 4, lines[0] == title, let partitions = Int(words[2]) else {
+        guard lines.count == 5, lines[0] == title, let partitions = Int(words[2]),
+            let level = level(in: text)
+        else {
             throw StartFailure(
                 "E-NODE-NAME",
                 "The identity file \(path(in: directory)) is missing or corrupt.",
                 exitStatus: 78
             )
         }
-        return DataDirectoryIdentity(serverName: words[1], partitions: partitions, mode: words[3])
+        return .init(serverName: words[1], partitions: partitions, mode: words[3], level: level)
     }
 
-    /// Writes this identity to a new directory, or verifies that an existing directory has it.
+    /// Writes this identity to a new directory, or verifies that an existing directory has it. An
+    /// existing directory keeps its feature level.
     package func check(in directory: String, willBegin: (String) throws -> Void) throws {
         let path = Self.path(in: directory)
         guard let found = try TextFile.read(path) else {
@@ -67,14 +101,18 @@ package struct DataDirectoryIdentity {
                         + "the log belongs to this server. Restore the file from a copy of this "
                         + "data directory. Writing a new file bypasses the format version check, "
                         + "so it is safe only if this same version of Warbler wrote the data. In "
-                        + "that case, for the current configuration, it must contain:\n\(text)",
+                        + "that case, for the current configuration, it must contain the "
+                        + "following lines. If the last upgrade was not finalized, use the "
+                        + "previous level.\n\(text)",
                     exitStatus: 78
                 )
             }
             try willBegin(directory)
             return try write(in: directory)
         }
-        guard found != text else { return }
+        var expected = self
+        expected.level = Self.level(in: found) ?? level
+        guard found != expected.text else { return }
         let had = found.split(separator: "\n").map(String.init)
         for (old, new) in zip(had, lines) where old != new {
             let code =
@@ -95,11 +133,13 @@ package struct DataDirectoryIdentity {
 }
 
 extension DataDirectoryIdentity {
+    /// Creates the identity of a new server, which starts at the highest level of its release.
     init(_ configuration: Configuration, _ mode: StoreMode) {
         self.init(
             serverName: configuration.server.name,
             partitions: configuration.partitions.count,
-            mode: mode.name
+            mode: mode.name,
+            level: BuildInfo.release.levels.upperBound
         )
     }
 }

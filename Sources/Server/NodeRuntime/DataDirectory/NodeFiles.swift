@@ -8,6 +8,7 @@ import Keyspace
 package import LogFiles
 package import MessageLog
 package import MultiRaft
+import Observability
 package import Primitives
 package import RocksKeyValue
 import Synchronization
@@ -88,12 +89,13 @@ package struct NodeFiles: Sendable {
         try RebuildCheck.removeLeftovers(in: configuration.data.directory)
     }
 
-    /// Locks the data directory for this process. A directory of another format version is refused
-    /// before any file is created or changed.
+    /// Locks the data directory for this process. A directory that this release cannot use is
+    /// refused before any file is created or changed.
     package static func claimDirectory(_ directory: String) throws {
-        try DataDirectoryIdentity.checkVersion(in: directory)
-        // During an interrupted quorum loss recovery, the identity file may exist only here.
-        try DataDirectoryIdentity.checkVersion(in: RecoveredDirectory.path(in: directory))
+        // During an interrupted quorum loss recovery, only the second path may have an identity.
+        for path in [directory, RecoveredDirectory.path(in: directory)] {
+            try DataDirectoryIdentity.checkVersion(in: path, for: BuildInfo.release)
+        }
         try createDirectory(directory)
         try lock(directory)
     }

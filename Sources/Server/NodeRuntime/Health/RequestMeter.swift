@@ -43,6 +43,30 @@ package final class RequestMeter: Sendable {
         instruments.seconds?.observe(Double(record.durationNanoseconds) / 1e9)
     }
 
+    /// The statuses that indicate a problem of this node. Statuses 502 and 504 report a problem of
+    /// another server, or an upload that has not finished.
+    package static let serverErrorStatuses = [500, 503]
+    /// The routes on which one client can cause status 503 on a healthy node, with a sync token from
+    /// the future or by filling the queue for password hashing. Such a client must not be able to
+    /// block an upgrade.
+    private static let provokableRoutes = ["/sync", "/login", "/register"]
+
+    /// Returns the number of Matrix API responses since the start, and of the server errors among
+    /// them. Requests that arrive before the API has started are not included.
+    package static func matrixResponses(
+        in metrics: Metrics
+    ) -> (total: UInt64, serverErrors: UInt64) {
+        var (total, serverErrors): (UInt64, UInt64) = (0, 0)
+        for (labels, count) in metrics.counts(of: .httpRequests) {
+            let (route, status) = (labels[1], Int(labels[2]) ?? 0)
+            guard route.hasPrefix("/_matrix/") else { continue }
+            if status == 503, provokableRoutes.contains(where: { route.hasSuffix($0) }) { continue }
+            total += count
+            if serverErrorStatuses.contains(status) { serverErrors += count }
+        }
+        return (total, serverErrors)
+    }
+
     private func make(_ kind: Kind) -> Instruments {
         let sendsMessage =
             kind.method == .put && kind.template.hasSuffix("/send/{eventType}/{txnId}")

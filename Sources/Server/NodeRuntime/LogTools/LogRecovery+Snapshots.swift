@@ -21,22 +21,41 @@ extension LogRecovery {
             return false
         } catch let error as StoreError where error.code == .corruption { return true }
     }
+
+    /// Returns the applied index of a partition in each layout for which it has rows. It has two
+    /// layouts during an upgrade.
+    func appliedIndexes(
+        of partition: PartitionID
+    ) throws -> [(space: RowSpace, layout: RowLayout, index: LogIndex)] {
+        let generations = try RowGenerations(of: partition, in: rows)
+        return try generations.layouts.compactMap { each in
+            let space = RowSpace(partition, each.generation)
+            guard each.layout != .incomplete,
+                each.generation == generations.generation(of: each.layout),
+                let index = try StateReader(space, rows).applied?.index, index > .zero
+            else { return nil }
+            return (space, each.layout, index)
+        }
+    }
 }
 
 extension LogRecovery where Log: KeyValueStore {
     /// Replaces each corrupt Raft snapshot with a new one from the state store of a stopped node,
-    /// unless the rows are older than the log.
+    /// unless the rows are older than the log. It prefers the oldest layout, so that the previous
+    /// release can read the snapshot.
     func retakeCorruptSnapshots() throws {
         for partition in try partitions() where try hasCorruptSnapshot(partition) {
             var stored = try MessageLog.recover(partition, from: log, watermark: nil).log
-            let index = try applied(partition)
-            guard index > .zero, index >= stored.base.index, index <= stored.lastIndex,
-                let generation = try RowGenerations(of: partition, in: rows).generation(of: layout)
+            let usable = try appliedIndexes(of: partition).filter {
+                layout.canConvert(from: $0.layout) && $0.index >= stored.base.index
+                    && $0.index <= stored.lastIndex
+            }
+            guard let (space, rowLayout, index) = usable.min(by: { $0.layout.raw < $1.layout.raw })
             else { continue }
             var batch = WriteBatch()
             RaftSnapshotStore.removeAll(of: partition, into: &batch)
-            let space = RowSpace(partition, generation)
-            var writer = RaftSnapshotWriter(space, in: rows, at: try stored.tail(at: index))
+            let tail = try stored.tail(at: index)
+            var writer = RaftSnapshotWriter(space, in: rows, at: tail, layout: rowLayout)
             while let (number, bytes) = try writer.nextChunk() {
                 RaftSnapshotStore.put(chunk: number, bytes, of: partition, at: index, into: &batch)
                 try log.write(batch, sync: false)

@@ -36,7 +36,8 @@ package struct LossAcceptance {
         let recovery = LogRecovery(
             log: copy.store,
             rows: files.state,
-            watermark: files.watermark.found
+            watermark: files.watermark.found,
+            release: BuildInfo.release
         )
         // Examine all partitions regardless of the request, because a new watermark must cover
         // every one.
@@ -69,7 +70,8 @@ package struct LossAcceptance {
         let movedLog = "\(log)-before-loss-\(WallTime.now.milliseconds / 1_000)"
         do {
             let wasApplied = try wanted.contains { one in
-                let applied = try recovery.applied(one.partition)
+                let indexes = try recovery.appliedIndexes(of: one.partition).map(\.index)
+                let applied = indexes.max() ?? .zero
                 return one.losses.contains { $0.first <= applied }
             }
             var watermarks: [WatermarkEntry] = []

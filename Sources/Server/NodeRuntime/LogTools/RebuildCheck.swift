@@ -7,6 +7,7 @@ import KeyValue
 import Keyspace
 import MessageLog
 import MultiRaft
+import Observability
 import Partitions
 package import Primitives
 import Projections
@@ -195,8 +196,14 @@ package struct RebuildCheck {
         var spaces = RowSpaces()
         for partition in partitions {
             let generations = try RowGenerations(of: partition, in: view)
-            if let generation = generations.generation(of: .current) {
+            if let generation = generations.generation(of: BuildInfo.release.layout) {
                 spaces.use(RowSpace(partition, generation))
+            } else if !generations.layouts.isEmpty {
+                throw CutFailure(
+                    description: "Cannot check partition \(partition): its state store was written "
+                        + "by another release. Start the node with this release, and then repeat "
+                        + "the check."
+                )
             }
         }
         return spaces

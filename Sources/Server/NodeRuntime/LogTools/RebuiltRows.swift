@@ -3,6 +3,7 @@ import KeyValue
 import Keyspace
 import MessageLog
 import MultiRaft
+import Observability
 package import Partitions
 package import Primitives
 package import Projections
@@ -15,6 +16,7 @@ package struct RebuiltRows {
 
     private let store: RocksKeyValueStore
     private let spaces: RowSpaces
+    private let layout = BuildInfo.release.layout
     private var projectors: [PartitionID: Projector] = [:]
     /// The Raft snapshots whose chunks are being loaded.
     private var loading: [PartitionID: (snapshot: RaftSnapshot, loader: RaftSnapshotLoader)] = [:]
@@ -27,7 +29,11 @@ package struct RebuiltRows {
         self.store = store
         self.spaces = spaces
         for partition in partitions {
-            projectors[partition] = Projector(space: spaces[partition], store: store, applied: nil)
+            projectors[partition] = Projector(
+                space: spaces[partition],
+                store: store,
+                layout: layout
+            )
         }
     }
 
@@ -41,10 +47,11 @@ package struct RebuiltRows {
     }
 
     /// Begins a partition with a Raft snapshot, whose chunks must follow.
-    package mutating func begin(_ snapshot: RaftSnapshot) {
+    package mutating func begin(_ snapshot: RaftSnapshot) throws {
         let partition = snapshot.partition
         guard has(partition) else { return }
-        loading[partition] = (snapshot, RaftSnapshotLoader(into: spaces[partition]))
+        let loader = try RaftSnapshotLoader(snapshot, into: spaces[partition], as: layout)
+        loading[partition] = (snapshot, loader)
     }
 
     /// Loads the next chunk of a partition's Raft snapshot, which the caller has verified.
@@ -64,7 +71,12 @@ package struct RebuiltRows {
         }
         try store.write(try loader.finish(), sync: false)
         let applied = try reader(partition).applied
-        projectors[partition] = Projector(space: spaces[partition], store: store, applied: applied)
+        projectors[partition] = Projector(
+            space: spaces[partition],
+            store: store,
+            applied: applied,
+            layout: layout
+        )
     }
 
     /// Loads the current Raft snapshot of a partition from a log database, if it has one.
@@ -75,7 +87,7 @@ package struct RebuiltRows {
     ) throws {
         let snapshots = RaftSnapshotStore(log)
         guard let snapshot = try snapshots.current(partition) else { return }
-        begin(snapshot)
+        try begin(snapshot)
         for number in snapshot.chunks.indices {
             try load(chunk: number, try snapshots.chunk(number, of: snapshot), of: partition)
             try progress(number + 1, snapshot.chunks.count)

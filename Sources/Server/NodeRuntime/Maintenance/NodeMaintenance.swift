@@ -83,6 +83,9 @@ package final class NodeMaintenance: @unchecked Sendable {
         self.logger = logger
     }
 
+    /// Whether the node is ready, has a quorum and serves all of its partitions.
+    var isHealthy: Bool { health.isReady && !health.lacksQuorum && health.faults.isEmpty }
+
     package func start() {
         let source = DispatchSource.makeTimerSource(queue: queue)
         node.updateStorageSpace(disk.level)

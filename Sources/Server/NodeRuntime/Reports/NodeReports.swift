@@ -1,6 +1,9 @@
+import Configuration
 package import GatewayCore
 package import HTTPService
+import Homeserver
 import Identity
+import Logging
 import MatrixModel
 package import Observability
 import Partitions
@@ -26,9 +29,16 @@ package final class NodeReports: Sendable {
     private let timer = EverySecond("wbl-reports")
     /// The work that remains when the node stops.
     private let finish = Mutex<@Sendable () -> Void>({})
+    private let upgrade: Mutex<UpgradeReporter>
+    /// The feature level that this node asks all nodes to record, and the level that a node has
+    /// requested since this node's last report.
+    private let levels = Mutex<(sent: FeatureLevel?, received: FeatureLevel?)>((nil, nil))
+    /// A handler that is called after each report has been stored.
+    let onReport = Shared<(@Sendable () -> Void)?>(nil)
 
-    init(directory: String) {
+    init(directory: String, _ configuration: Configuration, _ logger: Logger) throws {
         self.directory = directory
+        upgrade = Mutex(try UpgradeReporter(directory: directory, configuration, logger))
         usage = Mutex(UsageRecorder(directory: directory))
     }
 
@@ -47,19 +57,25 @@ package final class NodeReports: Sendable {
     func receive(_ report: NodeReport, from node: NodeID) {
         reports.withLock { $0[node] = report }
         usage.withLock { $0.record(report.usage, of: node, at: time) }
+        if let level = report.upgrade.requestedLevel { levels.withLock { $0.received = level } }
+        onReport.withLock { $0 }?()
     }
+
+    /// Starts or stops asking all nodes, including this one, to record a feature level.
+    func request(_ level: FeatureLevel?) { levels.withLock { $0.sent = level } }
 
     func receive(_ history: UsageHistory) { usage.withLock { $0.merge(history, at: time) } }
 
     /// Creates this node's first report, and starts sending reports.
     package func start(
-        _ links: ClusterLinks,
+        _ view: ClusterView,
         _ gateway: Gateway,
         _ maintenance: NodeMaintenance,
         _ disk: DiskReserve,
         _ server: HTTPServer,
         _ metrics: Metrics
     ) {
+        let links = view.links
         let send: @Sendable () -> Void = { [self] in
             var report = NodeReport(version: BuildInfo.version, startedAt: startedAt, sentAt: .now)
             (report.diskFreeBytes, report.diskTotalBytes) = (disk.freeBytes, disk.totalBytes)
@@ -73,6 +89,16 @@ package final class NodeReports: Sendable {
                 report.roundTripMilliseconds[peer.id] = peer.roundTripMilliseconds
             }
             report.usage = sampleUsage(gateway, metrics)
+            let (sent, received) = levels.withLock { ($0.sent, $0.received.take()) }
+            report.upgrade = upgrade.withLock {
+                $0.update(
+                    view,
+                    requested: received,
+                    isHealthy: maintenance.isHealthy,
+                    metrics: metrics
+                )
+            }
+            report.upgrade.requestedLevel = sent
             receive(report, from: gateway.node.number())
             links.send(links.reachable.map { ($0.node, .nodeReport(report)) })
         }
@@ -92,7 +118,8 @@ package final class NodeReports: Sendable {
                 sketch.setActiveUsers(gateway.lastSeen.users(since: since))
                 usage.withLock { $0.own.userSketch = sketch.userSketch }
             }
-            if age.isMultiple(of: Self.reportSeconds) { send() }
+            let isFinalizing = levels.withLock { ($0.sent ?? $0.received) != nil }
+            if isFinalizing || age.isMultiple(of: Self.reportSeconds) { send() }
             if age.isMultiple(of: Self.saveSeconds) { save() }
         }
     }

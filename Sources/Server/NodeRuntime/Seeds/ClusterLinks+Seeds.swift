@@ -75,7 +75,7 @@ extension ClusterLinks {
                     )
                 }
             } catch { return reply(.retryLater((error as? MatrixError)?.message ?? "\(error)")) }
-            admit(hash, machine, at: address, node, reply)
+            admit(hash, machine, request, node, reply)
         }
     }
 

@@ -18,20 +18,29 @@ extension ReceiptText {
     }
 }
 
+extension SectionRequest {
+    /// Returns the typing event and the receipts that the reader may see and has asked for.
+    func ephemeral(receipts: () throws -> [Receipt]) rethrows -> [[UInt8]] {
+        let filter = filter.filter.ephemeral
+        var events: [[UInt8]] = []
+        if filter.permits(ephemeral: "m.receipt", in: roomID) {
+            let visible = try receipts()
+                .filter { $0.type != "m.read.private" || $0.userID == requester.userID }
+                .filter { filter.permits(sender: $0.userID) }
+            if !visible.isEmpty { events += receiptEvents(visible.map(ReceiptText.init)) }
+        }
+        if let typing { events.append(typingEvent(typing)) }
+        return filter.limited(events)
+    }
+}
+
 extension SectionBuilder {
     /// Returns the receipts since the start of the window, and the typing event.
     func ephemeral(_ head: RoomHeadRow) throws -> [[UInt8]] {
-        let filter = filter.ephemeral
         let since = request.window.since ?? .zero
-        var events: [[UInt8]] = []
-        if filter.permits(ephemeral: "m.receipt", in: rows.roomID), head.lastReceipt > since {
-            let receipts = try rows.reader.receipts(in: rows.room, since: since)
-                .filter { $0.type != "m.read.private" || $0.userID == user }
-                .filter { filter.permits(sender: $0.userID) }
-            events += receiptEvents(receipts.map(ReceiptText.init))
+        return try request.ephemeral {
+            head.lastReceipt > since ? try rows.reader.receipts(in: rows.room, since: since) : []
         }
-        if let typing = request.typing { events.append(typingEvent(typing)) }
-        return filter.limited(events)
     }
 
     /// Returns whether the reader set a receipt in the window, which can change the unread counts.

@@ -10,10 +10,10 @@ import Sync
 extension ReadView {
     /// Returns a room's section of a sync without account data, or nil if there is nothing to send.
     func section(_ request: SectionRequest) throws -> RoomSection? {
-        try sectionFromTail(request) ?? sectionFromRows(request)
+        try sectionFromTail(request) ?? sectionWithoutEvents(request) ?? sectionFromRows(request)
     }
 
-    /// Builds the section if `sectionFromTail` does not apply.
+    /// Builds the section from the state store.
     func sectionFromRows(_ request: SectionRequest) throws -> RoomSection? {
         if let section = try sharedInitialSection(request) { return section }
         guard let rows = try rows(of: request.roomID),
@@ -111,11 +111,12 @@ extension ReadView {
         return section
     }
 
-    /// Builds the section from the shared room tail if there were only messages since the reader's
-    /// last sync. A result implies that the reader is a member. Returns nil if more must be read.
+    /// Builds the section from the shared room tail if there were only messages and typing
+    /// notifications since the reader's last sync. A result implies that the reader is a member.
+    /// Returns nil if more must be read.
     func sectionFromTail(_ request: SectionRequest) throws -> RoomSection? {
         guard case .joined(let account) = request.membership, let since = request.window.since,
-            request.window.hasNoReceipts, !request.isWanted,
+            request.window.hasNoReceipts, !request.isExpected, !request.fullState,
             !request.filter.filter.wantsEnvelopes, since < request.window.until
         else { return nil }
         let user = request.requester.userID
@@ -151,7 +152,7 @@ extension ReadView {
         )
         guard let unread = counted else { return nil }
         let now = now()
-        let isShareable = request.preferences.ignored.isEmpty
+        let isShareable = request.preferences.ignored.isEmpty && request.typing == nil
         var section = request.emptySection
         section.hasOnlyMessages = true
         if let shared, isShareable, shared.section.count < request.window.timelineBytes,
@@ -170,6 +171,7 @@ extension ReadView {
             )
             let page = try builder.timeline()
             try builder.complete(&section, page, builder.stateChanges(below: page))
+            section.ephemeral = request.ephemeral { [] }
             guard !section.isEmpty else { return nil }
             if isShareable, !page.isLimited,
                 let kept = try keep(section, for: request, span, events, follower, tail, at: now)

@@ -322,6 +322,7 @@ struct SyncFetch {
             var request = request(entry, .joined(position: entry.position), window)
             request.typing = typing
             request.isExpected = !data.isEmpty
+            request.isAccountJoined = entry.membership == .join
             var section = try view.section(request)
             section?.accountData = data
             return section

@@ -41,8 +41,8 @@ final class UnreadCounter: Sendable {
         let expiredEnd: StreamPosition
 
         /// Returns whether the count may include messages that have expired since.
-        func includesExpired(in room: Room) -> Bool {
-            room.expiredEnd != expiredEnd && room.expiredEnd > StreamPosition(read.floor).next
+        func includesExpired(before end: StreamPosition) -> Bool {
+            end != expiredEnd && end > StreamPosition(read.floor).next
         }
 
         /// Applies new receipts by recounting their threads from the new read positions. Returns
@@ -170,7 +170,8 @@ final class UnreadCounter: Sendable {
         let lastJoin =
             try known?.member == member ? known?.lastJoin ?? 0 : self.lastJoin(of: userID, in: rows)
         if var entry = known, entry.preferences == preferences.version, entry.power == room.power,
-            entry.lastJoin == lastJoin, entry.end <= end, !entry.includesExpired(in: room),
+            entry.lastJoin == lastJoin, entry.end <= end,
+            !entry.includesExpired(before: room.expiredEnd),
             try entry.take(receipts, { try scan($0, in: $1).count(from: $2, to: $3) })
         {
             entry.member = member
@@ -367,6 +368,33 @@ final class UnreadCounter: Sendable {
         entry.end = range.upperBound
         keep(entry, key)
         return entry.counted.counts
+    }
+
+    /// Returns the cached counts if the room has had no event and no receipt from the reader since
+    /// they were computed. A result implies that the reader is a member.
+    ///
+    /// - Parameter member: The position of the reader's join, according to the account's partition.
+    func unchangedCount(
+        _ request: SectionRequest,
+        member: UInt64,
+        _ room: RecentRoom
+    ) -> UnreadCounts? {
+        guard let since = request.window.since else { return nil }
+        let key = Key(userID: request.requester.userID, roomID: request.roomID)
+        let end = StreamPosition.after(request.window.until)
+        let counts = entries.withLock(of: key) { entries in
+            entries.change(key) { entry -> UnreadCounts? in
+                guard entry.preferences == request.preferences.version, entry.member == member,
+                    room.head.lastPosition < entry.end, entry.end <= end,
+                    !entry.includesExpired(before: room.head.expiredEnd),
+                    let receipts = room.receipts(since: min(since, entry.lastReceipt)),
+                    !receipts.contains(where: { $0.userID == key.userID })
+                else { return nil }
+                entry.end = end
+                return entry.counted.counts
+            }
+        }
+        return counts ?? nil
     }
 
     /// Returns the notifications for any user outside `exceptions` who has the default rules and

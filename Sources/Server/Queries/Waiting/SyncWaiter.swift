@@ -48,7 +48,7 @@ package final class SyncWaiter: Sendable {
         var polls: [UserID: [Poll]] = [:]
         /// The last few connections of each device, newest last. The number is limited because a
         /// device can use a new connection ID for every request.
-        var devices = GenerationalCache<Requester, [Connection]>(max: 16_384)
+        var devices = GenerationalCache<Requester, [Connection]>(max: 32_768)
 
         mutating func lastResponse(at key: SyncConnectionID) -> LastResponse? {
             devices.find(key.device)?.last { $0.name == key.connection }?.lastResponse

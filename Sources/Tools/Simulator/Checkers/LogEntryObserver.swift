@@ -7,7 +7,7 @@ import Primitives
 /// An observer of every log entry that reaches any disk, whether or not it is later committed.
 ///
 /// It detects the reuse of a key and nonce for different plaintexts, which would expose both, and
-/// it tracks the messages between partitions.
+/// it tracks the messages between partitions and the feature levels of the facts.
 final class LogEntryObserver {
     /// The position of an entry body in a log.
     struct EntryLocation {
@@ -17,12 +17,15 @@ final class LogEntryObserver {
     }
 
     var outboxes = OutboxHistory()
+    var levels: FeatureLevelChecker
     /// The hashes of the entries already read. Most entries are stored on several disks.
     private var seen: Set<UInt64> = []
     /// The hash of each ciphertext, keyed by a hash of the bytes that determine its key and nonce.
     private var sealed: [UInt64: UInt64] = [:]
     /// Every entry by its hash chain value, with the membership configurations of its log.
     private var entries: [Digest: (entry: LogEntry, groups: DurableLog.Groups)] = [:]
+
+    init(initialNodes: Int) { levels = FeatureLevelChecker(initialNodes: initialNodes) }
 
     /// Keeps a copy of an entry, which no truncation removes.
     func keep(_ record: RecordRow, groups: DurableLog.Groups) {
@@ -65,6 +68,7 @@ final class LogEntryObserver {
         RowDigests.mix(record.seal.term.raw, into: &hash)
         guard seen.insert(hash).inserted else { return }
         for fact in try EntryBody.decode(body) {
+            try levels.observe(stored: fact, at: record)
             switch fact {
             case .eventAppended(let appended):
                 let event = appended.event

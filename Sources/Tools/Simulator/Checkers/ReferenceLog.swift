@@ -11,25 +11,34 @@ import RaftSnapshots
 /// The committed log of one partition, which is never truncated, and the rows that result from it.
 ///
 /// It applies one entry at a time and uses no Raft snapshot. Every replica and every Raft snapshot
-/// must have the same rows at the same index.
+/// must have the same rows as the reference with its layout at the same index.
 struct ReferenceLog {
+    /// The rows in one layout.
+    private struct Rows {
+        let store: SimulatedStore
+        var projector: Projector
+        /// The digest of the rows after each entry.
+        var digests: [UInt64] = []
+    }
+
     private(set) var entries: [ApplyInput] = []
     /// The index of the last entry that requested a Raft snapshot, or zero.
     private(set) var lastSnapshotDue = LogIndex.zero
     private let space: RowSpace
-    private let store = SimulatedStore(families: [.state], isStateStore: true)
-    /// Nil for the partitions that have no Raft snapshots.
-    private var projector: Projector?
-    /// The digest of the rows after each entry.
-    private var digests: [UInt64] = []
+    private var rows: [Rows] = []
     /// The digests of the Raft snapshots that a committed entry has sealed.
     private var sealed: [LogIndex: Digest] = [:]
     /// The chunks of the last Raft snapshot whose rows were compared. All replicas store the same.
     private var verified: (index: LogIndex, chunks: [[UInt8]])?
 
-    init(_ partition: PartitionID, isData: Bool) {
+    /// - Parameter layouts: The layouts of the nodes, or none for a partition without Raft snapshots.
+    init(_ partition: PartitionID, layouts: [RowLayout]) {
         space = RowSpace(partition, .first)
-        if isData { projector = Projector(space: space, store: store) }
+        for layout in layouts {
+            let store = SimulatedStore(families: [.state], isStateStore: true)
+            let projector = Projector(space: space, store: store, layout: layout)
+            rows.append(Rows(store: store, projector: projector))
+        }
     }
 
     var lastIndex: LogIndex { LogIndex(UInt64(entries.count)) }
@@ -41,16 +50,25 @@ struct ReferenceLog {
             if case .snapshotDue = fact { lastSnapshotDue = entry.index }
             if case .snapshotSealed(let seal) = fact { sealed[seal.index] = seal.digest }
         }
-        try projector?.apply(entry)
-        guard let (batch, _) = projector?.takeBatch() else { return }
-        try store.write(batch, sync: false)
-        projector?.written()
-        digests.append(store.digest(of: space.partition))
+        for each in rows.indices {
+            let (store, layout) = (rows[each].store, rows[each].projector.layout)
+            try rows[each].projector.apply(entry)
+            try store.write(rows[each].projector.takeBatch().0, sync: false)
+            rows[each].projector.written()
+            rows[each].digests.append(store.digest(of: space.partition, in: layout))
+        }
     }
 
     /// Checks the digest of a replica's rows.
-    func check(rows digest: UInt64, at index: LogIndex, on node: NodeID) throws(Violation) {
-        guard projector != nil, index > .zero, digests[Int(index.raw) - 1] != digest else { return }
+    func check(
+        rows digest: UInt64,
+        in layout: RowLayout,
+        at index: LogIndex,
+        on node: NodeID
+    ) throws(Violation) {
+        guard let known = rows.first(where: { $0.projector.layout == layout }), index > .zero,
+            known.digests[Int(index.raw) - 1] != digest
+        else { return }
         throw Violation(
             "a Raft snapshot and the log after it produce the same rows as the whole log",
             "the rows of \(space.partition) at \(index) differ on node \(node)"
@@ -70,7 +88,7 @@ struct ReferenceLog {
         }
         let chunks = snapshot.chunks.indices.map { stored.chunk($0) ?? [] }
         if let verified, verified == (snapshot.index, chunks) { return }
-        var loader = RaftSnapshotLoader(into: space)
+        var loader = try RaftSnapshotLoader(snapshot, into: space, as: snapshot.layout)
         var digest: UInt64 = 0
         func add(_ batch: WriteBatch) {
             batch.forEach { operation in
@@ -89,7 +107,7 @@ struct ReferenceLog {
             add(try loader.rows(of: chunk))
         }
         add(try loader.finish())
-        try check(rows: digest, at: snapshot.index, on: node)
+        try check(rows: digest, in: snapshot.layout, at: snapshot.index, on: node)
         verified = (snapshot.index, chunks)
     }
 }

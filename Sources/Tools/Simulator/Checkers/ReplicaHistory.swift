@@ -2,6 +2,7 @@ import Keyspace
 import MessageLog
 import Partitions
 import Primitives
+import Projections
 import Raft
 
 /// A checker that compares everything the replicas of one partition do with the safety properties
@@ -15,8 +16,8 @@ struct ReplicaHistory {
     /// The membership configurations, each with the index of the committed entry that introduced
     /// it.
     private var groups: [(since: LogIndex, members: VoterConfiguration)] = []
-    /// The digest of all rows, keyed by the applied index.
-    private var rows: [LogIndex: UInt64] = [:]
+    /// The digest of all rows, keyed by the row layout and the applied index.
+    private var rows: [RowLayout: [LogIndex: UInt64]] = [:]
     /// The last hard state of each replica. Replicas with lost disks remain here, because their IDs
     /// must never be reused.
     private var votes: [ReplicaID: LogHardState] = [:]
@@ -182,6 +183,7 @@ struct ReplicaHistory {
         from before: LogIndex,
         to index: LogIndex,
         rows digest: UInt64,
+        in layout: RowLayout,
         at node: NodeID,
         _ disks: [DurableLog],
         own: Int
@@ -236,7 +238,9 @@ struct ReplicaHistory {
             try closed.check(seal, at: next, of: partition)
             committed.append(seal)
         }
-        if let known = rows.updateValue(digest, forKey: index), known != digest {
+        if let known = rows[layout, default: [:]].updateValue(digest, forKey: index),
+            known != digest
+        {
             throw Violation(
                 "replicas have identical state at the same index",
                 "the rows of \(partition) at \(index) differ on node \(node)"

@@ -54,16 +54,26 @@ struct Fault: Sendable {
         case brokenRegionLink
         /// All nodes of a region are destroyed.
         case regionLoss
+        /// A node restarts with the next release.
+        case upgrade
+        /// A node restarts with the current release, unless its identity file prevents that.
+        case downgrade
+        /// The operator tries to finalize the upgrade.
+        case finalization
 
-        /// The kinds that need neither regions nor membership changes, excluding the `rare` kinds.
+        /// The kinds that need no regions, membership changes or upgrades, excluding the `rare`
+        /// kinds.
         static let usual = allCases.filter {
-            !([joining, drain, removal, longOutage, regionLoss] + rare + regional).contains($0)
+            !([joining, drain, removal, longOutage, regionLoss] + rare + regional + upgrading)
+                .contains($0)
         }
         /// The kinds that few runs use. They were added later, and listing them in `usual` would
         /// change the run of every seed.
         static let rare = [clocksAhead, hungScheduler, brokenLink]
         /// The kinds that every run with regions uses.
         static let regional = [regionCut, brokenRegionLink, brokenLink]
+        /// The kinds that only runs with upgrades use.
+        static let upgrading = [upgrade, downgrade, finalization]
     }
 
     let number: Int
@@ -144,7 +154,9 @@ extension Fault.Kind {
         // This is the delay until the new machine starts.
         case .joining: 0...Span.seconds(3)
         case .drain: Span.seconds(3)...Span.seconds(15)
-        case .removal: 0...0
+        case .removal, .finalization: 0...0
+        // Some restarts take long enough for the other nodes to truncate their logs.
+        case .upgrade, .downgrade: Span.milliseconds(50)...Span.seconds(3)
         case .longOutage: Span.seconds(8)...Span.seconds(16)
         case .corruptEntries, .lostDisks, .rolledBackDisks: Span.milliseconds(100)...Span.seconds(5)
         case .fullDisk: Span.seconds(1)...Span.seconds(8)

@@ -31,6 +31,15 @@ struct DurableLog {
     private(set) var groups: Groups = []
     /// Set if the replica has lost acknowledged state and must no longer count towards a quorum.
     private(set) var loss: Loss?
+    private var changes = Changes()
+
+    /// The events since a checker last inspected the log.
+    struct Changes {
+        /// Whether another replica has taken the place of an existing one.
+        var isReplaced = false
+        /// Whether a prefix was deleted. The installation of a Raft snapshot does not count.
+        var isTruncated = false
+    }
 
     enum Loss {
         /// The disk was rolled back. The replica does not know this until its peers report it.
@@ -59,9 +68,17 @@ struct DurableLog {
     }
 
     mutating func set(_ row: HardStateFields) {
-        if row.hardState.replica != hardState.replica { loss = nil }
+        if row.hardState.replica != hardState.replica {
+            loss = nil
+            if hardState.replica != .none { changes.isReplaced = true }
+        }
         hardState = row.hardState
         committed = row.committed
+    }
+
+    mutating func takeChanges() -> Changes {
+        defer { changes = Changes() }
+        return changes
     }
 
     mutating func lose(_ loss: Loss) { self.loss = loss }
@@ -112,6 +129,7 @@ struct DurableLog {
             precondition(first == base + 1, "the log must be contiguous")
             records.removeFirst(Int(range.upperBound - first))
             base = range.upperBound - 1
+            changes.isTruncated = true
         }
     }
 }

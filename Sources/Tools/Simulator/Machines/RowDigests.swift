@@ -11,17 +11,18 @@ import Projections
 struct RowDigests: Sendable {
     private struct Sums: Sendable {
         var digests: [RowSpace: UInt64] = [:]
-        /// The newest generation of each partition. After a replica is rebuilt, the rows of its
-        /// predecessor remain for a while.
-        var generations: [PartitionID: Generation] = [:]
+        /// The generations of each partition. After a replica is rebuilt or a node is upgraded, the
+        /// previous rows remain for a while.
+        var generations: [PartitionID: RowGenerations] = [:]
     }
 
     private var live = Sums()
     /// The digests as of the last flush.
     private var durable = Sums()
 
-    subscript(_ partition: PartitionID) -> UInt64 {
-        live.digests[RowSpace(partition, live.generations[partition] ?? .first)] ?? 0
+    subscript(_ partition: PartitionID, _ layout: RowLayout) -> UInt64 {
+        let generation = live.generations[partition]?.generation(of: layout)
+        return live.digests[RowSpace(partition, generation ?? .first)] ?? 0
     }
 
     mutating func flush() { durable = live }
@@ -54,7 +55,7 @@ struct RowDigests: Sendable {
             key == RowGenerations.key(of: space.partition),
             let row = try? RowGenerations(Array(value))
         else { return }
-        live.generations[space.partition] = row.generation(of: .current)
+        live.generations[space.partition] = row
     }
 
     private mutating func change(

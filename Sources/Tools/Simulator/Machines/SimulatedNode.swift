@@ -29,6 +29,11 @@ final class SimulatedNode {
 
     let id: NodeID
     var state = MachineState.absent
+    /// The installed release. It changes only while no process runs.
+    var release = Release.current
+    /// The feature level in the identity file. That file also holds the node's ID, so no disk fault
+    /// affects it.
+    var recordedLevel = FeatureLevel.first
     let clock: MachineClock
     let disk: NodeDisk
     private let slots: PartitionSlots
@@ -91,6 +96,7 @@ final class SimulatedNode {
         receivedFloors = [:]
         var settings = NodeSettings(serverName: "sim.example", partitions: slots.map.count)
         settings.node = id
+        settings.release = release
         settings.peers = peers
         settings.scheduler.downTicks = awaySeconds * 10
         // A simulated minute has few messages between partitions. Small batches expose messages
@@ -141,6 +147,10 @@ struct NodeOutput: Sendable {
         var client: Int
         var poll: UInt64
         var result: Result<[UInt8], MatrixError>
+        var node: NodeID
+        /// The partitions that were out of service when the poll began or ended. The response
+        /// can omit them.
+        var withheld: Set<PartitionID>
     }
 
     /// The result of a read barrier.

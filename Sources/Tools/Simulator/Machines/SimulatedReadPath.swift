@@ -15,6 +15,7 @@ final class SimulatedReadPath: Sendable {
 
     let service: ReadService
     let gateway: NodeGateway
+    private let node: Node<SimulatedStore>
     private let syncs: SyncWaiter
     private let output: Shared<NodeOutput>
 
@@ -38,6 +39,7 @@ final class SimulatedReadPath: Sendable {
             failed: { error in output.change { $0.failure = error } }
         )
         self.service = service
+        self.node = node
         let schedule: SyncWaiter.Schedule = { milliseconds, job in
             let isWanted = Shared(true)
             let timer = NodeOutput.Timer(milliseconds: milliseconds) {
@@ -70,10 +72,16 @@ final class SimulatedReadPath: Sendable {
 
     /// Starts a long poll. It responds once, or not at all if the node stops first.
     func sync(_ request: SyncRequest, for client: Int, poll: UInt64) {
-        syncs.start(request) { [output] result in
-            output.change {
-                $0.syncs.append(NodeOutput.Sync(client: client, poll: poll, result: result))
-            }
+        let earlier = node.faults.map(\.partition)
+        syncs.start(request) { [output, node] result in
+            let response = NodeOutput.Sync(
+                client: client,
+                poll: poll,
+                result: result,
+                node: node.number,
+                withheld: Set(earlier + node.faults.map(\.partition))
+            )
+            output.change { $0.syncs.append(response) }
         }
     }
 }

@@ -1,5 +1,6 @@
 import KeyValue
 import Primitives
+import Projections
 import Synchronization
 
 /// A database of a simulated node: an in-memory store that maintains row digests as it is written.
@@ -20,9 +21,9 @@ final class SimulatedStore: KeyValueStore, Sendable {
         )
     }
 
-    /// Returns the digest of a partition's current rows.
-    func digest(of partition: PartitionID) -> UInt64 {
-        digests.withLock { $0[partition] }
+    /// Returns the digest of a partition's current rows in a layout.
+    func digest(of partition: PartitionID, in layout: RowLayout) -> UInt64 {
+        digests.withLock { $0[partition, layout] }
     }
 
     var currentDigests: RowDigests { digests.withLock { $0 } }

@@ -20,8 +20,9 @@ struct ClusterCommands: ParsableCommand {
         subcommands: [
             ClusterStatusCommand.self, ClusterSettings.self, ClusterHistory.self,
             ClusterAdd.self, ClusterDrain.self, ClusterUndrain.self,
-            ClusterTransfer.self, ClusterRemove.self, ClusterCanStop.self, ClusterAddress.self,
-            ClusterPlacement.self, ClusterRecover.self, ClusterTokens.self,
+            ClusterTransfer.self, ClusterRemove.self, ClusterCanStop.self, ClusterCheck.self,
+            ClusterAddress.self,
+            ClusterPlacement.self, ClusterRecover.self, ClusterTokens.self, ClusterFinalize.self,
         ]
     )
 }
@@ -44,6 +45,10 @@ struct ClusterStatusCommand: ParsableCommand {
             from the contacted node, its version and its free disk space. With --json, the output \
             adds each node's disk size, certificate expiry and clock offset, and the round-trip \
             times between all nodes.
+
+            The state under "upgrade" is "mixed" while the nodes run different versions, and \
+            "pending" from then until the upgrade is finalized. The section also shows whether \
+            you can roll back, and when the cluster will finalize the upgrade by itself.
 
             If the cluster has a placement policy, "placement" shows whether the survival goal is \
             met. The quorum is "partial" if only the rooms of regions other than the home region \
@@ -288,26 +293,6 @@ struct ClusterAddress: ParsableCommand {
 
     func run() throws {
         node.show(try node.call(\.clusterAddress, .init(addresses: addresses)))
-    }
-}
-
-struct ClusterCanStop: ParsableCommand {
-    static let configuration = CommandConfiguration(
-        commandName: "can-stop",
-        abstract: "Check whether a node can be stopped without making the cluster unavailable.",
-        discussion: """
-            The command exits with status 0 if every partition would keep its quorum and all \
-            uploaded media would remain available. Otherwise it exits with status 1. It does not \
-            stop the node. Run it before each step of a rolling restart.
-            """
-    )
-
-    @Argument(help: "The name or numeric ID of the node. The default is the contacted node.")
-    var name: String?
-    @OptionGroup var node: NodeOptions
-
-    func run() throws {
-        node.show(try node.call(\.clusterCanStop, .init(name: name)))
     }
 }
 

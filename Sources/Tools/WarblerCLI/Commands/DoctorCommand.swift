@@ -4,6 +4,7 @@ import ArgumentParser
 import Configuration
 import Doctor
 import Glibc
+import KeyFiles
 import Observability
 import Platform
 import Primitives
@@ -18,6 +19,10 @@ struct DoctorCommand: ParsableCommand {
             examine one machine. If the local node is not running, the command runs the checks \
             that need only its files, and reports the others as skipped. \
             Specs/HowTo/RunDoctor.md lists the checks.
+
+            With --advisories, the command runs no other check and contacts no node. It compares \
+            the software bill of materials (SBOM) with the security advisories in the file. See \
+            Specs/HowTo/CheckAdvisories.md.
 
             The exit status follows the convention of monitoring plugins:
               0  There are no findings.
@@ -49,9 +54,31 @@ struct DoctorCommand: ParsableCommand {
     @Flag(help: "Also list the checks that passed or do not apply.")
     var all = false
 
+    @Option(help: ArgumentHelp("Compare the SBOM with these OSV advisories.", valueName: "file"))
+    var advisories: String?
+
+    @Option(
+        help: ArgumentHelp(
+            "The CycloneDX SBOM for --advisories. The default is \(Self.installedSBOM).",
+            valueName: "file"
+        )
+    )
+    var sbom: String?
+
+    private static let installedSBOM = "/usr/share/warbler/sbom/warbler.cdx.json"
+    private static let documentBytesMax = 64 << 20
+
+    func validate() throws {
+        try require(sbom == nil || advisories != nil, "--sbom requires --advisories.")
+        try require(
+            bundle == nil || advisories == nil,
+            "--bundle cannot be used with --advisories."
+        )
+    }
+
     func run() throws {
         let status: DoctorResponse.Status
-        do { status = try check() } catch {
+        do { status = try advisories.map(compare) ?? check() } catch {
             // An exit code means that the cause has been printed already.
             if !(error is ExitCode) { Terminal.printError("\(error)") }
             status = .unknown
@@ -80,6 +107,38 @@ struct DoctorCommand: ParsableCommand {
             Terminal.note("Wrote the support bundle \(bundle).\n")
         }
         return report.status
+    }
+
+    private func compare(advisories path: String) throws -> DoctorResponse.Status {
+        let check = try read(sbom ?? Self.installedSBOM, option: "--sbom", AdvisoryCheck.init)
+        let report = withoutIgnored(try read(path, option: "--advisories", check.report))
+        if node.json { node.show(report) } else { Terminal.show(text(of: report)) }
+        return report.status
+    }
+
+    /// Reads a JSON file and passes it to `use`. Every error names the file.
+    private func read<Value>(
+        _ path: String,
+        option: String,
+        _ use: (AdminValue) throws -> Value
+    ) throws -> Value {
+        let reason: String
+        do {
+            let size = fileSize(path)
+            if size > Self.documentBytesMax {
+                reason = "the file is too large"
+            } else if size > 0, let bytes = try readSmallFile(path, limit: size) {
+                return try use(AdminValue(parsing: bytes, isReply: true))
+            } else {
+                reason = "the file does not exist, is empty or is a pipe"
+            }
+        } catch { reason = "\(error)" }
+        throw Outcome.fail(
+            "Cannot use \(path): \(reason). Specify a JSON file of at most "
+                + "\(Self.documentBytesMax >> 20) MiB with \(option). See "
+                + "Specs/HowTo/CheckAdvisories.md.",
+            Outcome.refused
+        )
     }
 
     /// The results and the settings of a local node that cannot be asked.
@@ -154,8 +213,11 @@ struct DoctorCommand: ParsableCommand {
             lines += paragraph("  Fix:      ", finding.fix)
         }
         lines += byReason(report.skipped, label: "skipped")
-        if all {
+        // A comparison with advisories always shows which components it does not cover.
+        if all || advisories != nil {
             lines += byReason(report.notApplicable, label: "not applicable")
+        }
+        if all {
             lines += [""] + report.passed.map { "[passed] \($0.id): \($0.title)." }
         }
         // A server must not be able to send control characters to the terminal.

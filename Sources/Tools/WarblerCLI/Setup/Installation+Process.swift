@@ -33,7 +33,7 @@ extension Installation {
         return id
     }
 
-    /// Starts the server, unless it already runs with the current program and configuration.
+    /// Starts the server, unless it already runs with the current configuration.
     func startOrRestart(_ configuration: Configuration, quietly: Bool = false) throws {
         func say(_ text: String) { if !quietly { Terminal.show(text) } }
         let daemon = Programs.directory(for: self) + "/warblerd"
@@ -42,13 +42,8 @@ extension Installation {
             try runTool(["systemctl", "enable", "warbler"])
         }
         if runningProcess != nil {
-            // The server creates its socket when it starts.
-            let start = modificationTime(configuration.adminSocketPath)
-            guard [daemon, configurationFile].contains(where: { modificationTime($0) > start })
-            else {
-                return say(
-                    "The program and the configuration are unchanged, so no restart is needed."
-                )
+            guard modificationTime(configurationFile) > configuration.startTime else {
+                return say("The server is up to date, so no restart is needed.")
             }
             say("Stopping Warbler to apply the changes.")
         }
@@ -166,6 +161,9 @@ extension Installation {
 }
 
 extension Configuration {
+    /// The time at which the running node started, which is when it created its admin socket.
+    var startTime: (Int, Int) { modificationTime(adminSocketPath) }
+
     /// Sends a command to the admin socket of the node that has this configuration.
     func call<Request, Response>(
         _ key: CommandKey<Request, Response>,

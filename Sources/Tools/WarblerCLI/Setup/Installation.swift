@@ -21,6 +21,8 @@ struct Installation {
     var isRoot: Bool { geteuid() == 0 }
     var isSystemWide: Bool { isRoot && isDefault }
     var configurationFile: String { directory + "/warbler.yaml" }
+    /// A file that exists from the first restart of an upgrade until it or its rollback is complete.
+    var upgradeMarker: String { directory + "/upgrade-in-progress" }
     var isConfigured: Bool { exists(configurationFile) }
     var setupCommand: String { "warbler setup" + (isDefault ? "" : " --config-dir \(directory)") }
 
@@ -86,6 +88,7 @@ struct Installation {
         let logs = parent(of: logFile)
         let files = try fileNames(in: logs).map { "\(logs)/\($0)" }.filter { $0.hasPrefix(logFile) }
         for file in files + [configurationFile, configurationFile + ".before"] { unlink(file) }
+        unlink(upgradeMarker)
         let key = directory + "/root.key"
         if content == .nothing, exists(key) {
             // The data may be on a disk that is not mounted, and only this key decrypts it.

@@ -10,6 +10,7 @@ enum Programs {
     /// The systemd unit of an installation from source.
     static let copiedUnit = "/usr/local/lib/systemd/system/warbler.service"
     private static let names = ["warblerd", "warbler"]
+    private static let previousSuffix = ".previous"
     private static let origin = parent(of: OfflineNode.daemonPath)
 
     /// Whether the running program was installed by root.
@@ -31,11 +32,38 @@ enum Programs {
         return "The package `warbler` is installed. Remove it, or run `/usr/bin/warbler setup`."
     }
 
+    /// Returns when `warblerd` was installed, in seconds and nanoseconds since the epoch.
+    static func installationTime(for installation: Installation) -> (Int, Int) {
+        let target = directory(for: installation)
+        guard let file = fileStatus(target + "/warblerd") else { return (0, 0) }
+        // dpkg sets the modification time to the time of the build.
+        let time = target == "/usr/bin" ? file.st_ctim : file.st_mtim
+        return (time.tv_sec, time.tv_nsec)
+    }
+
+    /// Returns the paths of the files that `install` writes.
+    private static func copies(for installation: Installation) -> [String] {
+        let target = directory(for: installation)
+        guard target != "/usr/bin" else { return [] }
+        return names.map { "\(target)/\($0)" } + (installation.canUseSystemd ? [copiedUnit] : [])
+    }
+
     /// Copies the programs, and under systemd the unit, if they differ from the installed ones.
-    static func install(for installation: Installation) throws {
+    ///
+    /// If `warblerd` changes, the installed files are kept as `NAME.previous`.
+    ///
+    /// - Parameter replacingPrevious: Whether they replace the files that an earlier run kept.
+    static func install(for installation: Installation, replacingPrevious: Bool) throws {
         let target = directory(for: installation)
         guard resolvedPath(target) != origin else { return }
         try createDirectories(target)
+        if replacingPrevious || !exists(target + "/warblerd" + previousSuffix),
+            (try? runTool(["cmp", "--silent", origin + "/warblerd", target + "/warblerd"])) == nil
+        {
+            for path in copies(for: installation) where exists(path) {
+                try runTool(["ln", "--force", path, path + previousSuffix])
+            }
+        }
         for name in names {
             try runTool(["install", "--compare", "--mode=755", "\(origin)/\(name)", target])
         }
@@ -49,13 +77,24 @@ enum Programs {
         try runTool(["systemctl", "daemon-reload"])
     }
 
+    /// Puts back the files that `install` kept. Returns false if there are none.
+    static func restorePrevious(for installation: Installation) throws -> Bool {
+        let kept = copies(for: installation).filter { exists($0 + previousSuffix) }
+        for path in kept {
+            guard rename(path + previousSuffix, path) == 0 else {
+                throw SetupError(cannot: "restore \(path) from \(path + previousSuffix)")
+            }
+            // `rename` keeps both names of a file that the upgrade did not change.
+            unlink(path + previousSuffix)
+        }
+        if kept.contains(copiedUnit) { try runTool(["systemctl", "daemon-reload"]) }
+        return !kept.isEmpty
+    }
+
     /// Removes what `install` copied. The files of a package remain.
     static func remove(for installation: Installation) throws {
-        let target = directory(for: installation)
-        guard target != "/usr/bin" else { return }
-        for name in names { try removeTree("\(target)/\(name)") }
-        guard installation.usesSystemd else { return }
-        try removeTree(copiedUnit)
-        try runTool(["systemctl", "daemon-reload"])
+        let paths = copies(for: installation)
+        for path in paths + paths.map({ $0 + previousSuffix }) { try removeTree(path) }
+        if paths.contains(copiedUnit) { try runTool(["systemctl", "daemon-reload"]) }
     }
 }

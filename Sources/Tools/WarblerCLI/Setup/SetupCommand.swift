@@ -16,6 +16,11 @@ struct SetupCommand: ParsableCommand {
             A later run starts the server if it is stopped, and restarts it if the program or the \
             configuration has changed. Server options are saved, so you need them only once.
 
+            If the program has changed, each running node is upgraded behind `warbler cluster \
+            can-stop --wait` and `warbler cluster check`. If a node fails the check, the command \
+            exits with status 1. For programs that were built from source, it first rolls back to \
+            the previous programs. See Specs/HowTo/Upgrade.md.
+
             If root runs the command, the server runs as the user `warbler`, under systemd where \
             available, with its files in /etc/warbler and /var/lib/warbler. For any other user, it \
             runs in the background with its files in ~/.config/warbler and ~/.local/share/warbler. \
@@ -89,7 +94,16 @@ struct SetupCommand: ParsableCommand {
     )
     var regions: TrialRegions?
 
+    @Option(
+        help: ArgumentHelp(
+            "The time for which an upgraded node must stay healthy.",
+            valueName: "seconds"
+        )
+    )
+    var observe = 60
+
     func validate() throws {
+        try require((1...3_600).contains(observe), "--observe must be from 1 to 3600 seconds.")
         let sizes = (regions?.nodesMin ?? 1)...TrialCluster.sizeMax
         try require(
             nodes.map(sizes.contains) ?? true,
@@ -136,7 +150,7 @@ struct SetupCommand: ParsableCommand {
         if installation.isRoot { try ServiceUser.createIfMissing() }
         try installation.createDirectory(installation.directory, for: .reading)
         try installation.lock()
-        try Programs.install(for: installation)
+        try RollingUpgrade(cluster: cluster, observeSeconds: observe).run()
         let configuration = try installer.install()
         try installation.startOrRestart(configuration)
         if server.behindProxy || server.tlsCert != nil,

@@ -51,6 +51,11 @@ type options struct {
 
 	idleConns   int
 	idleSeconds time.Duration
+
+	dayUsers             int
+	dayInterval, dayWave time.Duration
+	dayFailover          bool
+	seed                 int64
 }
 
 func flags() *options {
@@ -58,7 +63,7 @@ func flags() *options {
 	flag.StringVar(&o.base, "base", "http://127.0.0.1:8008", "homeserver base URL, or several separated by commas")
 	flag.StringVar(&o.label, "label", "server", "name of the system under test, for the report")
 	flag.StringVar(&o.jsonOut, "json", "", "write the report to this file")
-	flag.StringVar(&o.phases, "phases", "login,create,send,open,fanout,fanmax,initsync,messages", "phases to run: login create send open fanout fanmax initsync messages join idle, or all")
+	flag.StringVar(&o.phases, "phases", "login,create,send,open,fanout,fanmax,initsync,messages", "phases to run: login create send open fanout fanmax initsync messages join idle day, or all (which omits day)")
 	flag.StringVar(&o.runID, "run", "", "run id, part of all user names (default: from the clock)")
 	flag.BoolVar(&o.insecure, "insecure", false, "accept any TLS certificate")
 	flag.StringVar(&o.sharedSecret, "shared-secret", "", "register through Synapse's admin API with this secret instead of m.login.dummy")
@@ -95,6 +100,11 @@ func flags() *options {
 	flag.IntVar(&o.joinSamples, "join-samples", 20, "number of timed joins in the join phase")
 	flag.IntVar(&o.idleConns, "idle", 2000, "idle long-polling connections, one user each")
 	flag.DurationVar(&o.idleSeconds, "idle-seconds", 15*time.Second, "how long to keep the idle connections open")
+	flag.IntVar(&o.dayUsers, "day-users", 1000, "connected users in the day phase, which lasts for -seconds")
+	flag.DurationVar(&o.dayInterval, "day-interval", 5*time.Minute, "average time between two messages of a user in the day phase")
+	flag.DurationVar(&o.dayWave, "day-wave", time.Minute, "time in which all devices reconnect at the start of the day phase")
+	flag.BoolVar(&o.dayFailover, "day-failover", false, "in the day phase, repeat a failed request on the next base URL until -timeout")
+	flag.Int64Var(&o.seed, "seed", 1, "seed of the rooms and the schedule of the day phase")
 	flag.Float64Var(&kit.Quiet, "quiet", 0, "wait before each timed part until other processes use fewer than this many cores (0: do not wait)")
 	flag.DurationVar(&kit.QuietWait, "quiet-wait", 20*time.Second, "maximum duration of the -quiet wait")
 	flag.Parse()
@@ -115,6 +125,7 @@ type runner struct {
 	report  *kit.Report
 	pool    []*user // grows on demand, never shrinks
 	nextMsg int64
+	retries atomic.Int64 // requests that withFailover repeated
 	pad     string
 }
 
@@ -148,7 +159,7 @@ func main() {
 	table := map[string]func(){
 		"login": r.phaseLogin, "create": r.phaseCreate, "send": r.phaseSend, "open": r.phaseOpen,
 		"fanout": r.phaseFanout, "fanmax": r.phaseFanmax, "initsync": r.phaseInitSync,
-		"messages": r.phaseMessages, "join": r.phaseJoin, "idle": r.phaseIdle,
+		"messages": r.phaseMessages, "join": r.phaseJoin, "idle": r.phaseIdle, "day": r.phaseDay,
 	}
 	names := strings.Split(o.phases, ",")
 	for _, n := range names {

@@ -211,6 +211,9 @@ type syncReply struct {
 			} `json:"timeline"`
 		} `json:"join"`
 	} `json:"rooms"`
+	ToDevice struct {
+		Events []event `json:"events"`
+	} `json:"to_device"`
 }
 
 // sync makes one /sync call. It returns the time at which the whole response had

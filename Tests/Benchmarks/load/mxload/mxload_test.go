@@ -62,6 +62,12 @@ func (f *fake) ServeHTTP(w http.ResponseWriter, q *http.Request) {
 		id, tok := "@"+in["username"].(string)+":fake", fmt.Sprint("t", f.id())
 		f.users[tok] = id
 		reply(obj{"user_id": id, "access_token": tok, "device_id": "D"})
+	case p[0] == "login":
+		id, tok := "@"+in["identifier"].(map[string]interface{})["user"].(string)+":fake", fmt.Sprint("t", f.id())
+		f.users[tok] = id
+		reply(obj{"user_id": id, "access_token": tok, "device_id": "E"})
+	case p[0] == "user" || p[0] == "sendToDevice" || p[0] == "rooms" && (p[2] == "typing" || p[2] == "read_markers"):
+		reply(obj{}) // accepted and discarded
 	case p[0] == "createRoom":
 		id := fmt.Sprintf("!%d:fake", f.id())
 		f.joined[id] = map[string]bool{me: true}
@@ -148,6 +154,8 @@ func (f *fake) ServeHTTP(w http.ResponseWriter, q *http.Request) {
 				if f.fault == "swap" || f.fault == "disagree" {
 					time.Sleep(30 * time.Millisecond) // gather some to swap
 				}
+			case <-q.Context().Done():
+				expired = true
 			case <-late:
 				expired = true
 			}
@@ -165,7 +173,7 @@ func swap(l []json.RawMessage) {
 	}
 }
 
-func runFake(t *testing.T, fault string) map[string]int64 {
+func runFake(t *testing.T, fault string, phases ...func(*runner)) map[string]int64 {
 	t.Helper()
 	srv := httptest.NewServer(newFake(fault))
 	defer srv.CloseClientConnections()
@@ -177,14 +185,15 @@ func runFake(t *testing.T, fault string) map[string]int64 {
 		runID: "t", setupC: 4, users: 4, rooms: 1, members: 4, senders: "3", seconds: 200 * time.Millisecond,
 		drain: time.Second, reqTimeout: 5 * time.Second, openRates: "200", openWorkers: 4,
 		fanRooms: 1, fanMembers: 4, fanSenders: 3,
+		dayUsers: 6, dayInterval: 20 * time.Millisecond, dayWave: 50 * time.Millisecond,
 	}}
 	null, _ := os.Open(os.DevNull)
 	saved := os.Stdout
 	os.Stdout = null
 	defer func() { os.Stdout = saved }()
-	r.phaseSend()
-	r.phaseOpen()
-	r.phaseFanmax()
+	for _, phase := range phases {
+		phase(r)
+	}
 	sum := map[string]int64{}
 	for _, p := range r.report.Phases {
 		for k, v := range p.Checks {
@@ -211,7 +220,7 @@ func TestChecks(t *testing.T) {
 	} {
 		fault, want := fault, want
 		t.Run(fault, func(t *testing.T) {
-			got := runFake(t, fault)
+			got := runFake(t, fault, (*runner).phaseSend, (*runner).phaseOpen, (*runner).phaseFanmax)
 			for _, k := range want {
 				if got[k] == 0 {
 					t.Errorf("%s was not noticed: %v", k, got)

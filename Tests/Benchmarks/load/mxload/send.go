@@ -189,7 +189,11 @@ func (r *runner) verifyHistory(p *kit.Phase, all []*msg) {
 		for _, m := range byRoom[rm] {
 			want[m.n] = m
 		}
-		seq, err := r.readBack(rm, want)
+		var seq []event
+		err := r.withFailover(rm.members[0], func(node int) (err error) {
+			seq, err = r.readBack(r.targets[node], rm, want)
+			return err
+		})
 		if err != nil {
 			p.Fail(err)
 			p.Check("verify_incomplete", 1)
@@ -201,9 +205,9 @@ func (r *runner) verifyHistory(p *kit.Phase, all []*msg) {
 
 // readBack pages backwards from the end of the room until all acknowledged
 // messages of want were seen or the room's start is reached; oldest first.
-func (r *runner) readBack(rm *room, want map[int64]*msg) ([]event, error) {
-	u := rm.members[0].clone()
-	defer u.c.Close()
+func (r *runner) readBack(t *kit.Target, rm *room, want map[int64]*msg) ([]event, error) {
+	u, c := rm.members[0], kit.NewConn(t)
+	defer c.Close()
 	left := 0
 	for _, m := range want {
 		if m.id != "" {
@@ -214,7 +218,7 @@ func (r *runner) readBack(rm *room, want map[int64]*msg) ([]event, error) {
 	var rev []event
 	from := ""
 	for {
-		page, _, err := u.messages(u.c, rm.id, from, 500, r.reqTimeout)
+		page, _, err := u.messages(c, rm.id, from, 500, r.reqTimeout)
 		if err != nil {
 			return nil, err
 		}

@@ -11,6 +11,7 @@ package enum AlertKind: String, Sendable, CaseIterable {
     case certificateExpiring = "certificate_expiring"
     case clockSkew = "clock_skew"
     case auditDivergence = "audit_divergence"
+    case upgradeUnfinished = "upgrade_unfinished"
     /// An open detection of the anomaly detection.
     case detection
     /// An alert that `warbler alert test` has raised.

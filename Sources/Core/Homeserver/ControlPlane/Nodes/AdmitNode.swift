@@ -11,11 +11,19 @@ package struct AdmitNode: CommandPayload {
     /// holds the private key.
     package var key: [UInt8]
     package var address: String
+    /// The feature levels at which the machine's release can run.
+    package var levels: ClosedRange<FeatureLevel>
 
-    package init(tokenHash: [UInt8], key: [UInt8], address: String) {
+    package init(
+        tokenHash: [UInt8],
+        key: [UInt8],
+        address: String,
+        levels: ClosedRange<FeatureLevel>
+    ) {
         self.tokenHash = tokenHash
         self.key = key
         self.address = address
+        self.levels = levels
     }
 
     package static var kind: UInt8 { 72 }
@@ -24,12 +32,14 @@ package struct AdmitNode: CommandPayload {
         writer.blob(tokenHash)
         writer.blob(key)
         writer.string(address)
+        writer.featureLevels(levels)
     }
 
     package init(from reader: inout ByteReader) throws(DecodeError) {
         tokenHash = Array(try reader.blob())
         key = Array(try reader.blob())
         address = try reader.string()
+        levels = try reader.featureLevels()
     }
 
     package var scopes: [ByteString] { ["nodes"] }
@@ -45,7 +55,7 @@ package struct AdmitNode: CommandPayload {
         if let known = nodes.first(where: {
             $0.row.description.key == key && !$0.row.state.isRemoved
         }) {
-            return .append([], .text("\(known.id.raw)"))
+            return try refusal(in: decider) ?? .append([], .text("\(known.id.raw)"))
         }
         let token = try decider.rows.joinTokens().first { $0.token.hash == tokenHash }
         guard decider.partition == .control, !key.isEmpty, let (name, found) = token,
@@ -58,6 +68,7 @@ package struct AdmitNode: CommandPayload {
                 )
             )
         }
+        if let refusal = try refusal(in: decider) { return refusal }
         // Node 1 bootstrapped the cluster. Node IDs are never reused, because they are part of
         // replica IDs.
         let node = NodeID(max(1, nodes.last?.id.raw ?? 1) + 1)
@@ -70,6 +81,23 @@ package struct AdmitNode: CommandPayload {
                 .joinTokenSet(JoinTokenSet(name: name, token: nil)),
             ],
             .text("\(node.raw)")
+        )
+    }
+
+    /// Returns a rejection if the machine's release cannot run at the cluster's feature level.
+    private func refusal(in decider: Decider) throws -> Decision? {
+        let level = try decider.rows.featureLevel()
+        guard !levels.contains(level) else { return nil }
+        let (age, limit) =
+            level > levels.upperBound
+            ? ("old", "level \(levels.upperBound) or lower")
+            : ("new", "level \(levels.lowerBound) or higher")
+        return .rejected(
+            .forbidden(
+                "The release of Warbler on this machine is too \(age): it runs at \(limit), but the "
+                    + "cluster is at feature level \(level). Install the release that the other "
+                    + "nodes run, then join again."
+            )
         )
     }
 }

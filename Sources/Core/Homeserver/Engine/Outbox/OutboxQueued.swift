@@ -13,6 +13,11 @@ package struct OutboxQueued: FactPayload {
         self.message = message
     }
 
+    package var requiredLevel: FeatureLevel {
+        var reader = ByteReader(message)
+        return (try? Fact(from: &reader))?.requiredLevel ?? .first
+    }
+
     package func encode(into writer: inout ByteWriter) {
         writer.u16(target)
         writer.blob(message)

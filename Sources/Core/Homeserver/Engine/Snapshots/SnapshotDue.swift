@@ -19,6 +19,8 @@ package struct SnapshotDue: FactPayload {
         self.time = time
     }
 
+    package var requiredLevel: FeatureLevel { layout.level }
+
     package func encode(into writer: inout ByteWriter) {
         writer.u32(layout.raw)
         writer.varint(UInt64(chunkBytes))

@@ -76,6 +76,8 @@ extension ConsoleContext {
         case "cluster.drain": t("Drain node", "Knoten entlasten", "排空节点")
         case "cluster.undrain": t("Return node to service", "Knoten wieder einsetzen", "恢复节点服务")
         case "cluster.remove": t("Remove node", "Knoten entfernen", "移除节点")
+        case "cluster.finalize": t("Finalize upgrade", "Upgrade finalisieren", "最终确认升级")
+        case "cluster.feature-level": t("Raise feature level", "Funktionsstufe erhöhen", "提升功能级别")
         case "cluster.placement.set": t("Change placement policy", "Platzierung ändern", "更改放置策略")
         case "alert.silence": t("Silence alert", "Alarm stummschalten", "静默告警")
         case "alert.unsilence": t("End silence", "Stummschaltung beenden", "取消静默")

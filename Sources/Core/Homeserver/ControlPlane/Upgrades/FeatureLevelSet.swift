@@ -1,0 +1,45 @@
+import Keyspace
+package import Primitives
+package import Projections
+
+/// The feature level of the cluster. The control partition has at most one such row.
+package struct FeatureLevelRow: Row {
+    package var level: FeatureLevel
+
+    package init(_ level: FeatureLevel) { self.level = level }
+
+    package func encode(into writer: inout ByteWriter) { writer.u8(level.raw) }
+
+    package init(from reader: inout ByteReader) throws(DecodeError) {
+        level = FeatureLevel(try reader.u8())
+    }
+}
+
+/// A fact that records that the cluster's feature level was raised.
+package struct FeatureLevelSet: FactPayload {
+    package static var kind: UInt8 { 96 }
+    package var level: FeatureLevel
+
+    package init(_ level: FeatureLevel) { self.level = level }
+
+    package func encode(into writer: inout ByteWriter) { writer.u8(level.raw) }
+
+    package init(from reader: inout ByteReader) throws(DecodeError) {
+        level = FeatureLevel(try reader.u8())
+    }
+
+    package func apply(into rows: inout Projector, at position: FactPosition) throws {
+        rows.put(rows.keys.featureLevel, FeatureLevelRow(level))
+    }
+}
+
+extension StateKeys {
+    var featureLevel: RowKey<FeatureLevelRow> { RowKey(key(.featureLevel)) }
+}
+
+extension StateReader {
+    /// Returns the cluster's feature level. The reader must belong to the control partition.
+    package func featureLevel() throws -> FeatureLevel {
+        try self[keys.featureLevel]?.level ?? .first
+    }
+}

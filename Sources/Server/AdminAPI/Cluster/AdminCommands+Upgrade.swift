@@ -1,0 +1,19 @@
+import AdminDefinitions
+import AdminProtocol
+import NodeRuntime
+
+/// The finalization of upgrades.
+extension AdminCommands {
+    /// Starts automatic finalization, which needs the backup status.
+    package func startUpgradeCoordinator() {
+        cluster.upgrades.start(ClusterView(node: node, links: cluster), gateway) {
+            (try? backupStatus())?.targets.contains(where: \.healthy) ?? false
+        }
+    }
+
+    func finalize(_ request: FinalizeRequest) throws(AdminFailure) -> FinalizeResponse {
+        do {
+            return try cluster.upgrades.finalize(requiresBackup: request.withoutBackup != true)
+        } catch { throw error as? AdminFailure ?? failure(for: error) }
+    }
+}

@@ -1,0 +1,70 @@
+/// The statistics of a run, or the sum of several runs.
+package struct SimulationReport: Sendable {
+    package var nanoseconds: UInt64 = 0
+    package var events = 0
+    package var iterations = 0
+    package var requests = 0
+    package var faults = 0
+    package var leaderChanges = 0
+    package var restarts = 0
+    /// The number of checked reads that a node served without a read barrier.
+    package var localReads = 0
+    /// The number of acknowledged writes to the rooms of a region.
+    package var regionalWrites = 0
+    package var lostRegions = 0
+    /// The number of committed entries in the data partitions.
+    package var dataEntries = 0
+    /// The number of Raft snapshots on which the replicas agreed.
+    package var snapshots = 0
+    /// The number of Raft snapshots that a replica installed from another node.
+    package var installations = 0
+    package var expiredEvents = 0
+    /// The number of delayed events that reached their rooms.
+    package var delayedEvents = 0
+    package var upgradeEvents: [UpgradeEvent: Int] = [:]
+    /// The time from the end of the faults until convergence, in nanoseconds.
+    package var settledAfter: UInt64 = 0
+    package var isSettled = false
+    /// A hash that is identical for runs with the same seed and options.
+    package var fingerprint: UInt64 = 0
+
+    package init() {}
+
+    package var minutes: Double { Double(nanoseconds) / 60e9 }
+
+    /// Whether the run had enough requests, faults, leader changes and Raft snapshots to be
+    /// meaningful. An upgrade pauses the snapshots, so it needs only a fifth of them.
+    package var hasEnoughLoad: Bool {
+        Double(requests) >= 600 * minutes && Double(faults) >= 6 * minutes
+            && Double(leaderChanges) >= minutes
+            && snapshots * (upgradeEvents.isEmpty ? 100 : 500) >= dataEntries
+    }
+
+    /// Whether a run with regions had enough local reads and regional writes to be meaningful.
+    package var hasEnoughRegionalLoad: Bool {
+        Double(localReads) >= 100 * minutes && Double(regionalWrites) >= 5 * minutes
+    }
+
+    package static func + (one: SimulationReport, other: SimulationReport) -> SimulationReport {
+        var sum = one
+        sum.nanoseconds += other.nanoseconds
+        sum.events += other.events
+        sum.iterations += other.iterations
+        sum.requests += other.requests
+        sum.faults += other.faults
+        sum.leaderChanges += other.leaderChanges
+        sum.restarts += other.restarts
+        sum.localReads += other.localReads
+        sum.regionalWrites += other.regionalWrites
+        sum.lostRegions += other.lostRegions
+        sum.dataEntries += other.dataEntries
+        sum.snapshots += other.snapshots
+        sum.installations += other.installations
+        sum.expiredEvents += other.expiredEvents
+        sum.delayedEvents += other.delayedEvents
+        sum.upgradeEvents.merge(other.upgradeEvents, uniquingKeysWith: +)
+        sum.settledAfter = max(one.settledAfter, other.settledAfter)
+        sum.fingerprint = one.fingerprint &* 31 &+ other.fingerprint
+        return sum
+    }
+}
