@@ -21,10 +21,9 @@ class Kind:
         self.crowd = crowd
 
     def log_bytes(self, seconds):
-        """Returns the permitted log growth. Admitted data is stored twice, in table files and in the
-        write-ahead log, and the second user also sends messages."""
+        """Returns the bytes that a node may append to its logs, including the second user's messages."""
         admitted = self.burst + self.per_second * seconds
-        return round(2 * (admitted * self.each + 500_000 + 25_000 * seconds))
+        return round(admitted * self.each + 500_000 + 25_000 * seconds)
 
 
 def kind(burst=0, per_second=0, each=2_000, crowd=0):

@@ -33,15 +33,13 @@ def memory(node):
     return int(fields[1]) * os.sysconf("SC_PAGE_SIZE")
 
 
-def log_size(node):
-    """Returns the total size of the log's files, which the node may create and delete meanwhile."""
-    total = 0
-    for entry in os.scandir(node.data / "log"):
-        try:
-            total += entry.stat().st_size
-        except FileNotFoundError:
-            pass
-    return total
+def appended_bytes(node):
+    """Returns the bytes that the node has appended to its logs.
+
+    The size of the log's files is no measure of growth. It includes temporary copies while a Raft snapshot or a
+    compaction is in progress, and truncation hides what was written.
+    """
+    return node.metric("warbler_log_appended_bytes_total")
 
 
 @pytest.fixture(scope="module")
@@ -89,7 +87,7 @@ def settle(baseline):
 )
 def test_abuse_leaves_latency_memory_and_log_growth_bounded(kind, module_context, world, baseline, nodes):
     seconds = module_context.pick(SECONDS, SECONDS_LONG)
-    log_sizes = [log_size(node) for node in nodes]
+    appended_before = [appended_bytes(node) for node in nodes]
     neighbour = Neighbour(world, kind.crowd)
     abuser = Abuser(world, kind)
     neighbour.begin()
@@ -108,7 +106,7 @@ def test_abuse_leaves_latency_memory_and_log_growth_bounded(kind, module_context
         is_within = longest <= LONGEST_WAIT and (not module_context.long or p99 <= P99_LONG or name == "delivery")
         checks.append((f"{name} {p50:.0f}, {p99:.0f}, {longest:.0f} ms", is_within))
     checks.append(settle(baseline))
-    growth = max(log_size(node) - size for node, size in zip(nodes, log_sizes))
+    growth = max(appended_bytes(node) - size for node, size in zip(nodes, appended_before))
     bound = kind.log_bytes(seconds)
     checks.append((f"log {growth / 1e6:+.1f} of {bound / 1e6:.1f} MB", growth <= bound))
     module_context.note("; ".join([*(text for text, _ in checks), statuses]))

@@ -12,6 +12,7 @@ package struct StorageWrite: Sendable {
     package let watermarkEntries: [WatermarkEntry]
     let batches: Int
     let entries: Int
+    let snapshotBytes: Int
 
     fileprivate init(_ waiting: [LogBatch]) {
         var rows = waiting[0].rows
@@ -23,6 +24,7 @@ package struct StorageWrite: Sendable {
         watermarkEntries = waiting.flatMap(\.watermarks)
         batches = waiting.count
         entries = waiting.reduce(0) { $0 + $1.entries }
+        snapshotBytes = waiting.reduce(0) { $0 + $1.snapshotBytes }
     }
 }
 

@@ -100,6 +100,7 @@ package struct StorageCounters: Sendable {
     package var syncs: UInt64 = 0
     package var batches: UInt64 = 0
     package var entries: UInt64 = 0
+    /// The bytes written to the logs, without Raft snapshots.
     package var bytes: UInt64 = 0
     package init() {}
 
@@ -107,6 +108,6 @@ package struct StorageCounters: Sendable {
         if write.mustSync { syncs += 1 }
         batches += UInt64(write.batches)
         entries += UInt64(write.entries)
-        bytes += UInt64(write.rows.byteSize)
+        bytes += UInt64(clamping: write.rows.byteSize - write.snapshotBytes)
     }
 }

@@ -157,6 +157,8 @@ package struct LogBatch: Sendable {
     /// Whether the batch contains anything other than commit indexes.
     package var mustSync: Bool
     package var entries: Int
+    /// The bytes of `rows` that are chunks of Raft snapshots.
+    package var snapshotBytes = 0
     /// The end of the log of each partition in the batch, for the durability watermark.
     package var watermarks: [WatermarkEntry] = []
 

@@ -129,6 +129,7 @@ extension ReplicaScheduler {
                 at: id.index,
                 into: &log.rows
             )
+            log.snapshotBytes += chunk.bytes.count
             log.mustSync = true
             snapshots.awaitedBatch = log.id
         }
