@@ -81,6 +81,8 @@ extension ChangeFeed {
     struct Waiter {
         let serial: UInt64
         let wake: Wake
+        /// The sweep that wakes this waiter for a deferred change, if there is one.
+        var dueSweep = UInt64.max
     }
 
     /// Finds or creates the user's subscription. The feed tracks every change for the user from
@@ -166,11 +168,12 @@ extension ChangeFeed {
         }
     }
 
-    /// Expires typing notifications and idle subscriptions. Call it about once per second; it is
-    /// cheap when nothing has expired.
+    /// Wakes waiters for deferred changes, and expires typing notifications and idle subscriptions.
+    /// Call it about once per second; it is cheap when nothing is due.
     package func sweep(now: WallTime) {
         let wakes = state.withLock { state -> [Wake] in
             var woken: [Wake] = []
+            state.wakeDeferred(&woken)
             for slot in Array(state.typingRooms) { state.expireTyping(slot, now, &woken) }
             if now >= state.lastSweep.adding(milliseconds: 30_000) {
                 state.lastSweep = now

@@ -50,7 +50,10 @@ extension ChangeFeed {
                 return woken
             case (nil, let until?) where until > now:
                 state.slots[slot].typing.append(TypingUser(userID: userID, until: until))
-            case (let offset?, _): state.slots[slot].typing.remove(at: offset)
+            case (let offset?, _):
+                state.slots[slot].typing.remove(at: offset)
+                state.typingChanged(slot, withinSweeps: Self.typingEndDelaySweeps, &woken)
+                return woken
             default: return woken
             }
             state.typingChanged(slot, &woken)
@@ -148,14 +151,18 @@ extension ChangeFeed.RoomSlot {
 }
 
 extension ChangeFeed.State {
-    mutating func typingChanged(_ slot: Int, _ woken: inout [ChangeFeed.Wake]) {
+    mutating func typingChanged(
+        _ slot: Int,
+        withinSweeps delay: UInt64 = 0,
+        _ woken: inout [ChangeFeed.Wake]
+    ) {
         slots[slot].updateTypistsDigest()
         if slots[slot].typing.isEmpty {
             typingRooms.remove(slot)
         } else {
             typingRooms.insert(slot)
         }
-        notify(slot, &woken)
+        notify(slot, withinSweeps: delay, &woken)
     }
 
     /// Removes the typing notification of a user who has left the room.

@@ -250,6 +250,10 @@ extension ChangeFeed {
         /// The slots of the rooms in which a user is typing.
         var typingRooms: Set<Int> = []
         var lastSweep = WallTime.zero
+        /// The number of calls of `sweep` since startup.
+        var sweepCount: UInt64 = 0
+        /// The highest `Waiter.dueSweep` that has been assigned.
+        var lastDueSweep: UInt64 = 0
         /// The number of rooms that remained after the last eviction.
         var roomsKept = 0
         /// The waits for log positions, by serial number.
@@ -322,11 +326,16 @@ extension ChangeFeed {
             case .deviceLists(let roomID, let index):
                 let slot = slot(roomID)
                 slots[slot].lastDeviceList = max(slots[slot].lastDeviceList, index)
-                fallthrough
-            case .receipts(let roomID, let index):
-                let slot = slot(roomID)
                 slots[slot].lastReceipt = max(slots[slot].lastReceipt, index)
                 notify(slot, &woken)
+            case .receipts(let roomID, let index, let readers):
+                let slot = slot(roomID)
+                slots[slot].lastReceipt = max(slots[slot].lastReceipt, index)
+                // A receipt clears the unread count on the reader's other devices.
+                for reader in readers {
+                    if let id = subscriptionIDs[reader] { notify(subscription: id, &woken) }
+                }
+                notify(slot, withinSweeps: ChangeFeed.receiptDelaySweeps, &woken)
             case .membership(let userID, let roomID, let membership):
                 if membership != "join" { stopTyping(userID, in: roomID, &woken) }
                 guard let id = subscriptionIDs[userID] else { break }

@@ -361,12 +361,8 @@ package final class PushService: @unchecked Sendable {
                 load(user)
             }
         case .room(let room, let position): handleEvent(in: room, at: position)
-        case .receipts(let room, let index):
-            guard let members = members[room], !members.isEmpty else { return }
-            do {
-                let readers = try readService.localView().readers(of: room, since: index)
-                for user in readers where members.contains(user) { read(room, by: user) }
-            } catch { report(error) }
+        case .receipts(let room, _, let readers):
+            for user in readers where members[room]?.contains(user) == true { read(room, by: user) }
         default: break
         }
     }

@@ -109,7 +109,7 @@ struct ChangeFeedTests {
         #expect(only(12, 14) == position(14))
         #expect(feed.lastReceipt(in: room, of: rooms) == LogIndex(10))
         feed.publish(
-            [.receipts(roomID: room, index: LogIndex(15))],
+            [.receipts(roomID: room, index: LogIndex(15), readers: [])],
             partition: rooms,
             applied: LogIndex(15)
         )
@@ -220,7 +220,7 @@ struct ChangeFeedTests {
         let changes: [Change] = [
             .user(userID: alice, .memberships), .user(userID: alice, .pushSettings),
             .user(userID: alice, .accountData), .tokensRevoked(userID: alice, deviceIDs: ["D"]),
-            .deactivated(userID: alice), .receipts(roomID: room, index: LogIndex(26)),
+            .deactivated(userID: alice), .receipts(roomID: room, index: LogIndex(26), readers: []),
         ]
         for (number, change) in changes.enumerated() {
             #expect(wait(listen()) != nil)
@@ -253,7 +253,7 @@ struct ChangeFeedTests {
         #expect(activity(10, "!other:t") == .quiet)
         #expect(activity(50, in: PartitionID(9)) == .unknown)
         feed.publish(
-            [.receipts(roomID: room, index: LogIndex(12))],
+            [.receipts(roomID: room, index: LogIndex(12), readers: [])],
             partition: rooms,
             applied: LogIndex(12)
         )
@@ -334,6 +334,56 @@ struct ChangeFeedTests {
         #expect(next.rooms.map(\.roomID) == ["!r0:t", "!r1:t", "!r2:t"])
         #expect(next.rooms.map(\.userIDs.count) == [0, 2, 1])
         #expect(typingUpdates(next.known, now: 100).rooms.map(\.userIDs) == [[], []])
+    }
+
+    /// Subscribes enough users to make the room large, and lets Alice and Bob wait.
+    private func waitInLargeRoom() {
+        for number in 2...ChangeFeed.promptSubscribersMax { _ = listen("@u\(number):t") }
+        #expect(wait(listen(), "alice") != nil && wait(listen("@bob:t"), "bob") != nil)
+    }
+
+    private func publishReceipt(_ index: UInt64, by reader: UserID) {
+        feed.publish(
+            [.receipts(roomID: room, index: LogIndex(index), readers: [reader])],
+            partition: rooms,
+            applied: LogIndex(index)
+        )
+    }
+
+    @Test("A receipt in a large room wakes its reader at once, and other users after the delay")
+    func deferredReceipt() {
+        waitInLargeRoom()
+        let before = listen()
+        publishReceipt(11, by: "@bob:t")
+        #expect(wakeRecorder.woken == ["bob"])
+        #expect(feed.activity(of: [(room, rooms, LogIndex(10))]) == [.changed])
+        #expect(wait(before) == nil, "A request that missed the receipt must read again")
+        for sweep in 1..<ChangeFeed.receiptDelaySweeps {
+            feed.sweep(now: 0)
+            // Later receipts do not postpone the wake-up.
+            publishReceipt(11 + sweep, by: "@u2:t")
+        }
+        #expect(wakeRecorder.woken == ["bob"])
+        feed.sweep(now: 0)
+        #expect(wakeRecorder.woken == ["bob", "alice"])
+    }
+
+    @Test("The end of typing in a large room shares the wake-up of a message that follows it")
+    func deferredEndOfTyping() {
+        feed.setTyping(roomID: room, userID: "@u2:t", until: 100, now: 0)
+        feed.setTyping(roomID: room, userID: "@u3:t", until: 100, now: 0)
+        waitInLargeRoom()
+        feed.setTyping(roomID: room, userID: "@u2:t", until: nil, now: 0)
+        #expect(wakeRecorder.woken == [])
+        publishEvent(11)
+        #expect(wakeRecorder.woken == ["alice", "bob"])
+        #expect(wait(listen(), "again") != nil)
+        for _ in 0..<ChangeFeed.typingEndDelaySweeps { feed.sweep(now: 0) }
+        #expect(wakeRecorder.woken.count == 2)
+        // Without a message, the sweep wakes the waiter.
+        feed.setTyping(roomID: room, userID: "@u3:t", until: nil, now: 0)
+        for _ in 0..<ChangeFeed.typingEndDelaySweeps { feed.sweep(now: 0) }
+        #expect(wakeRecorder.woken == ["alice", "bob", "again"])
     }
 
     @Test("An idle subscription is dropped, but a subscription with a waiter is kept")

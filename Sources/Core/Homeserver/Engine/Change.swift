@@ -9,7 +9,9 @@ package enum Change: Sendable, Hashable {
     /// Events of the room were redacted or have expired. Existing timeline content changes in no
     /// other way.
     case redaction(roomID: RoomID, index: LogIndex)
-    case receipts(roomID: RoomID, index: LogIndex)
+    /// The receipts of `readers` moved. The array is empty if unread counts changed for another
+    /// reason.
+    case receipts(roomID: RoomID, index: LogIndex, readers: [UserID])
     /// The devices or device keys of room members changed.
     case deviceLists(roomID: RoomID, index: LogIndex)
     case membership(userID: UserID, roomID: RoomID, membership: String)

@@ -119,7 +119,7 @@ package struct EventsExpired: FactPayload {
             head.lastReceipt = place.index
             head.lastExpiry = place.index
             rows.notify(.redaction(roomID: roomID, index: place.index))
-            rows.notify(.receipts(roomID: roomID, index: place.index))
+            rows.notify(.receipts(roomID: roomID, index: place.index, readers: []))
             try rows.noteExpired(bytes: byteCount)
         }
         rows.setHead(room.number, head)

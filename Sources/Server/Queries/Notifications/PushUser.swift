@@ -269,13 +269,6 @@ extension ReadView {
         )
     }
 
-    /// Returns the users whose receipts in a room changed at or after a log index.
-    package func readers(of roomID: RoomID, since index: LogIndex) throws -> Set<UserID> {
-        guard index > .zero, let rows = try rows(of: roomID) else { return [] }
-        let before = LogIndex(index.raw - 1)
-        return Set(try rows.reader.receipts(in: rows.room, since: before).map(\.userID))
-    }
-
     // MARK: Pushers
 
     /// A stored pusher, with the JSON object that the client used to set it.

@@ -36,7 +36,7 @@ package struct ReceiptsSet: FactPayload {
         guard let room = try rows.room(roomID), var head = try rows.head(room.number) else {
             return
         }
-        var hasChanged = false
+        var readers: Set<UserID> = []
         var grown: [RowPrefix<ReceiptRow>: Receipt] = [:]
         for receipt in receipts {
             let key = rows.keys.receipt(room.number, receipt.userID, receipt.type, receipt.thread)
@@ -50,7 +50,7 @@ package struct ReceiptsSet: FactPayload {
             let row = ReceiptRow(index: place.index, receipt: receipt)
             rows.put(key, row)
             rows.put(rows.keys.receiptLog(room.number, row), row)
-            hasChanged = true
+            readers.insert(receipt.userID)
             if receipt.thread.isEmpty {
                 try rows.dropThreads(readWith: receipt, in: room.number)
             } else if before == nil {
@@ -61,10 +61,10 @@ package struct ReceiptsSet: FactPayload {
             }
         }
         for receipt in grown.values { try rows.limitThreads(of: receipt, in: room.number) }
-        guard hasChanged else { return }
+        guard !readers.isEmpty else { return }
         head.lastReceipt = place.index
         rows.setHead(room.number, head)
-        rows.notify(.receipts(roomID: roomID, index: place.index))
+        rows.notify(.receipts(roomID: roomID, index: place.index, readers: readers.sorted()))
     }
 }
 

@@ -51,7 +51,7 @@ extension ReadView {
         func hashes(under id: ContentKeyID) -> [UInt64]? {
             if let hashes = known[id] { return hashes }
             var hashes: [UInt64]?
-            // A key that has not reached this node excludes nobody.
+            // A key that has not reached this node excludes no user.
             do { hashes = try decryptor.searchKey(id)?.hashes(of: tested) } catch { hashes = [] }
             known[id] = .some(hashes)
             return hashes
