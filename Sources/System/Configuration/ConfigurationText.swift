@@ -8,8 +8,32 @@ extension Configuration {
     /// them.
     package var fileText: String { Secret.$isRevealed.withValue(true) { text(commented: true) } }
 
+    /// Like `fileText`, but without the settings that have their default value and are absent from
+    /// the file at `path`. A rewrite during an upgrade thus adds nothing that the previous release
+    /// rejects.
+    package func fileText(replacing path: String) -> String {
+        let previous = (try? readText(path).get()) ?? ""
+        var present: Set<String> = []
+        for (key, section) in (try? YAMLNode.parse(previous))?.mapping ?? [] {
+            let name = key.string ?? ""
+            present.insert(name)
+            for entry in section.sequence ?? [section] {
+                for (key, _) in entry.mapping ?? [] {
+                    present.insert("\(name).\(key.string ?? "")")
+                }
+            }
+        }
+        return Secret.$isRevealed.withValue(true) {
+            text(commented: true, showsDefault: present.contains)
+        }
+    }
+
     /// Returns the configuration as YAML, with secrets masked.
-    package func text(commented: Bool) -> String {
+    ///
+    /// - Parameter showsDefault: Returns whether to write the setting or list with the given path
+    ///   even if it has its default value.
+    package func text(commented: Bool, showsDefault: (String) -> Bool = { _ in true }) -> String {
+        let defaults = Configuration()
         // Secrets that were read from separate files must not be written to this one.
         var shown = self
         if server.registrationTokenFile != nil { shown.server.registrationToken = nil }
@@ -44,17 +68,25 @@ extension Configuration {
         let sections =
             testing == Testing() ? ConfigurationSchema.sections : ConfigurationSchema.allSections
         for section in sections {
-            if !lines.isEmpty { lines.append("") }
-            if commented { lines += ListSection.comment(section.documentation, indent: "") }
-            lines.append("\(section.name):")
-            for setting in section.settings {
+            let settings = section.settings.filter {
+                showsDefault($0.path) || $0.show(shown) != $0.show(defaults)
+            }
+            if !settings.isEmpty {
+                if !lines.isEmpty { lines.append("") }
+                if commented { lines += ListSection.comment(section.documentation, indent: "") }
+                lines.append("\(section.name):")
+            }
+            for setting in settings {
                 if commented { lines += ListSection.comment(setting.documentation, indent: "  ") }
                 let key = setting.path.dropFirst(section.name.count + 1)
                 lines.append("  \(key): \(setting.show(shown))")
             }
             for list in ConfigurationSchema.lists where list.follows == section.name {
-                lines.append("")
-                lines += list.lines(shown, commented: commented)
+                let text = list.lines(shown, commented, showsDefault)
+                if showsDefault(list.name) || text != list.lines(defaults, commented, showsDefault)
+                {
+                    lines += [""] + text
+                }
             }
         }
         return lines.joined(separator: "\n") + "\n"

@@ -42,8 +42,12 @@ package struct ListSection: Sendable {
         show = { settings[$2].show($0[keyPath: field][$1]) }
     }
 
-    /// Returns the section as lines of YAML.
-    func lines(_ configuration: Configuration, commented: Bool) -> [String] {
+    /// Returns the section as lines of YAML. See `Configuration.text` for the parameters.
+    func lines(
+        _ configuration: Configuration,
+        _ commented: Bool,
+        _ showsDefault: (String) -> Bool
+    ) -> [String] {
         var lines = commented ? Self.comment(documentation, indent: "") : []
         let count = count(configuration)
         guard count > 0 else {
@@ -62,9 +66,13 @@ package struct ListSection: Sendable {
         lines.append("\(name):")
         for entry in 0..<count {
             for key in keys.indices {
+                let value = show(configuration, entry, key)
+                guard
+                    key == 0 || value != defaultValues[key] || showsDefault("\(name).\(keys[key])")
+                else { continue }
                 if commented { lines += Self.comment(keyDocumentation[key], indent: "    ") }
                 let dash = key == 0 ? "  - " : "    "
-                lines.append("\(dash)\(keys[key]): \(show(configuration, entry, key))")
+                lines.append("\(dash)\(keys[key]): \(value)")
             }
         }
         return lines

@@ -2,6 +2,7 @@
 
 import json
 import random
+import shutil
 import time
 
 import pytest
@@ -248,3 +249,25 @@ def test_partition_that_the_upgrade_put_out_of_service_prevents_finalization(con
     assert "out of service" in _refusal(node, "--without-backup")
     node.restart_as(Release.CURRENT)
     assert read_messages(anna.clone(), room) == messages
+
+
+@pytest.mark.timeout(240)
+def test_log_repair_that_needs_the_new_row_layout_ends_the_rollback(context):
+    node = context.node("one", settings={"partitions": {"count": 1}, "testing": SHORT_SNAPSHOTS["testing"]}).start()
+    anna = Client.register(node.port, "anna")
+    room = anna.create_room()
+    for number in range(60):
+        anna.send(room, f"t{number}", random.randbytes(2_000).hex())
+    await_snapshots(node)
+    messages = read_messages(anna, room)
+    node.stop()
+    # Without the old rows, only rows of the new layout can replace the corrupt Raft snapshot.
+    shutil.rmtree(node.data / "state")
+    node.release = Release.NEXT
+    node.start().stop()
+    _corrupt_snapshot(node)
+    (node.data / "mark").unlink()
+    node.cli("log", "accept-loss", "--config", str(node.config), "--confirm-loss", "watermark")
+    assert read_messages(anna.clone(node.start().port), room) == messages
+    assert not json.loads(node.cli("cluster", "status", "--json").stdout)["upgrade"]["rollback_possible"]
+    assert _finalize(node, "--without-backup")["finalized"]

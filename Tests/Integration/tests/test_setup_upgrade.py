@@ -70,3 +70,16 @@ def test_broken_build_is_rolled_back_at_the_first_node_and_a_good_build_replaces
     assert filecmp.cmp(installed.with_suffix(".previous"), binary("warblerd"), shallow=False)
     run("--uninstall")
     assert list(installed.parent.iterdir()) == []
+
+
+def test_rewritten_configuration_gains_no_default_that_the_previous_release_could_reject(context):
+    file = context.scratch / "warbler.yaml"
+    file.write_text("server:\n  name: example.org\n  presence: true\nlisten:\n  - address: 127.0.0.1\n    port: 9000\n")
+    subprocess.run([binary("warbler"), "config", "set", file, "keys.rotation_days=30"], check=True)
+    names = re.findall(r"^[ -]*(\w+):", file.read_text(), re.MULTILINE)
+    # Relative default paths become absolute, so they differ from the default.
+    paths = ["data", "directory", "path"]
+    assert sorted(names) == sorted(
+        ["server", "name", "presence", "listen", "address", "port", "keys", "rotation_days", *paths]
+    )
+    subprocess.run([binary("warbler"), "config", "check", file], check=True)

@@ -130,7 +130,7 @@ struct AdvisoryCheckTests {
 
     @Test(
         "A document that is not a complete OSV or CycloneDX file is rejected",
-        arguments: ["{}", "7", "[[]]", #"{"vulns": [], "next_page_token": "x"}"#]
+        arguments: ["{}", "7", "[]", "[[]]", #"{"vulns": [], "next_page_token": "x"}"#]
     )
     func invalid(text: String) {
         #expect(throws: AdvisoryCheck.InvalidDocument.self) { try report(text) }

@@ -58,6 +58,10 @@ package struct AdvisoryCheck {
         guard records.count <= Self.advisoriesMax else {
             throw .init(description: "it has more than \(Self.advisoriesMax) advisories")
         }
+        // A pipeline produces an empty array if the download has failed.
+        guard advisories.array?.isEmpty != true else {
+            throw .init(description: "it contains no advisories")
+        }
         guard advisories["next_page_token"] == nil else {
             throw .init(description: "it is only one page of a query result")
         }

@@ -43,7 +43,10 @@ extension LogRecovery where Log: KeyValueStore {
     /// Replaces each corrupt Raft snapshot with a new one from the state store of a stopped node,
     /// unless the rows are older than the log. It prefers the oldest layout, so that the previous
     /// release can read the snapshot.
-    func retakeCorruptSnapshots() throws {
+    ///
+    /// - Returns: The feature level that a release needs in order to read the new snapshots.
+    func retakeCorruptSnapshots() throws -> FeatureLevel {
+        var level = FeatureLevel.first
         for partition in try partitions() where try hasCorruptSnapshot(partition) {
             var stored = try MessageLog.recover(partition, from: log, watermark: nil).log
             let usable = try appliedIndexes(of: partition).filter {
@@ -65,6 +68,8 @@ extension LogRecovery where Log: KeyValueStore {
             stored.noteCommitted(index)
             _ = stored.storeCommitted(into: &batch)
             try log.write(batch, sync: true)
+            level = max(level, rowLayout.level)
         }
+        return level
     }
 }

@@ -82,7 +82,7 @@ package struct LossAcceptance {
                 watermarks.append(mark)
             }
             // The state store may hold the only intact copy of what a Raft snapshot contained.
-            try recovery.retakeCorruptSnapshots()
+            try raiseRecordedLevel(to: try recovery.retakeCorruptSnapshots())
             if wasApplied { movedStateStore = try moveStateStoreAside() }
             try copy.replaceOriginal(keepingItAt: movedLog)
             logger.log(.warning, "previous log moved aside", [.file: LogValue(movedLog)])
@@ -96,6 +96,16 @@ package struct LossAcceptance {
             oldStateDirectory: movedStateStore,
             oldLogDirectory: movedLog
         )
+    }
+
+    /// Ends the option to roll back if the previous release cannot read the repaired log, so that
+    /// `cluster status` no longer offers it.
+    private func raiseRecordedLevel(to level: FeatureLevel) throws {
+        var identity = try DataDirectoryIdentity.read(in: files.directory)
+        guard identity.level < level else { return }
+        identity.level = level
+        try identity.write(in: files.directory)
+        logger.log(.warning, "repaired snapshots prevent a rollback to the previous release")
     }
 
     /// Moves aside a state store that contains the effects of lost entries, so that it is rebuilt,

@@ -102,7 +102,7 @@ func replaceConfiguration(_ path: String, with configuration: Configuration) thr
     }
     let isRoot = geteuid() == 0
     try writeFile(
-        configuration.fileText,
+        configuration.fileText(replacing: path),
         to: path,
         mode: isRoot ? old.st_mode & 0o664 : 0o600,
         owner: isRoot ? old.st_uid : nil,
