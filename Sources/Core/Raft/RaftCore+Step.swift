@@ -103,7 +103,9 @@ extension RaftCore {
     }
 
     /// Forwards a message to the leader. It keeps its original sender, which receives the response.
+    /// Without forwarding, the message is dropped, and its sender retries with the new leader.
     private mutating func relay(_ message: Message, to leader: ReplicaID) {
+        guard settings.forwardsProposals else { return }
         var relayed = message
         relayed.to = leader
         send(relayed)

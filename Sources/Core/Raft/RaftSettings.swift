@@ -72,7 +72,9 @@ package struct RaftSettings: Sendable {
     /// Whether followers include their commit index in responses and store liveness updates
     /// `support(_:)`.
     package var usesStoreLiveness = false
-    /// Whether followers forward proposals to the leader instead of rejecting them.
+    /// Whether followers forward proposals to the leader instead of rejecting them, and relay
+    /// requests that other replicas sent to a former leader. A relayed message keeps its original
+    /// sender, so this setting must be off if the transport authenticates senders.
     package var forwardsProposals = false
     /// Whether membership changes are validated before they are appended. Only tests disable this.
     package var validatesChanges = true

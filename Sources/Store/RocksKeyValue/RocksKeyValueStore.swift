@@ -22,8 +22,9 @@ package final class RocksKeyValueStore: KeyValueStore, Sendable {
         database = try RocksDatabase(options)
     }
 
-    /// Returns freed memory to the operating system. Call this after startup, which reads and
-    /// verifies far more data than it keeps.
+    /// Returns freed memory to the operating system. Call this after startup and then
+    /// periodically. Otherwise the allocator keeps the memory of every burst of work, such as a
+    /// snapshot or the reconnects after a failover.
     package static func returnFreeMemory() { wdb_return_free_memory() }
 
     // MARK: KeyValueReader

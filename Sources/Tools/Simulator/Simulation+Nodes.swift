@@ -236,6 +236,13 @@ extension Simulation {
             message.requiredLevel,
             of: "a message from node \(nodes[number].id)"
         )
+        // A real peer would close the connection.
+        guard message.mayComeFrom(nodes[number].id) else {
+            throw Violation(
+                "a message names the node that sends it",
+                "node \(nodes[number].id) sent a message in the name of another node"
+            )
+        }
         switch message {
         case .raft(let partition, let content):
             try check(content, in: slots[partition], from: nodes[number])

@@ -325,6 +325,20 @@ struct PaperMembershipTests {
         #expect(group.reads[2] == [ReadState(token: 8, index: LogIndex(2))])
     }
 
+    @Test("6.4 A former leader does not relay a read in the name of another replica")
+    func readAtFormerLeader() throws {
+        var group = try TestGroup(3)
+        group.elect(1)
+        group[3].readIndex(token: 7)
+        let request = try #require(group.sent(by: 3).first)
+        group[1].transferLeadership(to: id(2))
+        group.settle()
+        #expect(group[1].leader == id(2))
+        group.deliver(request)
+        group.settle()
+        #expect(group.reads[2].isEmpty)
+    }
+
     @Test("6.4 An isolated leader serves no reads")
     func readCutOff() throws {
         var group = try TestGroup(3) { $0.checkQuorum = true }

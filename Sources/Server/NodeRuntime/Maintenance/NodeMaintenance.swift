@@ -7,6 +7,7 @@ package import MultiRaft
 import Observability
 package import Partitions
 package import Primitives
+import RocksKeyValue
 import Synchronization
 import Platform
 
@@ -24,6 +25,7 @@ package final class NodeMaintenance: @unchecked Sendable {
     private static let rotationCheckSeconds = 60
     private static let closedTimeSeconds = 10
     private static let scrubFileSeconds = 60
+    private static let memoryReturnSeconds = 60
     private static let oldDirectorySeconds = 3_600
     private static let certificateCheckSeconds = 86_400
 
@@ -263,6 +265,7 @@ package final class NodeMaintenance: @unchecked Sendable {
         if age % clockCheckSeconds == 0 { logClockSkew() }
         if age % Self.closedTimeSeconds == 0 { closedTime.update(node) }
         if age % Self.scrubFileSeconds == 0 { scrubFile.write(scrubbed.position) }
+        if age % Self.memoryReturnSeconds == 0 { RocksKeyValueStore.returnFreeMemory() }
         if age % Self.oldDirectorySeconds == 0 {
             RecoveredDirectory.removeOld(in: closedTime.directory)
         }
