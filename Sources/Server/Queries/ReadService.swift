@@ -97,7 +97,7 @@ package final class ReadService: Sendable {
                 failed: failed
             ),
             accounts: AccountCache(max: settings.accountsMax),
-            unread: UnreadCounter(max: settings.unreadMax, rowsMax: settings.unreadRowsMax),
+            unread: UnreadCounter(settings),
             directory: DirectoryCache(bytes: settings.directoryBytes),
             initialSyncRooms: InitialSyncRoomCache(bytes: settings.initialSyncCacheBytes),
             histories: RoomHistoryCache(bytes: settings.historyBytes)

@@ -34,6 +34,8 @@ package struct ReadSettings: Sendable {
     package var historyBytes = 24 << 20
     /// The size of the cache of the room sections that initial syncs share.
     package var initialSyncCacheBytes = 24 << 20
+    /// The size of each of the two caches for push rule evaluation: parsed events and room contexts.
+    package var pushCacheBytes = 16 << 20
     /// The languages whose inflected forms a message search finds.
     package var searchLanguages = ["english"]
     /// The work of one search request, in scanned events. `SearchWork` defines the other costs.
@@ -50,5 +52,15 @@ package struct ReadSettings: Sendable {
     package init(serverName: String, timelineNumber: UInt64) {
         self.serverName = serverName
         self.timelineNumber = timelineNumber
+    }
+
+    /// Sizes the caches that grow with the number of messages in proportion to
+    /// `storage.cache_bytes`. The default of that setting gives the default sizes.
+    package mutating func scaleCaches(to storageCacheBytes: Int) {
+        cacheBytes = storageCacheBytes / 2
+        historyBytes = storageCacheBytes / 8 * 3
+        // A smaller cache would refuse an event of the maximum size, and every member of its room
+        // would parse that event again.
+        pushCacheBytes = max(4 << 20, storageCacheBytes / 4)
     }
 }

@@ -177,7 +177,11 @@ extension ConfigurationSchema {
                 "storage.cache_bytes",
                 \.storage.cacheBytes,
                 1 << 20...1 << 40,
-                "The size of the in-memory cache for database blocks that were read from disk."
+                """
+                The size of the in-memory cache for database blocks that were read from disk. The
+                caches of decrypted messages grow and shrink with this setting. Together, they use
+                about 1.4 times this size in addition.
+                """
             ),
             .bytes(
                 "storage.log_write_buffer_bytes",

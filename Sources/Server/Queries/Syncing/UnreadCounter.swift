@@ -104,16 +104,18 @@ final class UnreadCounter: Sendable {
     private let rowsMax: Int
     private static var parts: Int { 16 }
     private let entries: Shards<GenerationalCache<Key, Entry>>
-    let events = PushEventCache()
-    private let rooms = Mutex(CostBoundedCache<RoomKey, Room>(max: 16 << 20))
+    let events: PushEventCache
+    private let rooms: Mutex<CostBoundedCache<RoomKey, Room>>
     private let shared = Shards(
         UnreadCounter.parts,
         of: CostBoundedCache<RoomKey, DefaultRuleNotifications>(max: 1 << 20)
     )
 
-    init(max: Int, rowsMax: Int) {
-        self.rowsMax = rowsMax
-        entries = Shards(Self.parts, of: GenerationalCache(max: max / Self.parts))
+    init(_ settings: ReadSettings) {
+        rowsMax = settings.unreadRowsMax
+        entries = Shards(Self.parts, of: GenerationalCache(max: settings.unreadMax / Self.parts))
+        events = PushEventCache(bytes: settings.pushCacheBytes)
+        rooms = Mutex(CostBoundedCache(max: settings.pushCacheBytes))
     }
 
     func removeAll() {

@@ -200,7 +200,9 @@ final class PushEventCache: Sendable {
         let position: UInt64
     }
 
-    private let cache = Mutex(CostBoundedCache<Key, PushEvent>(max: 16 << 20))
+    private let cache: Mutex<CostBoundedCache<Key, PushEvent>>
+
+    init(bytes: Int) { cache = Mutex(CostBoundedCache(max: bytes)) }
 
     /// Returns nil if the event's content is not valid JSON.
     func parsed(_ event: RenderedEvent, in rows: RoomRows) -> PushEvent? {
