@@ -63,7 +63,7 @@ extension RaftCore {
 
     /// Forwards a proposal to the leader. The outcome is not reported.
     mutating func forward(_ entry: Entry) throws(ProposeError) {
-        guard role == .follower, leader != .none, settings.forwardsProposals else {
+        guard role == .follower, leader != .none, settings.forwardsToLeader else {
             throw .notLeader(nil)
         }
         var message = Message(.propose, to: leader)

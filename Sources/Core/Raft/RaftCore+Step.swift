@@ -81,7 +81,7 @@ extension RaftCore {
             recordLeaderContact(from: message.from)
             handleSnapshot(message)
         case .propose:
-            guard leader != .none, settings.forwardsProposals else { throw .proposalDropped }
+            guard leader != .none, settings.forwardsToLeader else { throw .proposalDropped }
             relay(message, to: leader)
         case .transferLeader:
             if leader != .none { relay(message, to: leader) }
@@ -105,7 +105,7 @@ extension RaftCore {
     /// Forwards a message to the leader. It keeps its original sender, which receives the response.
     /// Without forwarding, the message is dropped, and its sender retries with the new leader.
     private mutating func relay(_ message: Message, to leader: ReplicaID) {
-        guard settings.forwardsProposals else { return }
+        guard settings.forwardsToLeader else { return }
         var relayed = message
         relayed.to = leader
         send(relayed)

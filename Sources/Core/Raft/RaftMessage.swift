@@ -15,7 +15,7 @@ package enum MessageKind: UInt8, Sendable, CaseIterable {
     case timeoutNow = 10
     /// A follower forwards a leadership transfer request. `context` is the target's ID.
     case transferLeader = 11
-    /// A follower forwards proposals. Requires `RaftSettings.forwardsProposals`.
+    /// A follower forwards proposals. Requires `RaftSettings.forwardsToLeader`.
     case propose = 12
     /// A follower requests a read index. `context` is the request's token.
     case readIndex = 13

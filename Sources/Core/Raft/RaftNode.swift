@@ -176,7 +176,7 @@ extension RaftNode {
     }
 
     /// Forwards a proposal to the leader. The outcome is not reported. Requires
-    /// `forwardsProposals`.
+    /// `forwardsToLeader`.
     package mutating func forward(_ entry: Entry) throws(ProposeError) { try core.forward(entry) }
 
     /// Activates a membership change. Call this in log order, when its entry is applied.

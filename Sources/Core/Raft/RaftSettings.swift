@@ -75,7 +75,7 @@ package struct RaftSettings: Sendable {
     /// Whether followers forward proposals to the leader instead of rejecting them, and relay
     /// requests that other replicas sent to a former leader. A relayed message keeps its original
     /// sender, so this setting must be off if the transport authenticates senders.
-    package var forwardsProposals = false
+    package var forwardsToLeader = false
     /// Whether membership changes are validated before they are appended. Only tests disable this.
     package var validatesChanges = true
     /// Whether a rejected membership change is appended as an empty entry instead of throwing an

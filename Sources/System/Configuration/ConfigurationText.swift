@@ -82,11 +82,9 @@ extension Configuration {
                 lines.append("  \(key): \(setting.show(shown))")
             }
             for list in ConfigurationSchema.lists where list.follows == section.name {
-                let text = list.lines(shown, commented, showsDefault)
-                if showsDefault(list.name) || text != list.lines(defaults, commented, showsDefault)
-                {
-                    lines += [""] + text
-                }
+                let text = list.lines(shown, commented: commented, showsDefault: showsDefault)
+                let unset = list.lines(defaults, commented: commented, showsDefault: showsDefault)
+                if showsDefault(list.name) || text != unset { lines += [""] + text }
             }
         }
         return lines.joined(separator: "\n") + "\n"

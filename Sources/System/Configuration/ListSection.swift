@@ -45,8 +45,8 @@ package struct ListSection: Sendable {
     /// Returns the section as lines of YAML. See `Configuration.text` for the parameters.
     func lines(
         _ configuration: Configuration,
-        _ commented: Bool,
-        _ showsDefault: (String) -> Bool
+        commented: Bool,
+        showsDefault: (String) -> Bool
     ) -> [String] {
         var lines = commented ? Self.comment(documentation, indent: "") : []
         let count = count(configuration)

@@ -100,7 +100,7 @@ struct InteractionEnvironment {
             settings.checkQuorum = false
             settings.stepDownOnRemoval = false
             settings.asyncWrites = false
-            settings.forwardsProposals = true
+            settings.forwardsToLeader = true
             settings.appendsRefusedChanges = true
             try configure(&settings)
             adjust(&settings)

@@ -34,6 +34,18 @@ package struct DataDirectoryIdentity {
         try TextFile.write(text, to: Self.path(in: directory))
     }
 
+    /// Durably records a higher feature level. A lower or equal level changes nothing.
+    ///
+    /// - Returns: Whether the level was raised.
+    @discardableResult
+    package static func raiseLevel(to level: FeatureLevel, in directory: String) throws -> Bool {
+        var identity = try read(in: directory)
+        guard identity.level < level else { return false }
+        identity.level = level
+        try identity.write(in: directory)
+        return true
+    }
+
     /// Throws `E-NODE-VERSION` if `release` cannot use the directory, because the identity file has
     /// another format version or an unsupported feature level. It reads no other file.
     package static func checkVersion(in directory: String, for release: Release) throws {

@@ -101,10 +101,7 @@ package struct LossAcceptance {
     /// Ends the option to roll back if the previous release cannot read the repaired log, so that
     /// `cluster status` no longer offers it.
     private func raiseRecordedLevel(to level: FeatureLevel) throws {
-        var identity = try DataDirectoryIdentity.read(in: files.directory)
-        guard identity.level < level else { return }
-        identity.level = level
-        try identity.write(in: files.directory)
+        guard try DataDirectoryIdentity.raiseLevel(to: level, in: files.directory) else { return }
         logger.log(.warning, "repaired snapshots prevent a rollback to the previous release")
     }
 

@@ -11,14 +11,13 @@ import Primitives
 struct UpgradeReporter: Sendable {
     private let directory: String
     private let logger: Logger
-    private var identity: DataDirectoryIdentity
     private var report: UpgradeReport
     private var healthyTime = HealthyTime()
 
     init(directory: String, _ configuration: Configuration, _ logger: Logger) throws {
         self.directory = directory
         self.logger = logger
-        identity = try DataDirectoryIdentity.read(in: directory)
+        let identity = try DataDirectoryIdentity.read(in: directory)
         report = UpgradeReport(levels: BuildInfo.release.levels, recordedLevel: identity.level)
         report.allowsAutoFinalization = configuration.cluster.autoFinalize
     }
@@ -50,9 +49,8 @@ struct UpgradeReporter: Sendable {
 
     private mutating func record(_ level: FeatureLevel) {
         guard level > report.recordedLevel, report.levels.contains(level) else { return }
-        identity.level = level
         do {
-            try identity.write(in: directory)
+            try DataDirectoryIdentity.raiseLevel(to: level, in: directory)
             report.recordedLevel = level
         } catch {
             logger.log(.error, "cannot record the feature level", [.reason: LogValue("\(error)")])

@@ -89,6 +89,30 @@ struct Fault: Sendable {
     var machine: Int?
 }
 
+extension Fault {
+    /// Creates a fault with a random duration and random details.
+    ///
+    /// - Parameter leaderPerMille: The probability that the fault targets a leader, in thousandths.
+    init(
+        _ kind: Kind,
+        number: Int,
+        at time: UInt64,
+        machine: Int? = nil,
+        leaderPerMille: UInt64,
+        _ random: inout RandomStreams
+    ) {
+        self.init(
+            number: number,
+            kind: kind,
+            begins: time,
+            lasts: random.within(kind.duration),
+            choice: random.next(),
+            seeksLeader: random.happens(.perMille(leaderPerMille)),
+            machine: machine
+        )
+    }
+}
+
 extension Fault: CustomStringConvertible {
     var description: String { "fault \(number): \(kind) for \(Span.text(lasts))" }
 }
@@ -111,14 +135,7 @@ struct FaultPlan: Sendable {
             guard time < end else { return faults }
             let kind = random.one(of: settings.kinds)
             faults.append(
-                Fault(
-                    number: faults.count + 1,
-                    kind: kind,
-                    begins: time,
-                    lasts: random.within(kind.duration),
-                    choice: random.next(),
-                    seeksLeader: random.happens(.perMille(600))
-                )
+                Fault(kind, number: faults.count + 1, at: time, leaderPerMille: 600, &random)
             )
         }
     }
@@ -126,14 +143,8 @@ struct FaultPlan: Sendable {
     /// Draws the permanent loss of a region in the second half of the fault phase.
     static func regionLoss(number: Int, until end: UInt64, _ random: RandomStreams) -> Fault {
         var random = random
-        return Fault(
-            number: number,
-            kind: .regionLoss,
-            begins: random.within(end / 2...end * 9 / 10),
-            lasts: random.within(Fault.Kind.regionLoss.duration),
-            choice: random.next(),
-            seeksLeader: random.happens(.perMille(600))
-        )
+        let time = random.within(end / 2...end * 9 / 10)
+        return Fault(.regionLoss, number: number, at: time, leaderPerMille: 600, &random)
     }
 }
 

@@ -42,13 +42,12 @@ struct MemberPlan: Sendable {
             }
             plan.append(
                 Fault(
+                    kind,
                     number: faults.count + plan.count + 1,
-                    kind: kind,
-                    begins: time,
-                    lasts: random.within(kind.duration),
-                    choice: random.next(),
-                    seeksLeader: random.happens(.perMille(500)),
-                    machine: kind == .joining ? machines - 1 : nil
+                    at: time,
+                    machine: kind == .joining ? machines - 1 : nil,
+                    leaderPerMille: 500,
+                    &random
                 )
             )
         }

@@ -27,12 +27,11 @@ enum UpgradePlan {
             let kind = random.one(of: time < decision ? undecided : decided)
             plan.append(
                 Fault(
+                    kind,
                     number: faults.count + plan.count + 1,
-                    kind: kind,
-                    begins: time,
-                    lasts: random.within(kind.duration),
-                    choice: random.next(),
-                    seeksLeader: random.happens(.perMille(500))
+                    at: time,
+                    leaderPerMille: 500,
+                    &random
                 )
             )
             time += random.within(Span.milliseconds(100)...Span.seconds(time < decision ? 3 : 1))
