@@ -38,6 +38,18 @@ def _size(directory):
     return total
 
 
+def _settled_size(directory):
+    """Returns the size between two compactions. A running compaction has both its input and its output on disk."""
+    sizes = []
+
+    def last_two():
+        sizes.append(_size(directory))
+        return sizes[-2:]
+
+    eventually(last_two, "the size has stopped changing", until=lambda two: two == [two[0]] * 2, interval=0.5)
+    return sizes[-1]
+
+
 class Server:
     """A cluster of one node with a backup, and users who send messages, receipts and to-device messages."""
 
@@ -123,7 +135,7 @@ def test_sizes_after_expiry_are_close_to_those_of_the_survivors(context):
     for server in (fresh, aged):
         server.expire()
 
-    sizes = {"data directory": (_size(fresh.node.data), _size(aged.node.data))}
+    sizes = {"data directory": (_settled_size(fresh.node.data), _settled_size(aged.node.data))}
     expected = fresh.restored_bytes()
     # The base backup that omits the expired messages follows the snapshots.
     read = eventually(
@@ -148,7 +160,7 @@ def test_node_and_backup_sizes_level_off_over_ten_cycles(context):
     for _ in range(10):
         server.chat(count, server.rooms[1:])
         server.expire()
-        nodes.append(_size(server.node.data))
+        nodes.append(_settled_size(server.node.data))
         targets.append(_size(server.target))
     context.note(f"node: {nodes}; target: {targets}")
     # The target's size varies with the age of its base backups, so the test compares the peaks.
