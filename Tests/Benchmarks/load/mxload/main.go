@@ -206,6 +206,9 @@ func (r *runner) timed(p *kit.Phase, f func()) { p.Timed(r.procs, f) }
 // need makes sure that at least n users are registered, and reports the rate if
 // it registered enough of them for a rate to mean something.
 func (r *runner) need(n int) {
+	// All users have the same password. The server's list of common passwords has false positives,
+	// so one of many random passwords would occasionally be refused.
+	const password = "load generator passphrase"
 	from := len(r.pool)
 	if n <= from {
 		return
@@ -214,7 +217,7 @@ func (r *runner) need(n int) {
 	for i := from; i < n; i++ {
 		t := r.targets[i%len(r.targets)]
 		name := fmt.Sprintf("mx%s-%d", r.runID, i)
-		r.pool = append(r.pool, &user{index: i, name: name, password: "pw-" + name, t: t, c: kit.NewConn(t)})
+		r.pool = append(r.pool, &user{index: i, name: name, password: password, t: t, c: kit.NewConn(t)})
 	}
 	r.timed(p, func() {
 		kit.Parallel(n-from, r.setupC, func(i int) {
