@@ -5,11 +5,12 @@ import json
 import os
 import shutil
 from concurrent.futures import ThreadPoolExecutor
-from contextlib import ExitStack, suppress
+from contextlib import ExitStack
 
 import pytest
 
 from harness.cluster import Cluster
+from harness.disk_usage import directory_size
 from harness.eventually import eventually
 from harness.history import page_to_start
 from harness.matrix import Client
@@ -30,20 +31,12 @@ LATEST_MESSAGE = {"room": {"timeline": {"limit": 1, "types": ["m.room.message"]}
 NO_ROOMS = {"room": {"rooms": []}}
 
 
-def _size(directory):
-    total = 0
-    for path in directory.rglob("*"):
-        with suppress(FileNotFoundError):
-            total += path.stat().st_size if path.is_file() else 0
-    return total
-
-
 def _settled_size(directory):
     """Returns the size between two compactions. A running compaction has both its input and its output on disk."""
     sizes = []
 
     def last_two():
-        sizes.append(_size(directory))
+        sizes.append(directory_size(directory))
         return sizes[-2:]
 
     eventually(last_two, "the size has stopped changing", until=lambda two: two == [two[0]] * 2, interval=0.5)
@@ -161,7 +154,7 @@ def test_node_and_backup_sizes_level_off_over_ten_cycles(context):
         server.chat(count, server.rooms[1:])
         server.expire()
         nodes.append(_settled_size(server.node.data))
-        targets.append(_size(server.target))
+        targets.append(directory_size(server.target))
     context.note(f"node: {nodes}; target: {targets}")
     # The target's size varies with the age of its base backups, so the test compares the peaks.
     for sizes in (nodes, targets):
