@@ -36,6 +36,8 @@ SETTINGS = {
 LARGE_TEXT = "x" * 50_000
 #: A wrong password in the format of an app password, which the server rejects without slow hashing.
 FAST_PASSWORD = "wap-" + "a" * 39
+#: The longest delay of an aggregated audit entry. The server writes it 15 seconds after the event's minute has ended.
+AGGREGATION_SECONDS = 75
 
 
 def user_id(name):
@@ -87,6 +89,15 @@ class Site:
         entry = audit_log.line(self.nodes[0], "detection.raise", id=found["id"])
         assert (entry["kind"], entry["response"], entry.get("subject")) == (kind, found["response"], found.get("user_id"))
         return found
+
+    def await_omissions(self, count=1):
+        """Waits for at least `count` audit entries for detections that were only counted, and returns them."""
+        return eventually(
+            lambda: audit_log.lines(self.nodes[0], "detection.omit"),
+            f"{count} or more omitted detections are audited",
+            AGGREGATION_SECONDS + 60,
+            until=lambda entries: len(entries) >= count,
+        )
 
     def guess(self, name, source=ATTACKER, password="a wrong password"):
         for _ in range(21):
@@ -317,7 +328,7 @@ def test_one_network_cannot_flood_the_list_or_lock_the_last_owner(context):
     # The response does not depend on a place in the list.
     for victim in victims:
         eventually(lambda: site.whoami(victim).json().get("errcode") == "M_USER_LOCKED", f"{victim.user} is locked")
-    eventually(lambda: len(audit_log.lines(site.nodes[0], "detection.omit")) == 2, "two omitted detections are audited")
+    assert len(site.await_omissions(2)) == 2
     assert len(site.detections("--all", network=ATTACKER)) == 10
     site.nodes[0].cli("user", "unlock", "victim0")
     assert site.whoami(victims[0], node=site.nodes[0]).status == 200
@@ -387,7 +398,7 @@ def test_flood_hides_no_alert_of_another_kind_and_dismissing_it_lifts_the_thrott
     victims = [site.register(f"victim{number}") for number in range(11)]
     for number in range(11):
         site.guess(f"victim{number}", password=FAST_PASSWORD)
-    audit_log.line(site.nodes[0], "detection.omit")
+    site.await_omissions()
     site.guess("victim0", "198.51.100.1", FAST_PASSWORD)
     eventually(lambda: firing(site.nodes[0]), "the flood has used all its alerts", until=lambda alerts: len(alerts) >= 11)
 
@@ -410,7 +421,7 @@ def test_botnet_is_throttled_but_its_stored_detections_are_bounded(context):
     networks = [f"198.51.100.{number}" for number in range(1, 151)]
     for network, number in itertools.product(networks, range(10)):
         site.log_in(f"name{number}-{network}", FAST_PASSWORD, network)
-    eventually(lambda: audit_log.lines(site.nodes[0], "detection.omit"), "further networks are only counted")
+    site.await_omissions()
     # Writes that are in progress can exceed the limit of 100.
     stored = site.detections(kind="password_spraying")
     assert 100 <= len(stored) < 140
