@@ -30,6 +30,11 @@ def _configure(context, **settings):
     os.environ["RCLONE_CONFIG"] = str(file)
 
 
+def _corrupt(data):
+    """Inverts one byte. A fixed replacement would leave 1 in 256 encrypted objects unchanged."""
+    return data[:900] + bytes([data[900] ^ 0xFF]) + data[901:]
+
+
 def _check_backup_and_restore(context, path, corrupt_object):
     """Backs up a node to a remote, deletes the node's data and restores it.
 
@@ -116,7 +121,7 @@ def test_backup_to_authenticated_s3_restores_the_server(context):
             listed = s3.list_objects_v2(Bucket="backups", Prefix="chat/log/")["Contents"]
             name = listed[0]["Key"]
             good = s3.get_object(Bucket="backups", Key=name)["Body"].read()
-            s3.put_object(Bucket="backups", Key=name, Body=good[:900] + b"x" + good[901:])
+            s3.put_object(Bucket="backups", Key=name, Body=_corrupt(good))
 
         _check_backup_and_restore(context, "backups/chat", corrupt_object)
     finally:
@@ -159,8 +164,7 @@ def test_backup_over_sftp_restores_the_server(context):
 
         def corrupt_object():
             file = sorted((directory / "log").iterdir())[0]
-            good = file.read_bytes()
-            file.write_bytes(good[:900] + b"x" + good[901:])
+            file.write_bytes(_corrupt(file.read_bytes()))
 
         _check_backup_and_restore(context, str(directory), corrupt_object)
     finally:

@@ -125,7 +125,9 @@ def test_node_removed_while_offline_cannot_rejoin_with_its_old_data(context):
     # join.
     for joins in (False, True):
         if joins:
-            assert cluster.join(removed, cluster.token("c")[:-2] + "00").returncode != 0
+            token = cluster.token("c")
+            wrong_token = token[:-2] + ("11" if token.endswith("00") else "00")
+            assert cluster.join(removed, wrong_token).returncode != 0
         removed.launch()
         assert removed.wait_exit() == 78
         assert "E-NODE-REMOVED" in removed.log_tail(3) and "warbler cluster add" in removed.log_tail(3)
