@@ -11,6 +11,7 @@ import pytest
 from harness import clock
 from harness.cluster import Cluster
 from harness.compiler import compile_c
+from harness.corruption import with_flipped_bit
 from harness.eventually import eventually
 from harness.load import Load
 from harness.loop_disk import require
@@ -182,7 +183,7 @@ def test_backup_objects_that_are_swapped_stale_forged_or_from_another_server_are
         "older keys": {keys[-1]: keys[0].read_bytes()},
         "foreign records": {log[-1]: next((foreign / "log").iterdir()).read_bytes()},
         "foreign keys": {keys[-1]: next((foreign / "keys").iterdir()).read_bytes()},
-        "forged": {log[-1]: forged[:-1] + bytes([forged[-1] ^ 1])},
+        "forged": {log[-1]: with_flipped_bit(forged, -1)},
     }
     failures = []
     for name, changes in cases.items():

@@ -9,6 +9,7 @@ import sys
 
 import pytest
 
+from harness.corruption import with_flipped_bit
 from harness.eventually import eventually
 from harness.lazy import LazyModule
 from harness.matrix import Client
@@ -28,11 +29,6 @@ def _configure(context, **settings):
     lines = [f"{name} = {value}" for name, value in settings.items()]
     file.write_text("\n".join(["[away]", *lines]) + "\n")
     os.environ["RCLONE_CONFIG"] = str(file)
-
-
-def _corrupt(data):
-    """Inverts one byte. A fixed replacement would leave 1 in 256 encrypted objects unchanged."""
-    return data[:900] + bytes([data[900] ^ 0xFF]) + data[901:]
 
 
 def _check_backup_and_restore(context, path, corrupt_object):
@@ -121,7 +117,7 @@ def test_backup_to_authenticated_s3_restores_the_server(context):
             listed = s3.list_objects_v2(Bucket="backups", Prefix="chat/log/")["Contents"]
             name = listed[0]["Key"]
             good = s3.get_object(Bucket="backups", Key=name)["Body"].read()
-            s3.put_object(Bucket="backups", Key=name, Body=_corrupt(good))
+            s3.put_object(Bucket="backups", Key=name, Body=with_flipped_bit(good, 900))
 
         _check_backup_and_restore(context, "backups/chat", corrupt_object)
     finally:
@@ -164,7 +160,7 @@ def test_backup_over_sftp_restores_the_server(context):
 
         def corrupt_object():
             file = sorted((directory / "log").iterdir())[0]
-            file.write_bytes(_corrupt(file.read_bytes()))
+            file.write_bytes(with_flipped_bit(file.read_bytes(), 900))
 
         _check_backup_and_restore(context, str(directory), corrupt_object)
     finally:

@@ -11,6 +11,7 @@ from datetime import datetime, timezone
 import pytest
 
 from harness.cluster import Cluster
+from harness.corruption import with_flipped_bit
 from harness.eventually import eventually
 from harness.history import History, check_room, page_to_start
 from harness.matrix import Client, Refused
@@ -199,7 +200,7 @@ def test_unusable_backup_target_stalls_the_backup_but_not_messaging(context):
     _shipped(node)  # An object is only required once a manifest lists it.
     objects = sorted((target / "log").iterdir())
     original = objects[0].read_bytes()
-    for bad in (original[:-1], original[:500] + bytes([original[500] ^ 1]) + original[501:], None):
+    for bad in (original[:-1], with_flipped_bit(original, 500), None):
         objects[0].unlink()
         if bad:
             objects[0].write_bytes(bad)

@@ -8,6 +8,7 @@ import subprocess
 import pytest
 
 from harness import clock
+from harness.corruption import with_flipped_bit
 from harness.eventually import eventually
 from harness.matrix import Client
 from harness.node import binary
@@ -59,7 +60,7 @@ def test_weekly_restore_drill_detects_a_corrupt_backup_and_alerts(context):
     # Eight days later, an object that has not been read since is corrupt in the target.
     corrupt = max(target.glob("[lm]*/*"), key=lambda path: path.stat().st_size)
     good = corrupt.read_bytes()
-    corrupt.write_bytes(good[:-200] + bytes([good[-200] ^ 1]) + good[-199:])
+    corrupt.write_bytes(with_flipped_bit(good, -200))
     node.wrapper = clock.ahead(context, 8 * 24 * 3600)
     node.start()
     status = _await_drill(node, "failed")

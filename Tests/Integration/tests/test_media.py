@@ -10,6 +10,7 @@ import time
 import pytest
 
 from harness.cluster import Cluster
+from harness.corruption import with_flipped_bit
 from harness.eventually import eventually
 from harness.matrix import Client, Refused
 from harness.media import content, digest, download, png, png_size, thumbnail, upload
@@ -260,7 +261,7 @@ def test_backup_replaces_a_corrupt_file_with_a_copy_from_another_node(context):
     a.cli("cluster", "transfer-leadership", "1")
     file = next(file for file in (a.data / "media").glob("??/*") if file.is_file())
     good = file.read_bytes()
-    file.write_bytes(good[:-9] + bytes([good[-9] ^ 1]) + good[-8:])
+    file.write_bytes(with_flipped_bit(good, -9))
     key, target = context.scratch / "recovery", context.scratch / "target"
     a.cli("backup", "start", str(target), "--recovery-file", str(key))
     eventually(lambda: len(_files(target / "media")) == 3, "the backup contains all files")

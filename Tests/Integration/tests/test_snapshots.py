@@ -8,6 +8,7 @@ import time
 import pytest
 
 from harness.cluster import Cluster
+from harness.corruption import with_flipped_bit
 from harness.history import History, check_room, page_to_start
 from harness.matrix import Client
 from harness.node import binary
@@ -122,7 +123,7 @@ def _check_refusals(context, new, old, file, key):
     other = context.scratch / "other"
     good = file.read_bytes()
     for place in (3, 30, 2_000, len(good) // 2, len(good) - 5):
-        other.write_bytes(good[:place] + bytes([good[place] ^ 1]) + good[place + 1 :])
+        other.write_bytes(with_flipped_bit(good, place))
         refused("E-SNAPSHOT", other)
     for end in (0, 10, 1_500, len(good) // 2, len(good) - 1):
         other.write_bytes(good[:end])
