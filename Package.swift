@@ -233,6 +233,11 @@ let package = Package(
             linkerSettings: [.linkedLibrary("z")]
         ),
         .target(
+            name: "CCMark",
+            path: "Sources/Server/CCMark",
+            linkerSettings: [.linkedLibrary("cmark")]
+        ),
+        .target(
             name: "CQRCode",
             path: "Sources/Server/CQRCode",
             linkerSettings: [.linkedLibrary("qrencode")]
@@ -337,6 +342,32 @@ let package = Package(
             ]
         ),
         effectful(
+            "Integrations",
+            in: "Server",
+            [
+                "Accounts", "AuditLog", "CCMark", "ChangeFeeds", "GatewayCore", "Homeserver",
+                "Keyspace", "MatrixModel", "MatrixRules", "Observability", "Platform", "Primitives",
+                "Queries", logging,
+            ]
+        ),
+        effectful(
+            "Webhooks",
+            in: "Server",
+            [
+                "AuditLog", "Egress", "Encryption", "GatewayCore", "HTTPService", "Homeserver",
+                "Identity", "Integrations", "MatrixModel", "Platform", "Primitives", "Queries",
+            ]
+        ),
+        effectful(
+            "Assistant",
+            in: "Server",
+            [
+                "Accounts", "AuditLog", "Egress", "GatewayCore", "Homeserver",
+                "Integrations", "Keyspace", "MatrixModel", "MatrixRules", "Platform", "Primitives",
+                "Queries",
+            ]
+        ),
+        effectful(
             "LogFiles",
             in: "Server",
             ["Primitives", "KeyValue", "MessageLog", "RocksKeyValue", "MultiRaft", "Platform"]
@@ -405,6 +436,7 @@ let package = Package(
             in: "Server",
             [
                 "AlertService", "Alerting",
+                "Integrations", "Webhooks", "Assistant", "MatrixRules",
                 "Primitives", "Accounts", "AdminProtocol", "AuditLog", "AuditTrail", "Blobs",
                 "BackupService", "Backups", "Configuration", "Doctor", "Encryption", "GatewayCore",
                 "HTTPService", "Homeserver", "Identity", "KeyFiles", "KeyValue", "Keyspace",
@@ -427,6 +459,7 @@ let package = Package(
             dependencies: [
                 "URLPreviews",
                 "AlertService",
+                "Integrations", "Webhooks", "Assistant",
                 "Console",
                 "Primitives", "MatrixModel", "Homeserver", "Keyspace", "KeyValue", "Encryption",
                 "KeyFiles", "Projections", "RocksKeyValue", "Partitions", "MultiRaft",
@@ -751,6 +784,20 @@ let package = Package(
                 "Identity", "MatrixModel", "Partitions", "Platform", "TestLiterals",
             ]
         ),
+        tests(
+            "IntegrationsTests",
+            at: "Server/IntegrationsTests",
+            [
+                "Primitives", "GatewayCore", "GatewayTestSupport", "Homeserver", "Integrations",
+                "MatrixModel", "Queries", "TestLiterals",
+            ]
+        ),
+        tests(
+            "WebhooksTests",
+            at: "Server/WebhooksTests",
+            ["MatrixModel", "Primitives", "Webhooks"]
+        ),
+        tests("AssistantTests", at: "Server/AssistantTests", ["Assistant", "MatrixModel"]),
         tests(
             "AccountsTests",
             at: "Server/AccountsTests",

@@ -2,6 +2,7 @@
 
 Environment variables:
     WARBLER_BIN       The directory that holds warblerd and warbler (default: .build-test).
+    WARBLER_PREVIOUS_BIN  The directory that holds the programs of the previous release (default: an imitation).
     WARBLER_TIER      The tier, if Deploy/test runs the tests and has therefore selected the build.
     WARBLER_SHARED    The directory that holds third-party test data.
     WARBLER_KEEP=1    Keep the scratch directories of failed tests.

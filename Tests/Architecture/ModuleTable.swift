@@ -142,6 +142,7 @@ enum ModuleTable {
             ]
         ),
         Module("Server/CZlib", .foreign),
+        Module("Server/CCMark", .foreign),
         Module("Server/CQRCode", .foreign),
         Module(
             "Server/HTTPService",
@@ -244,6 +245,32 @@ enum ModuleTable {
             ]
         ),
         Module(
+            "Server/Integrations",
+            .effectful,
+            [
+                "Accounts", "AuditLog", "CCMark", "ChangeFeeds", "GatewayCore", "Homeserver",
+                "Keyspace", "MatrixModel", "MatrixRules", "Observability", "Platform", "Primitives",
+                "Queries", "Logging",
+            ]
+        ),
+        Module(
+            "Server/Webhooks",
+            .effectful,
+            [
+                "AuditLog", "Egress", "Encryption", "GatewayCore", "HTTPService", "Homeserver",
+                "Identity", "Integrations", "MatrixModel", "Platform", "Primitives", "Queries",
+            ]
+        ),
+        Module(
+            "Server/Assistant",
+            .effectful,
+            [
+                "Accounts", "AuditLog", "Egress", "GatewayCore", "Homeserver",
+                "Integrations", "Keyspace", "MatrixModel", "MatrixRules", "Platform", "Primitives",
+                "Queries",
+            ]
+        ),
+        Module(
             "Server/LogFiles",
             .effectful,
             ["Primitives", "KeyValue", "MessageLog", "RocksKeyValue", "MultiRaft", "Platform"]
@@ -317,6 +344,7 @@ enum ModuleTable {
             .effectful,
             [
                 "AlertService", "Alerting",
+                "Integrations", "Webhooks", "Assistant", "MatrixRules",
                 "Primitives", "Accounts", "AdminProtocol", "AuditLog", "AuditTrail", "Blobs",
                 "BackupService", "Backups", "Configuration", "Doctor", "Encryption", "GatewayCore",
                 "HTTPService", "Homeserver", "Identity", "KeyFiles", "KeyValue", "Keyspace",
@@ -340,6 +368,7 @@ enum ModuleTable {
             [
                 "URLPreviews",
                 "AlertService",
+                "Integrations", "Webhooks", "Assistant",
                 "Primitives", "MatrixModel", "Homeserver", "Keyspace", "KeyValue", "Encryption",
                 "KeyFiles", "Projections", "RocksKeyValue", "Partitions", "MultiRaft",
                 "Configuration", "AdminProtocol", "Observability", "HTTPService", "Identity",

@@ -19,7 +19,8 @@ struct TypedValueTests {
         "Core/Homeserver", "Core/Sync", "Cluster/ChangeFeeds", "Cluster/MultiRaft",
         "Cluster/Partitions", "Server/Queries",
         "Server/GatewayCore", "Server/Accounts", "Server/ClientAPI", "Server/WebUI",
-        "Server/Identity", "Server/PushDelivery",
+        "Server/Identity", "Server/PushDelivery", "Server/Integrations", "Server/Webhooks",
+        "Server/Assistant",
     ]
 
     /// Returns whether a line breaks a rule. Comments and constant tables are exempt.

@@ -77,11 +77,11 @@ def test_helm_halts_a_broken_release_then_upgrades_rolls_back_and_finalizes_unde
         _check_that_the_broken_release_halts(release)
         _await_rollout(release, current)
         _upgrade(release, "next")
-        _await_rollout(release, "0.9.1-test")
+        _await_rollout(release, "0.10.1-test")
         kubernetes.run("helm", "rollback", "warbler")
         _await_rollout(release, current)
         _upgrade(release, "next")
-        _await_rollout(release, "0.9.1-test")
+        _await_rollout(release, "0.10.1-test")
 
         with traffic.clients[0].clone() as client:
             with pytest.raises(Refused, match="finalize"):
@@ -89,6 +89,6 @@ def test_helm_halts_a_broken_release_then_upgrades_rolls_back_and_finalizes_unde
             release.exec("warbler", "cluster", "finalize", "--without-backup")
             traffic.wait_for(1_000)
             client.put(_MARKER, {"value": 7})
-        assert _status(release)["upgrade"]["feature_level"] == 2
+        assert _status(release)["upgrade"]["feature_level"] == 3
         traffic.finish()
     context.note(traffic.summary())

@@ -37,6 +37,7 @@ struct SimulationTests {
         #expect(report.isSettled)
         #expect(report.requests > 0)
         #expect(report.snapshots > 0)
+        #expect(report.deliveryCursors > 0)
     }
 
     @Test(

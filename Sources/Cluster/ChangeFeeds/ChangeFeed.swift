@@ -208,7 +208,7 @@ extension Change {
         case .keysDestroyed, .tokensRevoked, .deactivated, .locked, .media, .user(_, .memberships):
             true
         case .role, .initialOwner, .profile, .partitionReplaced: true
-        case .ipRules, .pendingIPRuleChange: true
+        case .ipRules, .pendingIPRuleChange, .integrations: true
         default: false
         }
     }
@@ -356,7 +356,7 @@ extension ChangeFeed {
                 guard let id = subscriptionIDs[userID] else { break }
                 notify(subscription: id, &woken)
             case .partitionReplaced: forgetChanges(of: partition, upTo: applied, &woken)
-            case .ipRules, .pendingIPRuleChange, .delayedEvent: break
+            case .ipRules, .pendingIPRuleChange, .integrations, .delayedEvent: break
             case .messagesDropped(let count): messagesDropped += count
             case .outbox, .keyBlock, .keysDestroyed, .media, .role, .initialOwner, .profile: break
             }

@@ -11,8 +11,11 @@ package struct FeatureLevel: Sendable, Hashable, Comparable, CustomStringConvert
     /// The formats of release 0.9.0.
     package static let first = FeatureLevel(1)
 
+    /// The formats of release 0.10.0, which adds the facts and commands of integrations.
+    package static let integrations = FeatureLevel(2)
+
     /// The highest level of the current release.
-    package static let latest = first
+    package static let latest = integrations
 
     #if TEST_FEATURE_LEVEL
     /// The level of `Release.next`. It adds one fact and one command.
@@ -31,11 +34,14 @@ package struct Release: Sendable, Hashable {
     package var levels: ClosedRange<FeatureLevel>
 
     /// The release that these sources build.
-    package static let current = Release(version: "0.9.0", levels: .first ... .latest)
+    package static let current = Release(version: "0.10.0", levels: .first ... .latest)
 
     #if TEST_FEATURE_LEVEL
+    /// The predecessor of the current release, from which tests upgrade.
+    package static let previous = Release(version: "0.9.0", levels: .first ... .first)
+
     /// An imaginary successor of the current release, to which tests upgrade.
-    package static let next = Release(version: "0.9.1-test", levels: .latest ... .test)
+    package static let next = Release(version: "0.10.1-test", levels: .latest ... .test)
     #endif
 }
 

@@ -8,9 +8,9 @@ import Queries
 
 /// Erases deactivated accounts, and records erasures so that they are completed after a crash.
 extension Gateway {
-    /// Destroys the key of a deactivated account and the keys of its server notice rooms.
-    /// Everything encrypted with them becomes unreadable on every replica and in every log and
-    /// backup.
+    /// Destroys the key of a deactivated account and the keys of its server notice rooms and its
+    /// private rooms with assistants. Everything encrypted with them becomes unreadable on every
+    /// replica and in every log and backup.
     ///
     /// - Throws: `ErasureDeferred` if a room that is under a legal hold needs the key.
     func erase(_ account: AccountView) async throws {

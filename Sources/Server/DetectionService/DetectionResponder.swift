@@ -190,7 +190,7 @@ final class DetectionResponder {
             one.isAnswered = true
             if isOmitted {
                 // Without the account and the network, all of these share one counter.
-                gateway.count(Self.omission(of: subject.kind), of: nil, from: .none)
+                gateway.count(Self.omission(of: subject.kind), of: nil, from: IPAddress.none)
             } else {
                 try await Self.store(one, isNew: isNew, through: gateway)
             }
@@ -263,7 +263,7 @@ final class DetectionResponder {
         } catch let error as MatrixError where error.isFinal {
             // The origin has reached its limit. The audit log aggregates such detections.
             let omitted = omission(of: subject.kind)
-            gateway.count(omitted, of: subject.userID, from: subject.network ?? .none)
+            gateway.count(omitted, of: subject.userID, from: subject.network ?? IPAddress.none)
         }
     }
 

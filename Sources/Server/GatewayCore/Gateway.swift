@@ -24,6 +24,7 @@ package final class Gateway: Sendable {
     let roles = RoleCache()
     package let refreshTokens: RefreshTokens
     let ipRuleCache = IPRuleCache()
+    package let integrations: IntegrationRegistry
     package let limiter: RateLimiter
     package let activity = ActivityRecorder()
     package let rejections = RejectionCounters()
@@ -60,6 +61,7 @@ package final class Gateway: Sendable {
         self.report = report
         sessions = SessionCache(sessionsMax: settings.sessionsCachedMax)
         refreshTokens = RefreshTokens(key: node.tokenKey)
+        integrations = IntegrationRegistry(node, reading)
         let limiter = RateLimiter(settings.rates, reportUsage: node.broadcastRateUsage)
         self.limiter = limiter
         node.onPeerRateUsage { limiter.applyPeerUsage($0, now: .now) }

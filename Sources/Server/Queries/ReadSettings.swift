@@ -3,8 +3,11 @@ package struct ReadSettings: Sendable {
     package var serverName: String
     /// The cluster's timeline. A token from another timeline results in an initial sync.
     package var timelineNumber: UInt64
-    /// The size of the cache of decrypted events.
-    package var cacheBytes = 32 << 20
+    /// The value of `storage.cache_bytes`. The caches that grow with the number of messages are
+    /// sized in proportion to it.
+    package var storageCacheBytes = 64 << 20
+    /// A value for `historyBytes` that does not depend on `storageCacheBytes`, for tests.
+    package var historyBytesOverride: Int?
     /// The default number of timeline events per room in an initial sync.
     package var firstTimelineEvents = 20
     /// The default number of timeline events per room in an incremental sync.
@@ -29,13 +32,8 @@ package struct ReadSettings: Sendable {
     package var publicRoomsMax = 500
     /// The size of the room directory cache.
     package var directoryBytes = 16 << 20
-    /// The size of the cache of recently read history. It shares most of its events with the event
-    /// cache.
-    package var historyBytes = 24 << 20
     /// The size of the cache of the room sections that initial syncs share.
     package var initialSyncCacheBytes = 24 << 20
-    /// The size of each of the two caches for push rule evaluation: parsed events and room contexts.
-    package var pushCacheBytes = 16 << 20
     /// The languages whose inflected forms a message search finds.
     package var searchLanguages = ["english"]
     /// The work of one search request, in scanned events. `SearchWork` defines the other costs.
@@ -54,13 +52,17 @@ package struct ReadSettings: Sendable {
         self.timelineNumber = timelineNumber
     }
 
-    /// Sizes the caches that grow with the number of messages in proportion to
-    /// `storage.cache_bytes`. The default of that setting gives the default sizes.
-    package mutating func scaleCaches(to storageCacheBytes: Int) {
-        cacheBytes = storageCacheBytes / 2
-        historyBytes = storageCacheBytes / 8 * 3
+    /// The size of the cache of decrypted events.
+    package var cacheBytes: Int { storageCacheBytes / 2 }
+
+    /// The size of the cache of recently read history. It shares most of its events with the event
+    /// cache.
+    package var historyBytes: Int { historyBytesOverride ?? storageCacheBytes / 8 * 3 }
+
+    /// The size of each of the two caches for push rule evaluation: parsed events and room contexts.
+    package var pushCacheBytes: Int {
         // A smaller cache would refuse an event of the maximum size, and every member of its room
         // would parse that event again.
-        pushCacheBytes = max(4 << 20, storageCacheBytes / 4)
+        max(4 << 20, storageCacheBytes / 4)
     }
 }

@@ -2,6 +2,7 @@ import Accounts
 import AdminAPI
 import AdminProtocol
 import AlertService
+import Assistant
 import BackupService
 import ChangeFeeds
 import ClientAPI
@@ -15,6 +16,7 @@ import Glibc
 import HTTPService
 import Homeserver
 import Identity
+import Integrations
 import KeyFiles
 import KeyValue
 import Keyspace
@@ -30,6 +32,7 @@ import RocksKeyValue
 import Platform
 import URLPreviews
 import WebUI
+import Webhooks
 
 /// A running node. It starts the HTTP server and the admin socket first, so that they respond from
 /// the beginning, then the files, partitions and gateway. It stops them in reverse order.
@@ -286,11 +289,20 @@ final class Service: Sendable {
         let index = SearchIndexService(gateway, feed, files, disk, configuration, metrics, logger)
         let anomalies = AnomalyMonitor(gateway, cluster, maintenance, configuration, logger)
         anomalies.start()
+        let egress = EgressClient(EgressClient.Settings(configuration))
+        let subscribers: [IntegrationKind: any Subscriber] = [
+            .outgoingWebhook: OutgoingWebhooks(gateway, egress),
+            .assistant: AssistantService(accounts, egress),
+        ]
+        let delivery = DeliveryService(accounts, feed, metrics, logger, subscribers: subscribers) {
+            node.partitions().filter(\.isLeader).map(\.partition)
+        }
         directory?.start()
         revalidation?.start()
         frontend.open(gateway) { [mode] router in
             client.addRoutes(to: &router)
             WebRoutes.add(to: &router, accounts: accounts)
+            IncomingWebhooks(gateway).add(to: &router)
             ConsoleServer(accounts, adminDispatcher, health).add(to: &router)
             adminDispatcher.remoteAPI(at: accounts).add(to: &router)
             if mode.isBench {
@@ -307,6 +319,7 @@ final class Service: Sendable {
         notifier.reportStopping(dataDirectory: configuration.data.directory)
         health.add(.draining)
         alerts.stop()
+        delivery.stop()
         Handover(node: node, server: frontend.server, logger: logger)
             .run(withinMilliseconds: UInt64(configuration.server.shutdownGraceSeconds) * 1_000)
         frontend.drain(withinMilliseconds: configuration.server.shutdownGraceSeconds * 1_000) {
@@ -326,6 +339,7 @@ final class Service: Sendable {
         drills.stop()
         replicator.stop()
         pushing.stop()
+        egress.stop()
         maintenance.stop()
         quorum.withLock { $0 }?.stop()
         cluster.auditMonitor.stop()

@@ -186,7 +186,7 @@ extension ReadSettings {
         self.init(serverName: configuration.server.name, timelineNumber: timelineNumber)
         pageEventsMax = configuration.limits.pageItems
         publicRoomsMax = min(publicRoomsMax, configuration.limits.pageItems)
-        scaleCaches(to: configuration.storage.cacheBytes)
+        storageCacheBytes = configuration.storage.cacheBytes
         searchLanguages = configuration.search.languages
         searchWorkMax = configuration.testing.searchWorkLimit
     }

@@ -42,6 +42,8 @@ package enum KeyDerivationLabel: String, CaseIterable, Sendable {
     case backupRecords = "warbler/backup-records/1"
     /// The key that encrypts the credentials of backup targets.
     case backupCredentials = "warbler/backup-access/1"
+    /// The key that encrypts the settings of integrations.
+    case integrationSettings = "warbler/integration-settings/1"
     /// The HPKE exporter context for the content key of an archive.
     case archiveContent = "warbler/archive-content/1"
     /// The MAC prefix that binds an encrypted audit field to a user's key.

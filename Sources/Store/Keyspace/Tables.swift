@@ -53,6 +53,8 @@ package enum Table: UInt8, Sendable, CaseIterable {
     case spentCodes = 0x2E
     case factors = 0x2F
     case delayedEvent = 0x33
+    case assistantUsage = 0xE3
+    case deliveryCursor = 0xE2
     // Directory
     case alias = 0x30
     case aliasOfRoom = 0x31
@@ -74,6 +76,8 @@ package enum Table: UInt8, Sendable, CaseIterable {
     case retentionPolicy = 0xD3
     case expiryPause = 0xD4
     case alertSilences = 0xBA
+    case integration = 0xE0
+    case agentsStopped = 0xE1
     case role = 0xA0
     case approval = 0xA1
     case invitation = 0xB8

@@ -76,6 +76,34 @@ package struct CommandCatalogue: Sendable {
     package let tokenRevoke = AdminCommand<IDRequest, IDResponse>(
         "token.revoke", .manageTokens, .atomicWrite, about: [.argument("id")])
 
+    package let assistantAdd = AdminCommand<AssistantRequest, AssistantResponse>(
+        "assistant.add", .manageIntegrations, .atomicWrite, about: [.argument("name")],
+        audited: ["url", "model", "daily_requests", "timeout_seconds"])
+    package let assistantSet = AdminCommand<AssistantRequest, AssistantResponse>(
+        "assistant.set", .manageIntegrations, .atomicWrite, about: [.argument("name")],
+        audited: ["model", "daily_requests", "timeout_seconds"])
+
+    package let integrationList = AdminCommand<NoArguments, IntegrationListResponse>(
+        "integration.list", .readIntegrations, .read)
+    package let integrationShow = AdminCommand<NameRequest, IntegrationResponse>(
+        "integration.show", .readIntegrations, .read, about: [.argument("name")])
+    package let integrationPause = AdminCommand<NameRequest, IntegrationStateResponse>(
+        "integration.pause", .stopIntegrations, .atomicWrite, about: [.argument("name")])
+    package let integrationResume = AdminCommand<NameRequest, IntegrationStateResponse>(
+        "integration.resume", .manageIntegrations, .atomicWrite, about: [.argument("name")])
+    package let integrationRemove = AdminCommand<NameRequest, IntegrationStateResponse>(
+        "integration.remove", .manageIntegrations, .atomicWrite, about: [.argument("name")])
+    package let agentStop = AdminCommand<AgentsRequest, AgentsResponse>(
+        "agent.stop", .stopIntegrations, .atomicWrite, audited: ["all"])
+    package let agentResume = AdminCommand<AgentsRequest, AgentsResponse>(
+        "agent.resume", .manageIntegrations, .atomicWrite, audited: ["all"])
+
+    package let webhookAdd = AdminCommand<WebhookAddRequest, WebhookResponse>(
+        "webhook.add", .manageIntegrations, .atomicWrite, about: [.argument("name")],
+        audited: ["rooms", "allow_room_mention"])
+    package let webhookRotate = AdminCommand<NameRequest, WebhookResponse>(
+        "webhook.rotate", .manageIntegrations, .atomicWrite, about: [.argument("name")])
+
     package let accessExplain = AdminCommand<AccessExplainRequest, AccessExplainResponse>(
         "access.explain", .ownAccess, .unaudited)
     package let accessList = AdminCommand<NoArguments, AccessListResponse>(

@@ -158,6 +158,21 @@ extension MetricName {
         "warbler_push_failures_total",
         "Number of requests to push gateways that failed."
     )
+    package static let deliveryAttempts = MetricName(
+        .counter,
+        "warbler_delivery_attempts_total",
+        "Number of attempts to deliver a transaction to an integration."
+    )
+    package static let deliveryFailures = MetricName(
+        .counter,
+        "warbler_delivery_failures_total",
+        "Number of attempts to deliver a transaction to an integration that failed."
+    )
+    package static let deliveryGaps = MetricName(
+        .counter,
+        "warbler_delivery_gaps_total",
+        "Number of reports that an integration missed expired or unreadable events."
+    )
 
     // MARK: =
 
@@ -506,6 +521,7 @@ extension MetricName {
         certificateExpiry,
         activeUsers, loginFailures, rateLimitRejections,
         messagesSent, syncWaiters, messagesDropped, pushRequests, pushFailures,
+        deliveryAttempts, deliveryFailures, deliveryGaps,
         logSyncDuration, commitDuration,
         logSyncs, logEntries, logAppendedBytes, replayEntriesRemaining,
         partitionsUnavailable, splitBrain,

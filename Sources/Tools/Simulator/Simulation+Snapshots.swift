@@ -17,8 +17,9 @@ extension Simulation {
             try references[slot].append(entry)
             try retention.observe(entry)
             try delayed.observe(entry, at: now)
+            try delivery.observe(entry)
             try observer.levels.observe(committed: entry, nodes)
-            if finalizedAt == nil, featureLevel > .first {
+            if finalizedAt == nil, featureLevel > .latest {
                 note("the upgrade was finalized")
                 finalizedAt = now
                 count(.finalization)

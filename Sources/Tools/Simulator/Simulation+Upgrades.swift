@@ -104,7 +104,7 @@ extension Simulation {
     func chooseRelease(for node: SimulatedNode) {
         guard let next = options.upgrades?.next else { return }
         node.recordedLevel = featureLevel
-        if featureLevel > .first || upgradeRandom.happens(.perMille(500)) { node.release = next }
+        if featureLevel > .latest || upgradeRandom.happens(.perMille(500)) { node.release = next }
     }
 
     /// Checks a node that has stopped on an unknown format, and upgrades it as its error advises.

@@ -51,6 +51,8 @@ package final class Simulation {
         case retention
         /// A delayed event is scheduled, restarted or cancelled.
         case delayedEvents
+        /// A node advances a delivery cursor.
+        case delivery
         indirect case upgrade(UpgradeStep)
         /// Records which nodes are cut off.
         case sampleConnectivity
@@ -78,6 +80,7 @@ package final class Simulation {
     var references: [ReferenceLog]
     var retention = RetentionChecker()
     var delayed: DelayedEventHistory
+    var delivery: DeliveryCursorHistory
     /// The observer of all writes to all disks.
     let observer: LogEntryObserver
     var population: Population
@@ -129,6 +132,7 @@ package final class Simulation {
         upgradeRandom = RandomStreams(options.seed, .upgrades, 1)
         observer = LogEntryObserver(initialNodes: options.nodes)
         delayed = DelayedEventHistory(RandomStreams(options.seed, .delayedEvents))
+        delivery = DeliveryCursorHistory(RandomStreams(options.seed, .delivery))
         let usual = FaultPlan.draw(
             options.faults,
             until: faultPhaseEnd,
@@ -237,6 +241,7 @@ package final class Simulation {
         }
         events.add(.retention, at: Span.seconds(4))
         if options.delaysEvents { events.add(.delayedEvents, at: Span.seconds(4)) }
+        events.add(.delivery, at: Span.seconds(4))
         events.add(.heal, at: faultPhaseEnd)
     }
 
@@ -261,12 +266,14 @@ package final class Simulation {
         try checkSyncClients()
         try checkDevices()
         try checkDelayedEvents()
+        try delivery.checkAcknowledged()
         report.nanoseconds = trueTime.now
         report.leaderChanges = histories.reduce(0) { $0 + $1.leaderChanges }
         report.snapshots = references.reduce(0) { $0 + $1.snapshotCount }
         report.dataEntries = slots.data.reduce(0) { $0 + references[$1].entries.count }
         report.expiredEvents = retention.expired.count
         report.delayedEvents = delayed.sent.count
+        report.deliveryCursors = delivery.committed.values.reduce(0) { $0 + $1.count }
         report.fingerprint = fingerprint
         for node in nodes { node.end() }
     }
@@ -298,6 +305,7 @@ package final class Simulation {
         case .read(let node): try read(node)
         case .retention: try runRetention()
         case .delayedEvents: try runDelayedEvents()
+        case .delivery: try advanceDeliveryCursor()
         case .upgrade(let step): try run(step)
         case .sampleConnectivity: sampleConnectivity()
         case .heal: try healFaults()

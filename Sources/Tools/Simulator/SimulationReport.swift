@@ -21,6 +21,8 @@ package struct SimulationReport: Sendable {
     package var expiredEvents = 0
     /// The number of delayed events that reached their rooms.
     package var delayedEvents = 0
+    /// The number of committed revisions of delivery cursors.
+    package var deliveryCursors = 0
     package var upgradeEvents: [UpgradeEvent: Int] = [:]
     /// The time from the end of the faults until convergence, in nanoseconds.
     package var settledAfter: UInt64 = 0
@@ -62,6 +64,7 @@ package struct SimulationReport: Sendable {
         sum.installations += other.installations
         sum.expiredEvents += other.expiredEvents
         sum.delayedEvents += other.delayedEvents
+        sum.deliveryCursors += other.deliveryCursors
         sum.upgradeEvents.merge(other.upgradeEvents, uniquingKeysWith: +)
         sum.settledAfter = max(one.settledAfter, other.settledAfter)
         sum.fingerprint = one.fingerprint &* 31 &+ other.fingerprint

@@ -5,7 +5,8 @@ import Platform
 /// A text formatter for command results. It prints one field per line, and a list of objects as a table.
 ///
 /// The name of an integer field selects its format: `bytes` and `…_bytes` are sizes; `…_ms`, `seconds` and
-/// `…_seconds` are durations; `timestamp`, `…_at` and `…_until` are milliseconds since the Unix epoch.
+/// `…_seconds` are durations; `timestamp`, `…_at`, `…_since` and `…_until` are milliseconds since
+/// the Unix epoch.
 enum Report {
     static func text(_ value: AdminValue) -> String {
         lines(value, indent: "").joined(separator: "\n")
@@ -68,7 +69,7 @@ enum Report {
         case "seconds":
             let (product, overflow) = number.multipliedReportingOverflow(by: 1_000)
             return duration(milliseconds: overflow ? .max : product)
-        case "at", "until", "timestamp": return time(milliseconds: number)
+        case "at", "since", "until", "timestamp": return time(milliseconds: number)
         default: return scalar(member.value)
         }
     }

@@ -50,6 +50,9 @@ struct Warbler: ParsableCommand {
             InvitationCommands.self, RoleCommands.self, AccessCommands.self, ApprovalCommands.self,
             DetectionCommands.self,
             ServiceTokenCommands.self,
+            WebhookCommands.self,
+            AssistantCommands.self,
+            IntegrationCommands.self, AgentCommands.self,
             BackupCommands.self, SnapshotCommands.self, KeysCommands.self,
             LogCommands.self, RebuildCommand.self, ExplainCommand.self, ConfigCommands.self,
         ]

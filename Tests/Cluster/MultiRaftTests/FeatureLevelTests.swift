@@ -50,7 +50,7 @@ struct FeatureLevelTests {
 
     @Test("A command of the next level is rejected until all nodes have confirmed that level")
     func finalization() throws {
-        let cluster = try SteppedCluster(nodes: 3, release: .next)
+        let cluster = try SteppedCluster(nodes: 3, release: .next, level: .latest)
         guard case .rejected(let error) = try cluster.perform(marker, in: partition) else {
             Issue.record("the command was accepted before finalization")
             return
@@ -75,6 +75,19 @@ struct FeatureLevelTests {
             return
         }
         #expect(cluster.nodes[NodeID(1)]?.node.featureLevel == .test)
+    }
+
+    @Test("A new node starts at the highest level of its release, and keeps it after an upgrade")
+    func initialLevel() throws {
+        for (release, level) in [(Release.previous, FeatureLevel.first), (.current, .latest)] {
+            let memory = MemoryNode()
+            var settings = SchedulerSettings()
+            settings.release = release
+            try memory.start(host: settings).stop()
+            let node = try memory.start()
+            defer { node.stop() }
+            #expect(node.featureLevel == level)
+        }
     }
 
     @Test("A fact of the next level is not proposed before finalization")

@@ -35,7 +35,8 @@ struct GoldenCommand: Sendable, CustomStringConvertible {
 
     static let all: [GoldenCommand] =
         rooms + GoldenAdminAccess.commands + accounts + directory + partitions
-        + GoldenDelayedEvents.commands
+        + GoldenDelayedEvents.commands + GoldenDelivery.commands + GoldenIntegrations.commands
+        + [GoldenAssistantUsage.command]
 
     private static let rooms: [GoldenCommand] = [
         GoldenCommand(

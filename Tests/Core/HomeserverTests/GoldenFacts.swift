@@ -71,7 +71,8 @@ struct GoldenFact: Sendable, CustomStringConvertible {
 
     static let all: [GoldenFact] =
         rooms + GoldenAdminAccess.facts + accounts + directory + partitions
-        + GoldenDelayedEvents.facts
+        + GoldenDelayedEvents.facts + GoldenDelivery.facts + GoldenIntegrations.facts
+        + [GoldenAssistantUsage.fact]
 
     private static let rooms: [GoldenFact] = [
         GoldenFact(

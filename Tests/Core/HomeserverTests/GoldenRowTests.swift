@@ -73,6 +73,16 @@ struct GoldenRowTests {
         #expect(throws: DecodeError.trailingBytes(1)) { try R(bytes(golden) + [0]) }
     }
 
+    @Test("An assistant usage row matches its golden bytes")
+    func assistantUsage() throws {
+        try check(GoldenAssistantUsage.row, "01" + GoldenAssistantUsage.rowHex)
+    }
+
+    @Test("An integration row matches its golden bytes")
+    func integration() throws {
+        try check(GoldenIntegrations.row, "01" + GoldenIntegrations.rowHex)
+    }
+
     @Test("IP rule and CLI login rows match their golden bytes")
     func adminAccess() throws {
         try check(GoldenAdminAccess.list, "01" + GoldenAdminAccess.listHex)
@@ -91,6 +101,12 @@ struct GoldenRowTests {
         let roles = "owner administrator operator moderator auditor support user bot"
         #expect(Role.allCases.map(\.name).joined(separator: " ") == roles)
         #expect(Listener.allCases.map(\.name) == ["client", "admin", "metrics"])
+    }
+
+    @Test("A delivery cursor matches its golden bytes")
+    func deliveryCursor() throws {
+        try check(GoldenDelivery.cursor, "01" + GoldenDelivery.cursorHex)
+        try check(DeliveryCursor(), "01" + "00000000000000")
     }
 
     @Test("Audit log rows match their golden bytes")

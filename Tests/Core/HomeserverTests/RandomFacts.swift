@@ -284,6 +284,10 @@ struct RandomFacts {
         case 16:
             let row: ServiceTokenRow? = below(2) == 0 ? nil : .golden
             return .serviceTokenSet(ServiceTokenSet(id: "t\(below(3))", row: row))
+        case 11 where below(3) == 0:
+            return .assistantUsageSet(
+                AssistantUsageSet(userID: user, row: GoldenAssistantUsage.row)
+            )
         case 11: return .roomForgotten(RoomForgotten(userID: user, roomID: room()))
         case 12 where below(2) == 0:
             let month = MonthKeys(month: UInt64(below(3)), names: 1, details: 2)
@@ -326,6 +330,10 @@ struct RandomFacts {
         }
         switch below(14) {
         case 13: return delayedEventFact(of: user)
+        case 12 where below(3) == 0:
+            return .deliveryCursorSet(
+                DeliveryCursorSet(userID: user, cursor: GoldenDelivery.cursor)
+            )
         case 12: return pusherFact(of: user)
         case 9 where below(3) == 0:
             let last = NamedKey(name: "\(one(of: ["a", "b"])):\(below(9))", content: sealed())
@@ -574,6 +582,7 @@ struct RandomFacts {
                 AliasConfirmed(alias: alias(), roomID: room(), creator: user())
             )
         case 2: return .aliasRemoved(AliasRemoved(alias: alias()))
+        case 3 where below(2) == 0: return one(of: GoldenIntegrations.facts).fact
         case 3...4:
             sent[target, default: 0] += 1
             return .outboxQueued(OutboxQueued(target: target, message: sealed()))

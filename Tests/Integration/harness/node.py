@@ -74,6 +74,8 @@ def binary(name):
 class Release(Enum):
     """The release that a node runs. A value is the content of WARBLER_TEST_RELEASE, which only the test build reads."""
 
+    #: Release 0.9.0: the programs in WARBLER_PREVIOUS_BIN if that variable is set, and otherwise an imitation.
+    PREVIOUS = "previous"
     #: The programs in WARBLER_BIN.
     CURRENT = None
     #: An imaginary successor with a higher feature level and a new row layout.
@@ -85,6 +87,8 @@ class Release(Enum):
         """Returns the command that runs a program of this release."""
         if self is Release.CURRENT:
             return [binary(name)]
+        if self is Release.PREVIOUS and (folder := os.environ.get("WARBLER_PREVIOUS_BIN")):
+            return [str(Path(folder, name).resolve(strict=True))]
         path = Path(binary(name)).parents[1] / ".build-test" / name
         if not path.exists():
             raise Missing(f"{path} does not exist: run `Deploy/build test {name}`")

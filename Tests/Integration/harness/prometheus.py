@@ -32,6 +32,37 @@ def shortened(name):
     return yaml.safe_load(_DURATION.sub(shorten, (MONITORING / name).read_text()))
 
 
+def _start(context, directory, program, config, *options):
+    """Starts Prometheus or Alertmanager in `directory`, waits until it is ready, and returns its port."""
+    port, log = free_port(), directory / f"{program}.log"
+    (directory / f"{program}.yml").write_text(yaml.safe_dump(config))
+    # Debian's builds read their templates from a fixed path in /usr/share.
+    command = ["unshare", "--mount", "sh", "-c", 'mount --bind "$0" /usr/share && exec "$@"', UNPACKED / "usr/share"]
+    command += unpacked_command(f"usr/bin/{program}", program)
+    command += [f"--config.file={program}.yml", f"--web.listen-address=127.0.0.1:{port}", *options]
+    with open(log, "wb") as output:
+        process = subprocess.Popen(command, cwd=directory, stdout=output, stderr=output)
+    context.cleanup.enter_context(process)
+    context.cleanup.callback(process.kill)
+
+    def is_ready():
+        assert process.poll() is None, log.read_text()
+        try:
+            with Connection(port) as connection:
+                return connection.request("GET", "/-/ready").status == 200
+        except OSError:
+            return False
+
+    eventually(is_ready, f"{program} is ready")
+    return port
+
+
+def start_alertmanager(context, directory, config):
+    """Starts Alertmanager and returns its port. It needs root."""
+    options = ("--cluster.listen-address=", "--storage.path=alertmanager-data")
+    return _start(context, directory, "prometheus-alertmanager", config, *options)
+
+
 class Prometheus:
     """Prometheus for the given nodes, with an Alertmanager that notifies a webhook in this process. It needs root."""
 
@@ -46,16 +77,14 @@ class Prometheus:
         (receiver,) = manager["receivers"]
         del receiver["email_configs"]
         receiver["webhook_configs"][0]["url"] = self._start_webhook()
-        manager_port = self._start(
-            "prometheus-alertmanager", manager, "--cluster.listen-address=", "--storage.path=alertmanager-data"
-        )
+        manager_port = start_alertmanager(context, self.directory, manager)
 
         config = shortened("prometheus.yml")
         config["alerting"]["alertmanagers"][0]["static_configs"][0]["targets"] = [f"127.0.0.1:{manager_port}"]
         config["scrape_configs"][0]["static_configs"][0]["targets"] = list(map(self.instance, nodes))
         for name in config["rule_files"]:
             (self.directory / name).write_text(yaml.safe_dump(shortened(name)))
-        self.port = self._start("prometheus", config, "--storage.tsdb.path=prometheus-data")
+        self.port = _start(context, self.directory, "prometheus", config, "--storage.tsdb.path=prometheus-data")
 
     @staticmethod
     def instance(node):
@@ -78,30 +107,6 @@ class Prometheus:
         threading.Thread(target=server.serve_forever, daemon=True).start()
         self.context.cleanup.callback(server.shutdown)
         return f"http://127.0.0.1:{server.server_port}/"
-
-    def _start(self, program, config, *options):
-        """Starts a program, waits until it is ready, and returns its port."""
-        port, log = free_port(), self.directory / f"{program}.log"
-        (self.directory / f"{program}.yml").write_text(yaml.safe_dump(config))
-        # Debian's builds read their templates from a fixed path in /usr/share.
-        command = ["unshare", "--mount", "sh", "-c", 'mount --bind "$0" /usr/share && exec "$@"', UNPACKED / "usr/share"]
-        command += unpacked_command(f"usr/bin/{program}", program)
-        command += [f"--config.file={program}.yml", f"--web.listen-address=127.0.0.1:{port}", *options]
-        with open(log, "wb") as output:
-            process = subprocess.Popen(command, cwd=self.directory, stdout=output, stderr=output)
-        self.context.cleanup.enter_context(process)
-        self.context.cleanup.callback(process.kill)
-
-        def is_ready():
-            assert process.poll() is None, log.read_text()
-            try:
-                with Connection(port) as connection:
-                    return connection.request("GET", "/-/ready").status == 200
-            except OSError:
-                return False
-
-        eventually(is_ready, f"{program} is ready")
-        return port
 
     def _get(self, path, **parameters):
         with Connection(self.port) as connection:

@@ -46,6 +46,10 @@ PERMISSIONS = {
                                         "room list, room show"),
     "rooms.erase":      ("2 2 - 2 - -", "keys shred-room"),
     "retention.manage": ("✓ ✓ - - - -", "retention preview, retention set, retention resume"),
+    "integrations.read":   ("✓ ✓ ✓ - ✓ -", "integration list, integration show"),
+    "integrations.stop":   ("✓ ✓ ✓ - - -", "integration pause, agent stop"),
+    "integrations.manage": ("✓ ✓ - - - -", "integration resume, integration remove, agent resume, "
+                                           "webhook add, webhook rotate, assistant add, assistant set"),
     "holds.read":       ("✓ ✓ - - ✓ -", "hold list"),
     "holds.manage":     ("✓ ✓ - - - -", "hold place, hold lift, hold read"),
     "holds.export":     ("2 2 - - - -", "hold export"),
@@ -176,12 +180,13 @@ class AccessFixture:
         self.room = anna.create_room()
         anna.post(anna.room_path(self.room, "report"), {"reason": "spam"})
         (report,) = _as_root(node, "report.list")["result"]["reports"]
+        node.cli("webhook", "add", "hook", "--room", self.room)
         for rule in IP_RULES:
             node.cli("access", *rule.split())
         #: With these arguments, a command that is wrongly allowed would change the state store.
         self.harmful = {
             "name": "anna", "generate_password": True, "role": "bot", "room_id": self.room, "id": report["id"],
-            "edit": "deny", "networks": ["10.0.0.0/8"],
+            "edit": "deny", "networks": ["10.0.0.0/8"], "all": True,
         }  # fmt: skip
         eventually(lambda: len({_digest(node) for node in self.nodes * 3}) == 1, "all nodes have the same state", 90)
         self.digest = _digest(node)
@@ -197,6 +202,8 @@ class AccessFixture:
     def assert_denied(self, role, command, source=None, /, **arguments):
         if command.startswith("cluster"):
             arguments["name"] = "c"
+        elif command.startswith(("integration", "webhook rotate")):
+            arguments["name"] = "hook"
         status, response = self.remote_users[role].ask(*_request(command, self.harmful | arguments), next(self.node_cycle), source=source)
         assert (status, response.get("code")) == (200, "E-ACCESS-DENIED"), (role, command, arguments, response)
         self.assert_unchanged((role, command))

@@ -21,6 +21,7 @@ PAGES = {
     "security": "security.read", "security/ip-rules": "access.read", "security/approvals": "approvals.read",
     "security/keys": "cluster.read", "security/tokens": "tokens.manage",
     "audit": "audit.read", "audit/show": "audit.read", "settings": "cluster.read",
+    "integrations": "integrations.read",
 }  # fmt: skip
 #: Action → (permission, the command that the audit log names), in an order in which all actions succeed.
 ACTIONS = {
@@ -45,6 +46,11 @@ ACTIONS = {
     "rooms/release": ("rooms.moderate", "media.quarantine"),
     "rooms/place-hold": ("holds.manage", "hold.place"),
     "rooms/lift-hold": ("holds.manage", "hold.lift"),
+    "integrations/pause": ("integrations.stop", "integration.pause"),
+    "integrations/resume": ("integrations.manage", "integration.resume"),
+    "integrations/remove": ("integrations.manage", "integration.remove"),
+    "integrations/stop-agents": ("integrations.stop", "agent.stop"),
+    "integrations/resume-agents": ("integrations.manage", "agent.resume"),
     "security/dismiss": ("security.manage", "detection.dismiss"),
     "security/add-ip-rule": ("ip_rules.manage", "access.change"),
     "security/confirm-ip-rules": ("ip_rules.manage", "access.confirm"),
@@ -57,11 +63,11 @@ ACTIONS = {
     "security/revoke-token": ("tokens.manage", "token.revoke"),
 }
 MENUS = {
-    "owner": "Overview, Alerts, Cluster, Backups, Users, Rooms, Security, Audit log, Settings",
-    "administrator": "Overview, Alerts, Cluster, Backups, Users, Rooms, Security, Settings",
-    "operator": "Overview, Alerts, Cluster, Backups, Rooms, Security, Settings",
+    "owner": "Overview, Alerts, Cluster, Backups, Users, Rooms, Integrations, Security, Audit log, Settings",
+    "administrator": "Overview, Alerts, Cluster, Backups, Users, Rooms, Integrations, Security, Settings",
+    "operator": "Overview, Alerts, Cluster, Backups, Rooms, Integrations, Security, Settings",
     "moderator": "Rooms, Security",
-    "auditor": "Overview, Alerts, Cluster, Backups, Users, Rooms, Security, Audit log, Settings",
+    "auditor": "Overview, Alerts, Cluster, Backups, Users, Rooms, Integrations, Security, Audit log, Settings",
     "support": "Users, Security",
 }
 
@@ -89,6 +95,8 @@ class Objects:
         self.erased = [self.client.create_room() for _ in range(2)]
         self.requests = [data.erasure_request(requester, room) for room in self.erased]
         self.token = "none"
+        self.hook = f"hook-{name}"
+        data.node.cli("webhook", "add", self.hook, "--room", self.room)
 
     def parameters(self, path):
         """Returns the query of a page or an action, and the fields of the action's form."""
@@ -108,6 +116,9 @@ class Objects:
             "rooms/close-report": ({"id": self.report}, {}),
             "rooms/quarantine": ({"uri": self.file}, {}),
             "rooms/release": ({"uri": self.file}, {}),
+            "integrations/pause": ({"name": self.hook}, {}),
+            "integrations/resume": ({"name": self.hook}, {}),
+            "integrations/remove": ({"name": self.hook}, {"confirmation": self.hook}),
             "security/dismiss": ({"id": self.detection}, {}),
             # The rule blocks its own sender, so it needs a confirmation.
             "security/add-ip-rule": ({}, {"edit": "deny", "source": "127.0.0.9", **network}),
@@ -183,6 +194,9 @@ def test_each_role_sees_and_can_do_exactly_what_the_permission_table_says(contex
         assert data.json("user", "show", own.client.user)["deactivated"] == _has(role, "users.manage"), role
         is_open = own.report in [each["id"] for each in data.json("report", "list")["reports"]]
         assert is_open != _has(role, "rooms.moderate"), role
+        states = {each["name"]: each["state"] for each in data.json("integration", "list")["integrations"]}
+        expected = None if _has(role, "integrations.manage") else "paused" if _has(role, "integrations.stop") else "active"
+        assert states.get(own.hook) == expected, role
 
     # The dispatcher itself has refused the direct requests, so the audit log has them.
     def refused():

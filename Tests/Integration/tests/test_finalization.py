@@ -62,7 +62,7 @@ def _assert_not_finalized_when_due(cluster):
     """Observes the cluster for long enough that an automatic finalization would have happened."""
     end = time.monotonic() + 3 * AUTO_SECONDS
     while time.monotonic() < end:
-        assert set(_recorded_levels(cluster)) == {1}
+        assert set(_recorded_levels(cluster)) == {2}
         time.sleep(0.2)
 
 
@@ -71,7 +71,7 @@ def test_finalization_needs_the_new_release_everywhere_and_a_backup(context):
     cluster = Cluster(context, 3, FEW)
     a, b, c = cluster.nodes.values()
     assert cluster.status()["upgrade"] == {
-        "state": "none", "feature_level": 1, "available_level": 1, "snapshots_paused": False,
+        "state": "none", "feature_level": 2, "available_level": 2, "snapshots_paused": False,
     }  # fmt: skip
     assert "nothing to finalize" in a.cli("cluster", "finalize").stdout
 
@@ -79,39 +79,39 @@ def test_finalization_needs_the_new_release_everywhere_and_a_backup(context):
         node.restart_as(Release.NEXT)
     # A node of the old release shows the same state and gives the same refusal.
     for node in (a, c):
-        _await_upgrade(cluster, node, state="mixed", available_level=1, snapshots_paused=True, rollback_possible=True)
-        cluster.wait_until(lambda seen: [each.get("version") for each in seen["nodes"]] == ["0.9.1-test"] * 2 + ["0.9.0"], node)
-        assert "Node c still runs version 0.9.0" in _refusal(node, "--without-backup")
+        _await_upgrade(cluster, node, state="mixed", available_level=2, snapshots_paused=True, rollback_possible=True)
+        cluster.wait_until(lambda seen: [each.get("version") for each in seen["nodes"]] == ["0.10.1-test"] * 2 + ["0.10.0"], node)
+        assert "Node c still runs version 0.10.0" in _refusal(node, "--without-backup")
     assert "snapshots and log truncation are paused" in c.cli("cluster", "status").stdout
 
     c.restart_as(Release.NEXT)
-    _await_upgrade(cluster, state="pending", feature_level=1, available_level=2)
+    _await_upgrade(cluster, state="pending", feature_level=2, available_level=3)
     _await_blocker(cluster, "No backup is up to date")
     assert "warbler cluster finalize" in cluster.status()["next_step"]
     assert "--without-backup" in _refusal(b)
-    assert _recorded_levels(cluster) == [1, 1, 1] and a.metric("warbler_feature_level") == 1
+    assert _recorded_levels(cluster) == [2, 2, 2] and a.metric("warbler_feature_level") == 2
 
     _back_up(context, a)
     assert 86_000 < cluster.status()["upgrade"]["auto_finalize_in_seconds"] <= 86_400
     result = _finalize(b)
-    assert (result["finalized"], result["feature_level"]) == (True, 2)
-    assert _recorded_levels(cluster) == [2, 2, 2]
+    assert (result["finalized"], result["feature_level"]) == (True, 3)
+    assert _recorded_levels(cluster) == [3, 3, 3]
     for node in (a, b, c):
-        _await_upgrade(cluster, node, state="none", feature_level=2, snapshots_paused=False)
-        assert node.metric("warbler_feature_level") == 2
+        _await_upgrade(cluster, node, state="none", feature_level=3, snapshots_paused=False)
+        assert node.metric("warbler_feature_level") == 3
     assert not _finalize(c)["finalized"]
 
-    line(a, "cluster.feature-level", before="1", after="2", version="0.9.1-test", trigger="command")
+    line(a, "cluster.feature-level", before="2", after="3", version="0.10.1-test", trigger="command")
     assert len(lines(a, "cluster.feature-level")) == 1
     line(a, "cluster.finalize", outcome="failed", code="E-CLUSTER-UPGRADE", arg_without_backup="true")
     line(a, "cluster.finalize", outcome="succeeded")
-    assert {entry["version"] for entry in lines(a, "node.start")} == {"0.9.0", "0.9.1-test"}
+    assert {entry["version"] for entry in lines(a, "node.start")} == {"0.10.0", "0.10.1-test"}
 
     # A new node records the cluster's level before its first start.
     cluster.release = Release.NEXT
     d = cluster.make("d")
     assert cluster.join(d, cluster.token("d")).returncode == 0
-    assert (d.data / "identity").read_text().endswith("\nlevel 2\n")
+    assert (d.data / "identity").read_text().endswith("\nlevel 3\n")
 
 
 @pytest.mark.timeout(300)
@@ -124,20 +124,20 @@ def test_every_node_must_record_the_level_and_then_refuses_the_old_release(conte
     b.stop()
     _await_blocker(cluster, "Node b is down")
     assert "warbler cluster remove b" in _refusal(a, "--without-backup")
-    assert _recorded_levels(cluster) == [1, 1]
+    assert _recorded_levels(cluster) == [2, 2]
 
     # Node b cannot write its identity file, so the first phase remains incomplete.
     (b.data / "identity.new").mkdir()
     b.start()
     _await_blocker(cluster, "No backup is up to date")
-    assert "Node b did not record feature level 2" in _refusal(a, "--without-backup")
-    assert _recorded_levels(cluster) == [2, 1]
-    _await_upgrade(cluster, state="pending", feature_level=1, rollback_possible=False)
+    assert "Node b did not record feature level 3" in _refusal(a, "--without-backup")
+    assert _recorded_levels(cluster) == [3, 2]
+    _await_upgrade(cluster, state="pending", feature_level=2, rollback_possible=False)
     assert "finalization is incomplete" in cluster.status()["next_step"]
 
     (b.data / "identity.new").rmdir()
     assert _finalize(a, "--without-backup")["finalized"]
-    assert _recorded_levels(cluster) == [2, 2]
+    assert _recorded_levels(cluster) == [3, 3]
 
     b.stop()
     b.release = Release.CURRENT
@@ -145,7 +145,7 @@ def test_every_node_must_record_the_level_and_then_refuses_the_old_release(conte
     b.launch()
     assert b.wait_exit() == 78 and "E-NODE-VERSION" in b.log_tail(), b.log_tail()
     for done in (b.offline("log.verify"), b.offline("rebuild"), cluster.join(b, cluster.token("c"))):
-        assert done.returncode == 78 and "is at feature level 2" in done.stderr, done.stdout + done.stderr
+        assert done.returncode == 78 and "is at feature level 3" in done.stderr, done.stdout + done.stderr
     assert _contents(b.data) == before
     b.release = Release.NEXT
     b.start()
@@ -160,7 +160,7 @@ def test_single_node_finalizes_by_itself_only_with_a_backup(context):
     _assert_not_finalized_when_due(cluster)
 
     _back_up(context, node)
-    _await_upgrade(cluster, state="none", feature_level=2)
+    _await_upgrade(cluster, state="none", feature_level=3)
     line(node, "cluster.feature-level", trigger="automatic")
 
 
@@ -180,10 +180,10 @@ def test_one_node_switches_automatic_finalization_off_and_a_restart_resets_the_w
     c.stop()
     restarted = time.monotonic()
     c.start()
-    eventually(lambda: 2 in _recorded_levels(cluster), "the finalization begins")
+    eventually(lambda: 3 in _recorded_levels(cluster), "the finalization begins")
     assert time.monotonic() - restarted > AUTO_SECONDS
-    _await_upgrade(cluster, state="none", feature_level=2)
-    assert _recorded_levels(cluster) == [2, 2, 2]
+    _await_upgrade(cluster, state="none", feature_level=3)
+    assert _recorded_levels(cluster) == [3, 3, 3]
 
 
 @pytest.mark.timeout(300)
@@ -196,9 +196,9 @@ def test_console_follows_an_upgrade_in_every_language(context):
         eventually(lambda: window.text, f"the page shows {texts}", until=lambda seen: all(text in seen for text in texts))
 
     window = console.window(owner, "cluster")
-    shows(window, "Feature level 1")
+    shows(window, "Feature level 2")
     b.restart_as(Release.NEXT)
-    shows(window, "The nodes run different versions", "log truncation are paused", "still runs version 0.9.0")
+    shows(window, "The nodes run different versions", "log truncation are paused", "still runs version 0.10.0")
     console.look(window, "upgrade-mixed")
 
     # The browser reports the requests that fail while its node restarts.
@@ -213,7 +213,7 @@ def test_console_follows_an_upgrade_in_every_language(context):
 
     _finalize(a)
     window = console.window(owner, "cluster")
-    shows(window, "Feature level 2")
+    shows(window, "Feature level 3")
     assert "Upgrade in progress" not in window.text
     line(a, "cluster.feature-level")
     window.open(f"{CONSOLE}/audit")

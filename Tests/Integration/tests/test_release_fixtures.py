@@ -60,13 +60,16 @@ def _check_fixture(context, version, source, release=Release.CURRENT):
     subprocess.run(["tar", "-xmJf", FIXTURES / f"{version}.tar.xz", "--no-same-owner", "-C", saved], check=True)
     expected = json.loads((saved / "expected.json").read_text())
     node = context.node(settings=expected["settings"], data=saved / "data" if source == "data" else None)
-    node.release = release
     if source == "data":
         node.write_key((saved / "root.key").read_text().strip())
     else:
         done = restore(node, saved / "recovery", saved / source)
         assert done.returncode == 0, done.stderr
     node.start()
+    if release is Release.NEXT:
+        # An upgrade cannot skip a feature level.
+        node.cli("cluster", "finalize", "--without-backup")
+        node.restart_as(release)
 
     _check_responses(node, expected["responses"])
     author, reader = (Client(node.port, **expected[name]) for name in ("author", "reader"))

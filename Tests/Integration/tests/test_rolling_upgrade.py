@@ -41,9 +41,9 @@ def _wait_for_upgrade(cluster, **fields):
 
 
 def _finalize(cluster, *flags):
-    _wait_for_upgrade(cluster, state="pending", feature_level=1)
+    _wait_for_upgrade(cluster, state="pending", feature_level=2)
     assert json.loads(cluster.running()[0].cli("cluster", "finalize", *flags, "--json").stdout)["finalized"]
-    _wait_for_upgrade(cluster, state="none", feature_level=2, snapshots_paused=False)
+    _wait_for_upgrade(cluster, state="none", feature_level=3, snapshots_paused=False)
 
 
 def _check_marker_is_refused(client, node):
@@ -77,7 +77,7 @@ def _upgrade_all(cluster, traffic):
         _replace(node, Release.NEXT)
         snapshots[node] = _snapshots(node)
         state = "pending" if len(snapshots) == len(cluster.nodes) else "mixed"
-        _wait_for_upgrade(cluster, state=state, feature_level=1, snapshots_paused=True)
+        _wait_for_upgrade(cluster, state=state, feature_level=2, snapshots_paused=True)
         _check_marker_is_refused(traffic.clients[0], node)
         traffic.wait_for(2 * SNAPSHOT_INTERVAL_SECONDS * RATE)
         assert {one: _snapshots(one) for one in snapshots} == snapshots
@@ -98,7 +98,7 @@ def test_upgrade_rollback_and_finalization_do_not_disturb_clients(context):
         _upgrade_all(cluster, traffic)
         for node in reversed(nodes):
             _replace(node, Release.CURRENT)
-        _wait_for_upgrade(cluster, state="none", feature_level=1, snapshots_paused=False)
+        _wait_for_upgrade(cluster, state="none", feature_level=2, snapshots_paused=False)
         _wait_for_truncation(cluster)
 
         _upgrade_all(cluster, traffic)

@@ -78,7 +78,7 @@ def test_backup_after_finalization_needs_the_new_release(context):
         refused = restore(old, key, source)
         assert refused.returncode == 78 and "E-BACKUP-VERSION" in refused.stderr, refused.stderr
 
-    for level, point, release, messages in ((2, None, Release.NEXT, after), (1, moment, Release.CURRENT, before)):
+    for level, point, release, messages in ((3, None, Release.NEXT, after), (2, moment, Release.CURRENT, before)):
         restored = context.node(f"level{level}", settings=FEW, release=Release.NEXT)
         result = restore(restored, key, moment=point)
         assert result.returncode == 0, result.stderr

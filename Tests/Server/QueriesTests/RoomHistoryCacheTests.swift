@@ -19,9 +19,9 @@ private let neighbour = PartitionMap(count: 4).neighbour(of: room)
 /// without the cache.
 @Suite("The room history cache")
 struct RoomHistoryCacheTests {
-    private func world(historyBytes: Int = 24 << 20) -> SyncWorld {
+    private func world(historyBytes: Int? = nil) -> SyncWorld {
         var settings = ReadSettings(serverName: "t", timelineNumber: 1)
-        settings.historyBytes = historyBytes
+        settings.historyBytesOverride = historyBytes
         let world = SyncWorld(settings: settings)
         world.room(room, by: alice)
         world.room(neighbour, by: alice)

@@ -74,7 +74,7 @@ final class SyncWorld: @unchecked Sendable {
                 ) : nil,
             failed: { [unowned self] _ in failures.add(1, ordering: .relaxed) }
         )
-        for partition in map.all + [.keys] {
+        for partition in map.all + [.keys, .control] {
             projectors[partition] = Projector(
                 space: .first(of: partition),
                 store: CountedRows(store, applyReads),

@@ -52,6 +52,7 @@ struct KeyDerivationLabelTests {
         .backupSignature: "80a599f3f56499de197e9a8c397512f3c46d596630ed6a2a8cc756a8582a495c",
         .backupRecords: "1f9e6c17f5c66abad085640d075dee1613d31209d9ba8d13b73ba50f04bc6275",
         .backupCredentials: "8c99c33eed8ab02104887b644aaa2cb597dd9f0a61b2851818a2d7022ceec98b",
+        .integrationSettings: "302bcfaaa545a75519a0aae7156ae998ec36d1d4ea4f07ca6312d8e3e1ee1d7c",
         .archiveContent: "35ead435a8e2f14cea661e9c58b2c1760f2cc4ccc5f107315a468cb8630605d5",
         .auditUserKey: "42757bd56f3952acc8573777bcbf87f4e4a1add4b10b4ffcbe999430c15fabaa",
         .auditCheckpoint: "32c75edf950eb3d6dad79ff010e3c1352300f8f6fccc9663e392a9fad1e18c2f",

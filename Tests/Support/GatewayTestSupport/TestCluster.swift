@@ -86,7 +86,8 @@ package final class TestCluster: Sendable {
             var slot = ServerSlot(id: id, ring: ring, network: network)
             var bootstrap = Bootstrap(
                 ClusterID(bytes: ring.clusterID),
-                clock: HybridTimestamp(milliseconds: 1_700_000_000_000)
+                clock: HybridTimestamp(milliseconds: 1_700_000_000_000),
+                level: .latest
             )
             for partition in PartitionMap(count: 4).groups {
                 var log = try MessageLog.recover(partition, from: slot.log, watermark: nil).log

@@ -36,6 +36,8 @@ package struct AccountDeactivated: FactPayload {
         rows.delete(rows.keys.cliLogins(userID))
         rows.delete(rows.keys.factors(userID))
         rows.delete(rows.keys.baseline(userID))
+        rows.delete(rows.keys.assistantUsage(userID))
+        rows.delete(rows.keys.deliveryCursor(userID))
         rows.notify(.deactivated(userID: userID))
     }
 }

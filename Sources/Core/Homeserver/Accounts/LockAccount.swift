@@ -15,6 +15,8 @@ package struct AccountLocks: OptionSet, Sendable, Hashable {
     package static let suspension = AccountLocks(rawValue: 0x80)
     /// The user's OIDC provider refuses the user, or has not confirmed the user for too long.
     package static let byOIDC = AccountLocks(rawValue: 8)
+    /// The account is the bot of an integration. This lock is permanent.
+    package static let integration = AccountLocks(rawValue: 0x10)
 }
 
 /// A command that adds or removes one lock reason. The account is unlocked when no reason remains.

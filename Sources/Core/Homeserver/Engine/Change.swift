@@ -36,6 +36,8 @@ package enum Change: Sendable, Hashable {
     indirect case pendingIPRuleChange(PendingRuleChange)
     /// A delayed event was scheduled or restarted, or was removed if the timing is nil.
     case delayedEvent(DelayedEventID, DelayTiming?)
+    /// An integration was added, changed or removed, or all agents were stopped or resumed.
+    case integrations
     case keyBlock
     case keysDestroyed([UInt64])
     /// An uploaded file was stored, removed or quarantined.

@@ -56,6 +56,7 @@ package struct Command: Hashable, Sendable {
         case storeFilter(StoreFilter)
         case forgetRoom(ForgetRoom)
         case issueOpenIDToken(IssueOpenIDToken)
+        case chargeQuestion(ChargeQuestion)
         case spendCode(SpendCode)
         case changeFactors(ChangeFactors)
         case lockAccount(LockAccount)
@@ -84,6 +85,7 @@ package struct Command: Hashable, Sendable {
         case quarantineMedia(QuarantineMedia)
         case setPusher(SetPusher)
         case recordPushProgress(RecordPushProgress)
+        indirect case advanceDeliveryCursor(AdvanceDeliveryCursor)
         // Delayed events
         indirect case scheduleDelayedEvent(ScheduleDelayedEvent)
         case restartDelayedEvent(RestartDelayedEvent)
@@ -128,6 +130,10 @@ package struct Command: Hashable, Sendable {
         case setPlacementPolicy(SetPlacementPolicy)
         case pauseLeaderBalancing(PauseLeaderBalancing)
         case setFeatureLevel(SetFeatureLevel)
+        // Integrations
+        case setIntegration(SetIntegration)
+        case setAgentsStopped(SetAgentsStopped)
+        case createBotAccount(CreateBotAccount)
         // Retention
         case setRetentionPolicy(SetRetentionPolicy)
         case resumeExpiry(ResumeExpiry)
@@ -171,6 +177,7 @@ extension Command.Action {
         case .storeFilter(let command): command
         case .forgetRoom(let command): command
         case .issueOpenIDToken(let command): command
+        case .chargeQuestion(let command): command
         case .spendCode(let command): command
         case .changeFactors(let command): command
         case .lockAccount(let command): command
@@ -198,6 +205,7 @@ extension Command.Action {
         case .quarantineMedia(let command): command
         case .setPusher(let command): command
         case .recordPushProgress(let command): command
+        case .advanceDeliveryCursor(let command): command
         case .scheduleDelayedEvent(let command): command
         case .restartDelayedEvent(let command): command
         case .finishDelayedEvent(let command): command
@@ -235,6 +243,9 @@ extension Command.Action {
         case .setPlacementPolicy(let command): command
         case .pauseLeaderBalancing(let command): command
         case .setFeatureLevel(let command): command
+        case .setIntegration(let command): command
+        case .setAgentsStopped(let command): command
+        case .createBotAccount(let command): command
         case .setRetentionPolicy(let command): command
         case .resumeExpiry(let command): command
         case .expireEvents(let command): command
@@ -279,6 +290,7 @@ extension Command.Action {
         case StoreFilter.kind: self = .storeFilter(try .read(version, from: &reader))
         case ForgetRoom.kind: self = .forgetRoom(try .read(version, from: &reader))
         case IssueOpenIDToken.kind: self = .issueOpenIDToken(try .read(version, from: &reader))
+        case ChargeQuestion.kind: self = .chargeQuestion(try .read(version, from: &reader))
         case SpendCode.kind: self = .spendCode(try .read(version, from: &reader))
         case ChangeFactors.kind: self = .changeFactors(try .read(version, from: &reader))
         case LockAccount.kind: self = .lockAccount(try .read(version, from: &reader))
@@ -311,6 +323,8 @@ extension Command.Action {
         case QuarantineMedia.kind: self = .quarantineMedia(try .read(version, from: &reader))
         case SetPusher.kind: self = .setPusher(try .read(version, from: &reader))
         case RecordPushProgress.kind: self = .recordPushProgress(try .read(version, from: &reader))
+        case AdvanceDeliveryCursor.kind:
+            self = .advanceDeliveryCursor(try .read(version, from: &reader))
         case ScheduleDelayedEvent.kind:
             self = .scheduleDelayedEvent(try .read(version, from: &reader))
         case RestartDelayedEvent.kind:
@@ -355,6 +369,9 @@ extension Command.Action {
         case PauseLeaderBalancing.kind:
             self = .pauseLeaderBalancing(try .read(version, from: &reader))
         case SetFeatureLevel.kind: self = .setFeatureLevel(try .read(version, from: &reader))
+        case SetIntegration.kind: self = .setIntegration(try .read(version, from: &reader))
+        case SetAgentsStopped.kind: self = .setAgentsStopped(try .read(version, from: &reader))
+        case CreateBotAccount.kind: self = .createBotAccount(try .read(version, from: &reader))
         case SetRetentionPolicy.kind: self = .setRetentionPolicy(try .read(version, from: &reader))
         case ResumeExpiry.kind: self = .resumeExpiry(try .read(version, from: &reader))
         case ExpireEvents.kind: self = .expireEvents(try .read(version, from: &reader))

@@ -32,6 +32,7 @@ package enum Fact: Sendable, Hashable {
     case loginTokenIssued(LoginTokenIssued)
     case loginTokenSpent(LoginTokenSpent)
     case openIDTokensSet(OpenIDTokensSet)
+    case assistantUsageSet(AssistantUsageSet)
     case codesSpent(CodesSpent)
     case factorsSet(FactorsSet)
     case accountLocked(AccountLocked)
@@ -58,6 +59,7 @@ package enum Fact: Sendable, Hashable {
     case mediaPurgeDeferred(MediaPurgeDeferred)
     case pusherSet(PusherSet)
     case eventsPushed(EventsPushed)
+    case deliveryCursorSet(DeliveryCursorSet)
     // Delayed events
     case delayedEventScheduled(DelayedEventScheduled)
     case delayedEventRestarted(DelayedEventRestarted)
@@ -100,6 +102,9 @@ package enum Fact: Sendable, Hashable {
     case clusterRestored(ClusterRestored)
     case placementSet(PlacementSet)
     case featureLevelSet(FeatureLevelSet)
+    // Integrations
+    case integrationSet(IntegrationSet)
+    case agentsStopSet(AgentsStopSet)
     // Retention
     case retentionPolicySet(RetentionPolicySet)
     case expiryPauseSet(ExpiryPauseSet)
@@ -145,6 +150,7 @@ package enum Fact: Sendable, Hashable {
         case .loginTokenIssued(let fact): fact
         case .loginTokenSpent(let fact): fact
         case .openIDTokensSet(let fact): fact
+        case .assistantUsageSet(let fact): fact
         case .codesSpent(let fact): fact
         case .factorsSet(let fact): fact
         case .accountLocked(let fact): fact
@@ -169,6 +175,7 @@ package enum Fact: Sendable, Hashable {
         case .mediaQuarantined(let fact): fact
         case .pusherSet(let fact): fact
         case .eventsPushed(let fact): fact
+        case .deliveryCursorSet(let fact): fact
         case .delayedEventScheduled(let fact): fact
         case .delayedEventRestarted(let fact): fact
         case .delayedEventRemoved(let fact): fact
@@ -205,6 +212,8 @@ package enum Fact: Sendable, Hashable {
         case .clusterRestored(let fact): fact
         case .placementSet(let fact): fact
         case .featureLevelSet(let fact): fact
+        case .integrationSet(let fact): fact
+        case .agentsStopSet(let fact): fact
         case .retentionPolicySet(let fact): fact
         case .expiryPauseSet(let fact): fact
         case .eventsExpired(let fact): fact
@@ -269,6 +278,7 @@ package enum Fact: Sendable, Hashable {
         case LoginTokenIssued.kind: self = .loginTokenIssued(try read(version, &reader))
         case LoginTokenSpent.kind: self = .loginTokenSpent(try read(version, &reader))
         case OpenIDTokensSet.kind: self = .openIDTokensSet(try read(version, &reader))
+        case AssistantUsageSet.kind: self = .assistantUsageSet(try read(version, &reader))
         case CodesSpent.kind: self = .codesSpent(try read(version, &reader))
         case FactorsSet.kind: self = .factorsSet(try read(version, &reader))
         case AccountLocked.kind: self = .accountLocked(try read(version, &reader))
@@ -295,6 +305,7 @@ package enum Fact: Sendable, Hashable {
         case MediaQuarantined.kind: self = .mediaQuarantined(try read(version, &reader))
         case PusherSet.kind: self = .pusherSet(try read(version, &reader))
         case EventsPushed.kind: self = .eventsPushed(try read(version, &reader))
+        case DeliveryCursorSet.kind: self = .deliveryCursorSet(try read(version, &reader))
         case DelayedEventScheduled.kind: self = .delayedEventScheduled(try read(version, &reader))
         case DelayedEventRestarted.kind: self = .delayedEventRestarted(try read(version, &reader))
         case DelayedEventRemoved.kind: self = .delayedEventRemoved(try read(version, &reader))
@@ -331,6 +342,8 @@ package enum Fact: Sendable, Hashable {
         case ClusterRestored.kind: self = .clusterRestored(try read(version, &reader))
         case PlacementSet.kind: self = .placementSet(try read(version, &reader))
         case FeatureLevelSet.kind: self = .featureLevelSet(try read(version, &reader))
+        case IntegrationSet.kind: self = .integrationSet(try read(version, &reader))
+        case AgentsStopSet.kind: self = .agentsStopSet(try read(version, &reader))
         case RetentionPolicySet.kind: self = .retentionPolicySet(try read(version, &reader))
         case ExpiryPauseSet.kind: self = .expiryPauseSet(try read(version, &reader))
         case EventsExpired.kind: self = .eventsExpired(try read(version, &reader))

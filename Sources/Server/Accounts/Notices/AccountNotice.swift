@@ -23,8 +23,12 @@ package enum AccountNotice: String, Sendable {
     /// This notice goes to the users who can approve or cancel a request, and names the command
     /// that shows the request.
     case approvalRequested
+    /// This notice goes to the owner of an integration, and names the integration.
+    case integrationPaused
 
-    var isAboutServer: Bool { self == .doneOnMachine || self == .approvalRequested }
+    var isAboutServer: Bool {
+        self == .doneOnMachine || self == .approvalRequested || self == .integrationPaused
+    }
 
     var isByAdministrator: Bool { self == .passwordSet || self == .rescued }
 

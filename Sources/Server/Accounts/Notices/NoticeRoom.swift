@@ -1,9 +1,9 @@
 import Encryption
-import GatewayCore
+package import GatewayCore
 import Homeserver
 import Identity
 import Keyspace
-import MatrixModel
+package import MatrixModel
 import MatrixRules
 import Primitives
 import Queries
@@ -58,9 +58,17 @@ extension Gateway {
         }
     }
 
-    /// Returns the key IDs of a user's server notice rooms.
+    /// Returns the IDs that a user's private rooms with assistants can have. They are derived like
+    /// those of the server notice rooms, so an erasure finds them after an assistant is removed.
+    package func assistantRoomIDs(of userID: UserID) -> [RoomID] {
+        (0..<assistantRoomsMax).map { noticeRoomID(of: userID, noticeRoomsMax + $0) }
+    }
+
+    /// Returns the key IDs of a user's server notice rooms and private rooms with assistants.
     func noticeKeys(of userID: UserID) async throws -> [UInt64] {
-        let rooms = (0..<noticeRoomsMax).map { noticeRoomID(of: userID, $0) }
+        let rooms =
+            (0..<noticeRoomsMax).map { noticeRoomID(of: userID, $0) }
+            + assistantRoomIDs(of: userID)
         let view = try await reading.latest(rooms)
         return try rooms.compactMap { try view.room($0)?.keyID }
     }
@@ -251,6 +259,10 @@ extension Gateway {
 /// The maximum number of server notice rooms per user. A further room is used only after an
 /// administrator has erased the earlier ones.
 private let noticeRoomsMax = 8
+
+/// The maximum number of private rooms per user, including those of removed assistants. It must
+/// never decrease, or an erasure would miss rooms.
+private let assistantRoomsMax = 32
 
 /// Later room versions derive the room ID from the create event, so the server could not choose it.
 private let noticeRoomVersion = RoomVersion.v11

@@ -60,6 +60,7 @@ struct NoticeStrings: Sendable {
         case .doneOnMachine: "An administrative command was run locally on a server node"
         case .approvalRequested:
             "An erasure or another sensitive action is waiting for approval. To review the request, run"
+        case .integrationPaused: "An integration was paused because its deliveries kept failing"
         case .passwordSet:
             "An administrator reset your password and removed your two-factor authentication methods"
         case .rescued:
@@ -107,6 +108,8 @@ struct NoticeStrings: Sendable {
             "Auf einem Serverknoten wurde lokal ein Administrationsbefehl ausgeführt"
         case .approvalRequested:
             "Eine Löschung oder eine andere kritische Aktion wartet auf Genehmigung. Prüfen Sie den Antrag mit"
+        case .integrationPaused:
+            "Eine Integration wurde pausiert, weil die Zustellung dauerhaft fehlgeschlagen ist"
         case .passwordSet:
             "Ein Administrator hat Ihr Passwort zurückgesetzt und Ihre Methoden zur Zwei-Faktor-Authentifizierung entfernt"
         case .rescued:
@@ -144,6 +147,7 @@ struct NoticeStrings: Sendable {
         case .oldTokenUsed: "旧的登录令牌被重复使用，可能已遭窃取，因此您的一台设备已退出登录"
         case .doneOnMachine: "有人在服务器节点上本地执行了管理命令"
         case .approvalRequested: "有一项数据删除或其他敏感操作正在等待批准。如需查看该申请，请运行"
+        case .integrationPaused: "一个集成因投递持续失败已被暂停"
         case .passwordSet: "管理员重置了您的密码，并移除了您的双重验证方式"
         case .rescued: "管理员移除了您的双重验证方式，并创建了账户恢复链接"
         }

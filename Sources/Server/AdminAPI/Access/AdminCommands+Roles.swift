@@ -5,6 +5,7 @@ import Configuration
 import GatewayCore
 import Homeserver
 import MatrixModel
+import Primitives
 
 /// The result of authorizing an admin command.
 struct CommandAuthorization: Sendable {
@@ -17,6 +18,14 @@ extension AdminCaller {
     /// The user who sent a remote command, or nil on the local socket.
     var remoteUser: UserID? {
         if case .remote(let userID, _, _) = self { UserID(trusted: userID) } else { nil }
+    }
+
+    /// The owner of the integrations that the caller adds: a user ID or `unix:NAME`.
+    var integrationOwner: ByteString {
+        switch self {
+        case .local(let user): "unix:\(user)"
+        case .remote(let user, _, _): ByteString(user)
+        }
     }
 
     /// The role of the caller's service token, which replaces the role of the user.

@@ -292,7 +292,8 @@ extension AdminCommands {
             locked: !account.locks.isEmpty,
             suspended: account.isSuspended,
             mfaEnabled: factors.requiresSecondFactor,
-            note: account.isServerNoticesUser ? "server notices user" : nil
+            note: account.isServerNoticesUser
+                ? "server notices user" : account.isIntegration ? "bot of an integration" : nil
         )
         summary.displayName = try account.profile().displayName
         return summary

@@ -52,6 +52,7 @@ struct RestoredLogs {
     private var laterErasures: [ByteString: Fact] = [:]
     private var roles = RestoredRoles()
     private var ipRules = RestoredIPRules()
+    private var integrations = RestoredIntegrations()
     private var backupTargets: Set<ByteString> = []
     private let end: HybridTimestamp
     private(set) var records: UInt64 = 0
@@ -259,6 +260,7 @@ struct RestoredLogs {
     private mutating func keep(_ fact: Fact, of partition: PartitionID) {
         level = max(level, fact.requiredLevel)
         roles.keep(fact)
+        integrations.keep(fact)
         ipRules.add(fact, isKept: true)
         sessions[partition, default: RestoredSessions()].keep(fact)
         switch fact {
@@ -283,6 +285,7 @@ struct RestoredLogs {
                 switch fact {
                 case .ipRulesChanged: ipRules.add(fact, isKept: false)
                 case .roleSet: roles.undo(fact)
+                case .integrationSet, .agentsStopSet: integrations.undo(fact)
                 case .approvalSet(let one):
                     roles.undo(fact)
                     laterErasures[ByteString(one.id)] = one.row?.isErasing == true ? fact : nil
@@ -338,6 +341,7 @@ struct RestoredLogs {
                 // A Raft snapshot can need a higher level than the control partition records.
                 if level > .first { facts.append(.featureLevelSet(FeatureLevelSet(level))) }
                 facts += roles.facts + ipRules.facts
+                if level >= .integrations { facts += integrations.facts }
                 facts += laterErasures.sorted { $0.key < $1.key }.map(\.value)
                 if pausesExpiry { facts.append(.expiryPauseSet(ExpiryPauseSet(isPaused: true))) }
                 facts += backupTargets.sorted().map {

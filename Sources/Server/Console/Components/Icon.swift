@@ -9,6 +9,7 @@ enum Icon: String, Sendable {
     case users =
         "M9 4a3.5 3.5 0 1 0 .01 0M2.5 20a6.5 6 0 0 1 13 0M16 4.5a3.5 3.5 0 0 1 0 6.5M18 14.5a6 6 0 0 1 3.5 5.5"
     case rooms = "M4 5h16v11H10l-4 4v-4H4zM8 9h8M8 12h5"
+    case integrations = "M9 3v5M15 3v5M6 8h12v4a6 6 0 0 1-12 0zM12 18v3"
     case security = "M12 3l8 3v6c0 4.5-3.5 7.5-8 9-4.5-1.5-8-4.5-8-9V6zM9 12l2 2 4-4"
     case audit = "M6 3h9l4 4v14H6zM14 3v5h5M9 13h7M9 17h5"
     case settings =

@@ -5,6 +5,7 @@ extension ConsolePage {
         overview, alerts, cluster, backups,
         users, invitations, roles, user,
         rooms, abuseReports, media, legalHolds, retention, room,
+        integrations,
         detections, ipRules, approvals, keys, serviceTokens,
         audit, auditEntry,
         settings,
@@ -17,6 +18,7 @@ extension ConsoleAction {
         inviteUser, revokeInvitation, assignRole, recoverUser, endSessions, lockUser, unlockUser,
         suspendUser, unsuspendUser, deactivateUser,
         closeReport, quarantineFile, releaseFile, placeHold, liftHold,
+        pauseIntegration, resumeIntegration, removeIntegration, stopAgents, resumeAgents,
         dismissDetection, addIPRule, removeIPRule, clearIPRules, confirmIPRules, approveRequest,
         cancelRequest, rotateKey, createToken, revokeToken,
     ]

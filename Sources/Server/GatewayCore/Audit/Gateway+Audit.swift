@@ -76,12 +76,12 @@ extension Gateway {
     /// each kind of event, account, network and minute. The call does not block.
     ///
     /// - Parameter event: An event without personal data, from a small fixed set.
-    package func count(_ event: AuditEvent, of user: UserID?, from address: IPAddress) {
+    package func count(_ event: AuditEvent, of user: UserID?, from address: IPAddress?) {
         let now = time
         let source = AuditCounters.Source(
             time: now.subtracting(milliseconds: now.milliseconds % CountAuditEvents.minute),
             user: user,
-            network: address.site.description,
+            network: address?.site.description,
             event: event
         )
         auditCounters.withLock { $0.add(1, source) }

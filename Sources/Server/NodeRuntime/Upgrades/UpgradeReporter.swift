@@ -48,10 +48,11 @@ struct UpgradeReporter: Sendable {
     }
 
     private mutating func record(_ level: FeatureLevel) {
+        // The comparison with `recordedLevel` only saves a file read. Neither step lowers a level.
         guard level > report.recordedLevel, report.levels.contains(level) else { return }
         do {
             try DataDirectoryIdentity.raiseLevel(to: level, in: directory)
-            report.recordedLevel = level
+            report.recordedLevel = max(report.recordedLevel, level)
         } catch {
             logger.log(.error, "cannot record the feature level", [.reason: LogValue("\(error)")])
         }

@@ -34,6 +34,8 @@ package struct AccountView: Sendable {
     package var isDeactivated: Bool { row.isDeactivated }
     /// Whether this is the account that sends server notices. It belongs to no user.
     package var isServerNoticesUser: Bool { userID.isServerNoticesUser }
+    /// Whether this is the bot of an integration. Such an account is permanently locked.
+    package var isIntegration: Bool { locks.contains(.integration) }
 
     package var locks: AccountLocks { row.locks }
     package var isSuspended: Bool { row.isSuspended }

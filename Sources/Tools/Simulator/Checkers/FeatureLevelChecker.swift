@@ -8,10 +8,10 @@ import RaftSnapshots
 /// A checker of what the nodes may do at the cluster's feature level. It takes the level and the
 /// members from the committed log of the control partition.
 struct FeatureLevelChecker {
-    /// The finalized level.
-    private(set) var level = FeatureLevel.first
+    /// The finalized level. A new cluster starts at the highest level of the current release.
+    private(set) var level = FeatureLevel.latest
     /// The highest level that a stored entry sets, whether or not that entry is committed.
-    private var proposedLevel = FeatureLevel.first
+    private var proposedLevel = FeatureLevel.latest
     /// The nodes that have been added and not removed.
     private var members: Set<NodeID>
 

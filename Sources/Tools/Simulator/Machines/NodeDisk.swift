@@ -131,7 +131,7 @@ final class NodeDisk {
     /// Initialises the disk for a node that bootstraps a cluster.
     func found(_ cluster: ClusterID, as replica: ReplicaID, of voters: [ReplicaID]) throws {
         let clock = HybridTimestamp(MachineClock.firstDate)
-        var bootstrap = Bootstrap(cluster, clock: clock)
+        var bootstrap = Bootstrap(cluster, clock: clock, level: .latest)
         for partition in slots.partitions.sorted() {
             var log = try MessageLog.recover(partition, from: self.log, watermark: nil).log
             try bootstrap.begin(&log, as: replica, voters: voters)

@@ -33,7 +33,7 @@ final class SimulatedNode {
     var release = Release.current
     /// The feature level in the identity file. That file also holds the node's ID, so no disk fault
     /// affects it.
-    var recordedLevel = FeatureLevel.first
+    var recordedLevel = FeatureLevel.latest
     let clock: MachineClock
     let disk: NodeDisk
     private let slots: PartitionSlots

@@ -32,6 +32,9 @@ package enum AccessAction: String, CaseIterable, Sendable {
     case readAudit = "audit.read"
     case readSecurity = "security.read"
     case manageSecurity = "security.manage"
+    case readIntegrations = "integrations.read"
+    case manageIntegrations = "integrations.manage"
+    case stopIntegrations = "integrations.stop"
 
     /// The set of callers that have a permission.
     package enum Grant: Sendable, Hashable {
@@ -73,6 +76,9 @@ package enum AccessAction: String, CaseIterable, Sendable {
         case .readAudit: .roles([.owner, .auditor])
         case .readSecurity: .roles([.owner, .administrator, .auditor])
         case .manageSecurity: .roles([.owner, .administrator])
+        case .readIntegrations: .roles([.owner, .administrator, .operator, .auditor])
+        case .manageIntegrations: .roles([.owner, .administrator])
+        case .stopIntegrations: .roles([.owner, .administrator, .operator])
         }
     }
 
@@ -150,6 +156,12 @@ package enum AccessAction: String, CaseIterable, Sendable {
             "View detected attacks and their evidence."
         case .manageSecurity:
             "Dismiss detections, which lifts their throttles."
+        case .readIntegrations:
+            "View integrations with their rights, owners and health."
+        case .manageIntegrations:
+            "Add, change, resume and remove integrations, and resume stopped AI agents."
+        case .stopIntegrations:
+            "Pause an integration, and stop all AI agents."
         case .readAudit:
             "Search and export the audit log, and view its status."
         }

@@ -36,6 +36,8 @@ extension Command.Action {
         case .createExternalAccount(let command):
             let provider = AuditDetail("provider", command.identity.provider)
             return AuditEvent("account.register", actor: command.userID, details: [provider])
+        case .createBotAccount(let command):
+            return AuditEvent("integration.create-bot", subject: command.userID)
         case .changePassword(let command):
             return command.isRehash
                 ? nil : AuditEvent("account.change-password", actor: command.userID)
@@ -213,6 +215,24 @@ extension SetJoinToken {
 extension SetServiceToken {
     package func auditDetails(in decider: Decider) throws -> [AuditDetail] {
         [AuditDetail(change.row == nil ? "token_revoked" : "token_created", change.id)]
+    }
+}
+
+extension SetIntegration {
+    package func auditDetails(in decider: Decider) throws -> [AuditDetail] {
+        func text(_ row: IntegrationRow?) -> String {
+            row.map { $0.isPaused ? "paused" : "active" } ?? "none"
+        }
+        let before = try decider.rows.integration(change.id)
+        return AuditDetail.change(from: text(before), to: text(change.row))
+    }
+}
+
+extension SetAgentsStopped {
+    package func auditDetails(in decider: Decider) throws -> [AuditDetail] {
+        func text(_ isStopped: Bool) -> String { isStopped ? "stopped" : "running" }
+        let wasStopped = try decider.rows.areAgentsStopped()
+        return AuditDetail.change(from: text(wasStopped), to: text(isStopped))
     }
 }
 

@@ -68,7 +68,11 @@ package struct AddDevice: UserCommand {
         _ context: DecisionContext
     ) throws -> Decision {
         try decider.withKey(userID) { decider, key in
-            let networks = try decider.rows.account(userID)?.networks ?? []
+            let account = try decider.rows.account(userID)
+            guard account?.locks.contains(.integration) != true else {
+                return .rejected(.forbidden("The bot of an integration cannot log in"))
+            }
+            let networks = account?.networks ?? []
             let dehydrated = try decider.rows.dehydratedDevice(of: userID)?.deviceID
             guard dehydrated?.isUnicodeEquivalent(to: deviceID) != true else {
                 return .rejected(

@@ -42,6 +42,25 @@ extension ConsoleContext {
         case "token.create": t("Create service token", "Dienst-Token erstellen", "创建服务令牌")
         case "token.list": t("List service tokens", "Dienst-Token auflisten", "列出服务令牌")
         case "token.revoke": t("Revoke service token", "Dienst-Token widerrufen", "撤销服务令牌")
+        case "integration.list", "integration.show":
+            t("View integrations", "Integrationen ansehen", "查看集成")
+        case "integration.pause": t("Pause integration", "Integration pausieren", "暂停集成")
+        case "integration.resume": t("Resume integration", "Integration fortsetzen", "恢复集成")
+        case "integration.remove": t("Remove integration", "Integration entfernen", "移除集成")
+        case "integration.send":
+            t("Messages of an integration", "Nachrichten einer Integration", "集成发送的消息")
+        case "integration.create-bot": t("Create bot account", "Bot-Konto anlegen", "创建机器人账户")
+        case "integration.miss":
+            t("Events not delivered", "Ereignisse nicht zugestellt", "事件未能投递")
+        case "assistant.model-call": t("Requests to a model", "Anfragen an ein Modell", "模型请求")
+        case "assistant.tool-call": t("Reads by a model", "Lesezugriffe eines Modells", "模型读取")
+        case "agent.stop": t("Stop all agents", "Alle Agenten stoppen", "停止所有智能体")
+        case "agent.resume": t("Resume agents", "Agenten fortsetzen", "恢复智能体")
+        case "webhook.add": t("Add webhook", "Webhook hinzufügen", "添加 Webhook")
+        case "webhook.rotate":
+            t("Rotate webhook secret", "Webhook-Geheimnis wechseln", "轮换 Webhook 密钥")
+        case "assistant.add": t("Add assistant", "Assistent hinzufügen", "添加助手")
+        case "assistant.set": t("Change assistant", "Assistent ändern", "更改助手")
         case "access.change": t("Change IP rules", "IP-Regeln ändern", "更改 IP 规则")
         case "access.confirm": t("Confirm IP rules", "IP-Regeln bestätigen", "确认 IP 规则")
         case "access.block": t("Blocked by an IP rule", "Durch IP-Regel gesperrt", "被 IP 规则阻止")

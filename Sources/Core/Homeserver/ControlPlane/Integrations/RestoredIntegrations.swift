@@ -1,0 +1,40 @@
+import Primitives
+
+/// The calculation of the integrations after a point-in-time restore, which never revives one.
+///
+/// An integration stays removed, and keeps its latest secrets and settings. It is paused if it was
+/// paused at the restore point or in its latest state. The same rule applies to stopped agents.
+package struct RestoredIntegrations: Sendable {
+    /// The integrations at the restore point.
+    private var rows: [IntegrationID: IntegrationRow] = [:]
+    /// The last change after the restore point to each of `rows`.
+    private var later: [IntegrationID: IntegrationSet] = [:]
+    private var areAgentsStoppedLater = false
+
+    package init() {}
+
+    /// Processes a fact from before the restore point.
+    package mutating func keep(_ fact: Fact) {
+        if case .integrationSet(let change) = fact { rows[change.id] = change.row }
+    }
+
+    /// Processes a fact from after the restore point.
+    package mutating func undo(_ fact: Fact) {
+        switch fact {
+        case .integrationSet(let change) where rows[change.id] != nil: later[change.id] = change
+        case .agentsStopSet(let change): areAgentsStoppedLater = change.isStopped
+        default: break
+        }
+    }
+
+    /// The facts to append to the restored log of the control partition.
+    package var facts: [Fact] {
+        let changes = later.sorted { $0.key < $1.key }.map { id, change -> Fact in
+            guard var row = change.row else { return .integrationSet(change) }
+            if rows[id]?.isPaused == true { row.isPaused = true }
+            return .integrationSet(IntegrationSet(row))
+        }
+        guard areAgentsStoppedLater else { return changes }
+        return changes + [.agentsStopSet(AgentsStopSet(isStopped: true))]
+    }
+}

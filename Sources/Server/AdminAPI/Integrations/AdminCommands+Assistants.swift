@@ -1,0 +1,79 @@
+import AdminDefinitions
+import AdminProtocol
+import Assistant
+import GatewayCore
+import Homeserver
+import Integrations
+import MatrixModel
+import Primitives
+
+/// The commands that add and configure assistants.
+extension AdminCommands {
+    func addAssistant(
+        _ request: AssistantRequest,
+        by caller: AdminCaller
+    ) throws(AdminFailure) -> AssistantResponse {
+        guard let url = request.url, let model = request.model else {
+            throw .badArgument("An assistant needs a URL and a model. Pass --url and --model.")
+        }
+        let settings = AssistantSettings(url: url, model: model).changed(by: request)
+        return try waiting { [gateway] in
+            let integration = try await gateway.addIntegration(
+                .assistant,
+                id: gateway.newIntegrationID(),
+                name: request.name,
+                displayName: request.name,
+                owner: caller.integrationOwner,
+                tokenMAC: [],
+                settings: try settings.json()
+            )
+            return try AssistantResponse(integration)
+        }
+    }
+
+    func setAssistant(_ request: AssistantRequest) throws(AdminFailure) -> AssistantResponse {
+        guard request.url == nil else {
+            throw .badArgument("The URL of an assistant cannot be changed. Add another assistant.")
+        }
+        return try waiting { [gateway] in
+            let integration = try await gateway.latestIntegration(named: request.name)
+            guard integration.row.kind == .assistant else {
+                throw MatrixError.invalidParam(
+                    "The integration \(request.name) is not an assistant."
+                )
+            }
+            try await gateway.updateIntegration(integration.id) { _, settings in
+                settings = try AssistantSettings(settings).changed(by: request).json()
+            }
+            return try AssistantResponse(await gateway.latestIntegration(named: request.name))
+        }
+    }
+}
+
+extension AssistantSettings {
+    fileprivate func changed(by request: AssistantRequest) -> AssistantSettings {
+        var changed = self
+        changed.model = request.model ?? model
+        changed.key = request.key ?? key
+        changed.instructions = request.instructions ?? instructions
+        changed.dailyRequests = request.dailyRequests ?? dailyRequests
+        changed.timeoutSeconds = request.timeoutSeconds ?? timeoutSeconds
+        return changed
+    }
+}
+
+extension AssistantResponse {
+    fileprivate init(_ integration: Integration) throws {
+        let settings = try AssistantSettings(integration.settings)
+        self.init(
+            name: integration.row.name,
+            account: integration.row.account.raw,
+            url: settings.url,
+            model: settings.model,
+            hasKey: !settings.key.isEmpty,
+            hasInstructions: !settings.instructions.isEmpty,
+            dailyRequests: settings.dailyRequests,
+            timeoutSeconds: settings.timeoutSeconds
+        )
+    }
+}

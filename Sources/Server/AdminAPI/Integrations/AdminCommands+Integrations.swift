@@ -1,0 +1,69 @@
+import AdminDefinitions
+import AdminProtocol
+import GatewayCore
+import Homeserver
+import Integrations
+
+/// The commands that list, pause and remove integrations of every kind.
+///
+/// A pause or a stop needs only the control partition, so it works while the delivery status cannot
+/// be read.
+extension AdminCommands {
+    func listIntegrations() throws(AdminFailure) -> IntegrationListResponse {
+        try waiting { [gateway] in
+            let all = try await gateway.latestIntegrations()
+            // Concurrent reads wait only once for a partition that is unavailable.
+            let described = await withTaskGroup(of: IntegrationResponse.self) { group in
+                for integration in all { group.addTask { await gateway.describe(integration) } }
+                var responses: [IntegrationResponse] = []
+                for await response in group { responses.append(response) }
+                return responses
+            }
+            return IntegrationListResponse(
+                agentsStopped: gateway.integrations.areAgentsStopped,
+                integrations: described.sorted { $0.name < $1.name }
+            )
+        }
+    }
+
+    func showIntegration(_ request: NameRequest) throws(AdminFailure) -> IntegrationResponse {
+        try waiting { [gateway] in
+            await gateway.describe(try await gateway.latestIntegration(named: request.name))
+        }
+    }
+
+    func pauseIntegration(
+        _ request: NameRequest,
+        _ isPaused: Bool
+    ) throws(AdminFailure) -> IntegrationStateResponse {
+        try waiting { [gateway] in
+            let id = try await gateway.latestIntegration(named: request.name).id
+            try await gateway.updateIntegration(id) { row, _ in row.isPaused = isPaused }
+            let state =
+                isPaused ? "paused" : try await gateway.latestIntegration(named: request.name).state
+            return IntegrationStateResponse(name: request.name, state: state)
+        }
+    }
+
+    func removeIntegration(_ request: NameRequest) throws(AdminFailure) -> IntegrationStateResponse
+    {
+        try waiting { [gateway] in
+            try await gateway.removeIntegration(gateway.latestIntegration(named: request.name).id)
+        }
+        return IntegrationStateResponse(name: request.name, state: "removed")
+    }
+
+    func stopAgents(
+        _ request: AgentsRequest,
+        _ isStopped: Bool
+    ) throws(AdminFailure) -> AgentsResponse {
+        guard request.all else {
+            throw .badArgument(
+                "This command applies to all agents, so it requires --all. For a single agent, run "
+                    + "`warbler integration pause NAME` or `warbler integration resume NAME`."
+            )
+        }
+        try waiting { [gateway] in try await gateway.setAgentsStopped(isStopped) }
+        return AgentsResponse(agentsStopped: isStopped)
+    }
+}

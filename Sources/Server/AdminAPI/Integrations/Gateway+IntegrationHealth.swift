@@ -1,0 +1,84 @@
+import AdminDefinitions
+import Assistant
+import GatewayCore
+import Homeserver
+import Integrations
+import Keyspace
+import MatrixModel
+import MatrixRules
+import Primitives
+import Queries
+import Webhooks
+
+extension Integration {
+    /// The value of `IntegrationResponse.state`.
+    var state: String { row.isPaused ? "paused" : isActive ? "active" : "stopped" }
+
+    /// Returns the rights of the integration, and its rooms if it is a webhook.
+    fileprivate func scope() throws -> (rights: [String], rooms: [RoomID]) {
+        switch row.kind {
+        case .incomingWebhook:
+            let webhook = try IncomingWebhookSettings(settings)
+            return (webhook.rights, [webhook.room])
+        case .outgoingWebhook:
+            let webhook = try OutgoingWebhookSettings(settings)
+            return (webhook.rights, webhook.rooms)
+        case .assistant: return (try AssistantSettings(settings).rights, [])
+        }
+    }
+}
+
+extension Gateway {
+    /// Describes an integration. If a read fails, the health is `unknown`, so that one integration
+    /// cannot hide the others from a list.
+    func describe(_ integration: Integration) async -> IntegrationResponse {
+        let (row, scope) = (integration.row, try? integration.scope())
+        var response = IntegrationResponse(
+            name: row.name,
+            kind: row.kind.name,
+            account: row.account.raw,
+            owner: row.owner.raw,
+            createdAt: Int64(row.createdAt.milliseconds),
+            state: integration.state,
+            rights: scope?.rights ?? []
+        )
+        do {
+            if row.kind != .incomingWebhook {
+                let status = try await deliveryStatus(of: integration)
+                response.backlog = Int64(status.backlog)
+                response.failingSince = status.failingSince.map { Int64($0.milliseconds) }
+                response.failure = status.failure
+                response.missedAt = status.missedAt.map { Int64($0.milliseconds) }
+            }
+            if let problem = try await problem(ofBot: row.account, in: scope?.rooms ?? []) {
+                response.failure = problem
+            }
+            if scope == nil { response.failure = "The settings of the integration are invalid." }
+            if response.failure != nil { response.health = "failing" }
+        } catch {
+            response.health = "unknown"
+            response.failure =
+                "The status cannot be read. Run `warbler cluster status` to check the partitions."
+        }
+        return response
+    }
+
+    /// Returns the reason why a bot cannot work although no delivery fails, or nil if it can.
+    private func problem(ofBot userID: UserID, in rooms: [RoomID]) async throws -> String? {
+        let view = try await reading.latest([ByteString(userID)] + rooms.map { ByteString($0) })
+        guard let bot = try view.account(userID), !bot.isDeactivated, !bot.isSuspended,
+            bot.locks == .integration
+        else { return "The bot account is locked, suspended or deactivated." }
+        for roomID in rooms {
+            let room = try view.room(roomID)
+            if try room?.stateEventID("m.room.encryption") != nil {
+                return "The room \(roomID) is end-to-end encrypted, so the webhook cannot use it."
+            }
+            let membership = try room?.membership(of: userID)
+            guard membership == .join || membership == .invite else {
+                return "The bot is not in the room \(roomID). Ask a member to invite \(userID)."
+            }
+        }
+        return nil
+    }
+}

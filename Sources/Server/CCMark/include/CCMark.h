@@ -1,0 +1,11 @@
+// Markdown rendering with libcmark.
+#ifndef WARBLER_CCMARK_H
+#define WARBLER_CCMARK_H
+#include <stddef.h>
+
+/// Renders CommonMark as HTML and returns a string that the caller must free.
+///
+/// Raw HTML is escaped. An image, and a link that does not use HTTP, HTTPS or mailto, is replaced
+/// by its text. Line breaks are preserved.
+char *_Nonnull WMD_html(const char *_Nonnull text, size_t count);
+#endif

@@ -1,0 +1,109 @@
+import AdminDefinitions
+import WebUI
+
+/// The actions of the Integrations page. Their forms run no command, so that a user can stop an
+/// integration even if its status cannot be read.
+extension ConsoleAction {
+    static let pauseIntegration = ConsoleAction(
+        "integrations/pause",
+        Text("Pause integration", "Integration pausieren", "暂停集成"),
+        command: \.integrationPause
+    ) { c in
+        let name = try c.required("name")
+        return ActionForm(
+            summary: c.t(
+                "“\(name)” will receive no events and post no messages until it is resumed.",
+                "„\(name)“ erhält bis zum Fortsetzen keine Ereignisse und sendet keine Nachrichten.",
+                "在恢复之前，“\(name)”不会接收事件，也不会发送消息。"
+            )
+        )
+    } perform: { c in
+        let name = try c.run(\.integrationPause, NameRequest(name: c.required("name"))).name
+        return .done(c.t("“\(name)” is paused.", "„\(name)“ ist pausiert.", "“\(name)”已暂停。"))
+    }
+
+    static let resumeIntegration = ConsoleAction(
+        "integrations/resume",
+        Text("Resume integration", "Integration fortsetzen", "恢复集成"),
+        command: \.integrationResume
+    ) { c in
+        let name = try c.required("name")
+        return ActionForm(
+            summary: c.t(
+                "“\(name)” will work again. An outgoing webhook or an assistant also receives the messages that were sent during the pause.",
+                "„\(name)“ wird wieder aktiv. Ein ausgehender Webhook oder ein Assistent erhält auch die Nachrichten, die während der Pause gesendet wurden.",
+                "“\(name)”将重新运行。传出 Webhook 或助手还会收到暂停期间发送的消息。"
+            )
+        )
+    } perform: { c in
+        let result = try c.run(\.integrationResume, NameRequest(name: c.required("name")))
+        let name = result.name
+        return .done(
+            c.t(
+                "“\(name)” is no longer paused.",
+                "„\(name)“ ist nicht mehr pausiert.",
+                "“\(name)”已取消暂停。"
+            ),
+            details: result.state == "stopped" ? c.notice(.warning, c.agentsAreStopped) : ""
+        )
+    }
+
+    static let removeIntegration = ConsoleAction(
+        "integrations/remove",
+        Text("Remove integration", "Integration entfernen", "移除集成"),
+        command: \.integrationRemove,
+        isDestructive: true
+    ) { c in
+        let name = try c.required("name")
+        return ActionForm(
+            summary: c.t(
+                "“\(name)” will be removed permanently, and its bot account will be deactivated. Its messages stay in their rooms. The name cannot be used again.",
+                "„\(name)“ wird dauerhaft entfernt und das Bot-Konto deaktiviert. Die Nachrichten bleiben in den Räumen. Der Name kann nicht erneut verwendet werden.",
+                "“\(name)”将被永久移除，其机器人账户将被停用。已发送的消息会保留在房间中。该名称无法再次使用。"
+            ),
+            typedConfirmation: name
+        )
+    } perform: { c in
+        let name = try c.run(\.integrationRemove, NameRequest(name: c.required("name"))).name
+        return .done(
+            c.t("“\(name)” has been removed.", "„\(name)“ wurde entfernt.", "“\(name)”已移除。")
+        )
+    }
+
+    static let stopAgents = ConsoleAction(
+        "integrations/stop-agents",
+        Text("Stop all agents", "Alle Agenten stoppen", "停止所有智能体"),
+        command: \.agentStop,
+        isDestructive: true
+    ) { c in
+        ActionForm(
+            summary: c.t(
+                "Every assistant will stop on all nodes, and running requests to models will be cancelled. Webhooks keep working.",
+                "Alle Assistenten werden auf allen Knoten gestoppt und laufende Anfragen an Modelle abgebrochen. Webhooks funktionieren weiter.",
+                "所有节点上的助手都将停止，正在进行的模型请求将被取消。Webhook 不受影响。"
+            )
+        )
+    } perform: { c in
+        try c.run(\.agentStop, AgentsRequest(all: true))
+        return .done(c.agentsAreStopped)
+    }
+
+    static let resumeAgents = ConsoleAction(
+        "integrations/resume-agents",
+        Text("Resume agents", "Agenten fortsetzen", "恢复智能体"),
+        command: \.agentResume
+    ) { c in
+        ActionForm(
+            summary: c.t(
+                "Every assistant that is not paused will answer again.",
+                "Alle Assistenten, die nicht pausiert sind, antworten wieder.",
+                "所有未暂停的助手将重新开始回复。"
+            )
+        )
+    } perform: { c in
+        try c.run(\.agentResume, AgentsRequest(all: true))
+        return .done(
+            c.t("The agents have been resumed.", "Die Agenten wurden fortgesetzt.", "智能体已恢复。")
+        )
+    }
+}

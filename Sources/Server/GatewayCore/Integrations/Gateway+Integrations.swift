@@ -1,0 +1,81 @@
+package import Homeserver
+package import MatrixModel
+import Primitives
+import Queries
+
+/// Reads and changes the integrations, which the control partition stores.
+extension Gateway {
+    /// The staleness up to which the local replica may admit an integration. It bounds the time
+    /// until a pause, a stop or a removal takes effect on every node.
+    private static let integrationLagMillisecondsMax: UInt64 = 500
+
+    /// Returns an integration as it was at most 500 ms ago, or nil if it does not exist.
+    ///
+    /// - Throws: An error with status 503 if this node cannot reach the control partition's leader.
+    package func confirmedIntegration(_ id: IntegrationID) async throws -> Integration? {
+        do {
+            // A refusal always needs a read barrier, because another node may have just added or
+            // resumed the integration.
+            if node.lag(.control) <= Self.integrationLagMillisecondsMax,
+                let local = try integrations.integration(id, in: reading.localIntegrations()),
+                local.isActive
+            {
+                return local
+            }
+            return try await integrations.integration(id, in: reading.latestIntegrations())
+        } catch {
+            throw matrixError(of: error, "integrations")
+        }
+    }
+
+    /// Returns all integrations, sorted by name, including changes made through other nodes.
+    package func latestIntegrations() async throws -> [Integration] {
+        try await integrations.integrations(in: reading.latestIntegrations())
+    }
+
+    /// Returns the integration with this name, or throws a 404 error.
+    package func latestIntegration(named name: String) async throws -> Integration {
+        let all = try await latestIntegrations()
+        guard let found = all.first(where: { $0.row.name.sameBytes(as: name) }) else {
+            throw MatrixError.noSuchIntegration
+        }
+        return found
+    }
+
+    /// Changes the row and the settings of an integration. `edit` runs again after a conflict with
+    /// another change.
+    package func updateIntegration(
+        _ id: IntegrationID,
+        _ edit: (inout IntegrationRow, inout JSONValue) throws -> Void
+    ) async throws {
+        try await retryingOnConflict {
+            let view = try await reading.latestIntegrations()
+            guard let stored = try integrations.integration(id, in: view) else {
+                throw MatrixError.noSuchIntegration
+            }
+            var (row, settings) = (stored.row, stored.settings)
+            try edit(&row, &settings)
+            row.revision = stored.row.revision + 1
+            row.encryptedSettings = try integrations.encrypt(settings, of: id)
+            let change = SetIntegration(IntegrationSet(row))
+            _ = try await perform(.setIntegration(change), in: .control)
+        }
+    }
+
+    /// Stops or resumes all AI agents.
+    package func setAgentsStopped(_ isStopped: Bool) async throws {
+        _ = try await perform(.setAgentsStopped(SetAgentsStopped(isStopped)), in: .control)
+    }
+
+    /// Throws unless the cluster's feature level permits integrations, according to the local
+    /// replica of the control partition.
+    package func requireIntegrations() throws(MatrixError) {
+        guard try reading.localIntegrations().featureLevel() < .integrations else { return }
+        throw MatrixError(
+            .unrecognized,
+            "Integrations are not available until the upgrade is finalized. Upgrade all nodes, "
+                + "and then run `warbler cluster finalize`.",
+            status: 400
+        )
+    }
+}

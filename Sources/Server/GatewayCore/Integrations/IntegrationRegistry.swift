@@ -1,0 +1,111 @@
+import Encryption
+package import Homeserver
+package import MatrixModel
+import Primitives
+import Queries
+import Synchronization
+
+/// An integration with its decrypted settings.
+package struct Integration: Sendable {
+    package let row: IntegrationRow
+    /// The settings, in the format that the integration's kind defines. They may contain secrets.
+    package let settings: JSONValue
+    /// False if the integration is paused, or is an agent while all agents are stopped.
+    package let isActive: Bool
+
+    package init(row: IntegrationRow, settings: JSONValue, isActive: Bool) {
+        self.row = row
+        self.settings = settings
+        self.isActive = isActive
+    }
+
+    package var id: IntegrationID { row.id }
+}
+
+/// An in-memory copy of the integrations in this node's state store.
+///
+/// The copy of a node that is cut off is out of date. Call `Gateway.confirmedIntegration` before
+/// acting on behalf of an integration.
+package final class IntegrationRegistry: Sendable {
+    package static let settingsBytesMax = 128 << 10
+
+    private let reading: ReadService
+    private let key: SecretKey
+    private let random: @Sendable (Int) -> [UInt8]
+    /// Nil if the integrations must be loaded again.
+    private let cached = Mutex<[Integration]?>(nil)
+    private let observers = Mutex<[@Sendable () -> Void]>([])
+
+    init(_ node: GatewayNode, _ reading: ReadService) {
+        self.reading = reading
+        key = node.tokenKey.expanded(for: .integrationSettings)
+        random = node.random
+        reading.whenIntegrationsChange { [weak self] in
+            guard let self else { return }
+            cached.withLock { $0 = nil }
+            for observer in observers.withLock({ $0 }) { observer() }
+        }
+    }
+
+    /// All integrations, sorted by name. It is empty while the state store cannot be read.
+    package var all: [Integration] {
+        // The rows are loaded under the lock, so that a concurrent change discards them afterwards.
+        cached.withLock { cached in
+            if cached == nil { cached = try? integrations(in: reading.localIntegrations()) }
+            return cached ?? []
+        }
+    }
+
+    /// Whether all agents are stopped. It is true while the state store cannot be read.
+    package var areAgentsStopped: Bool {
+        (try? reading.localIntegrations().areAgentsStopped()) ?? true
+    }
+
+    /// Calls `body` after every change. It runs on the publishing thread and must not block.
+    package func observe(_ body: @escaping @Sendable () -> Void) {
+        observers.withLock { $0.append(body) }
+    }
+
+    func integrations(in view: IntegrationView) throws -> [Integration] {
+        try view.rows().map { try integration(of: $0, in: view) }
+    }
+
+    func integration(_ id: IntegrationID, in view: IntegrationView) throws -> Integration? {
+        try view.row(id).map { try integration(of: $0, in: view) }
+    }
+
+    private func integration(of row: IntegrationRow, in view: IntegrationView) throws -> Integration
+    {
+        guard row.encryptedSettings.count >= Cipher.nonceCount else {
+            throw SealError.malformed("the settings of an integration are shorter than a nonce")
+        }
+        let plaintext = try Cipher.openGCM(
+            key: key,
+            nonce: Array(row.encryptedSettings.prefix(Cipher.nonceCount)),
+            aad: Array(row.id.utf8),
+            row.encryptedSettings.dropFirst(Cipher.nonceCount)
+        )
+        let isStopped = try row.kind.isAgent && view.areAgentsStopped()
+        return Integration(
+            row: row,
+            settings: try JSONValue(parsing: plaintext),
+            isActive: !row.isPaused && !isStopped
+        )
+    }
+
+    /// Encrypts settings for `IntegrationRow.encryptedSettings`.
+    package func encrypt(_ settings: JSONValue, of id: IntegrationID) throws -> [UInt8] {
+        let plaintext = settings.serialized()
+        guard plaintext.count <= Self.settingsBytesMax else {
+            throw MatrixError.tooLarge(
+                "The settings of an integration must not exceed \(Self.settingsBytesMax) bytes."
+            )
+        }
+        // Settings that cannot be parsed again would make all integrations unreadable.
+        do throws(JSONError) { _ = try JSONValue(parsing: plaintext) } catch {
+            throw MatrixError(error)
+        }
+        let nonce = random(Cipher.nonceCount)
+        return nonce + Cipher.sealGCM(key: key, nonce: nonce, aad: Array(id.utf8), plaintext)
+    }
+}

@@ -1,0 +1,130 @@
+package import Accounts
+package import ChangeFeeds
+import Dispatch
+import GatewayCore
+package import Homeserver
+import Keyspace
+package import Logging
+import MatrixModel
+package import Observability
+package import Primitives
+import Queries
+import Synchronization
+
+/// The service that delivers room events to integrations. It runs one task for each active
+/// integration whose bot account is in a partition that this node leads.
+package final class DeliveryService: Sendable {
+    /// The interval between checks of leadership, while any integration is active.
+    private static let leadershipMilliseconds = 200
+    /// The time without contact to the control partition after which delivery stops, because the
+    /// node would not learn of a pause.
+    private static let contactMilliseconds: UInt64 = 2_000
+    private static let stopSeconds = 2
+
+    private struct Worker {
+        let signals: DeliveryWorker.Signals
+        let task: Task<Void, Never>
+    }
+
+    private struct State {
+        var workers: [IntegrationID: Worker] = [:]
+        var isCheckScheduled = false
+        var isStopped = false
+    }
+
+    private let context: DeliveryWorker.Context
+    private let subscribers: [IntegrationKind: any Subscriber]
+    private let leads: @Sendable () -> [PartitionID]
+    private let queue = DispatchQueue(label: "wbl-delivery")
+    private let running = DispatchGroup()
+    private let state = Mutex(State())
+    /// Whether any task is running. Otherwise, the change feed is ignored without taking a lock.
+    private let hasWorkers = Atomic(false)
+
+    /// Starts the service and registers its metrics.
+    ///
+    /// - Parameter leads: Returns the partitions that this node leads. It may block.
+    package init(
+        _ accounts: AccountService,
+        _ feed: ChangeFeed,
+        _ metrics: Metrics,
+        _ logger: Logger,
+        subscribers: [IntegrationKind: any Subscriber],
+        leads: @escaping @Sendable () -> [PartitionID]
+    ) {
+        context = DeliveryWorker.Context(
+            accounts: accounts,
+            logger: logger,
+            attempts: metrics.counter(.deliveryAttempts),
+            failures: metrics.counter(.deliveryFailures),
+            gaps: metrics.counter(.deliveryGaps)
+        )
+        self.subscribers = subscribers
+        self.leads = leads
+        feed.observeAll { [weak self] in self?.receive($0) }
+        accounts.gateway.integrations.observe { [weak self] in
+            self?.queue.async { [weak self] in self?.reconcile() }
+        }
+        queue.async { [self] in reconcile() }
+    }
+
+    /// Cancels all deliveries, and waits a short time for their tasks to end.
+    package func stop() {
+        state.withLock { state in
+            state.isStopped = true
+            for worker in state.workers.values { worker.task.cancel() }
+        }
+        _ = running.wait(timeout: .now() + .seconds(Self.stopSeconds))
+    }
+
+    private func receive(_ changes: [Change]) {
+        guard hasWorkers.load(ordering: .sequentiallyConsistent) else { return }
+        for worker in state.withLock({ $0.workers }).values
+        where worker.signals.watch.receive(changes) {
+            worker.signals.wake()
+        }
+    }
+
+    /// Starts and cancels tasks to match the registry and this node's leadership.
+    private func reconcile() {
+        let gateway = context.accounts.gateway
+        let active = gateway.integrations.all.filter {
+            $0.isActive && subscribers[$0.row.kind] != nil
+        }
+        let canDeliver = !active.isEmpty && gateway.node.lag(.control) < Self.contactMilliseconds
+        let led = Set(canDeliver ? leads() : [])
+        let own = active.filter { led.contains(gateway.node.map.partition(of: $0.row.account)) }
+        let ownIDs = Set(own.map(\.id))
+        state.withLock { state in
+            guard !state.isStopped else { return }
+            for id in state.workers.keys where !ownIDs.contains(id) {
+                state.workers.removeValue(forKey: id)?.task.cancel()
+            }
+            // A new task must receive every change that follows its first read. The flag is set
+            // first, and the lock delays the change feed until the task is registered.
+            hasWorkers.store(!own.isEmpty, ordering: .sequentiallyConsistent)
+            for integration in own where state.workers[integration.id] == nil {
+                state.workers[integration.id] = start(integration)
+            }
+            guard !active.isEmpty, !state.isCheckScheduled else { return }
+            state.isCheckScheduled = true
+            queue.asyncAfter(deadline: .now() + .milliseconds(Self.leadershipMilliseconds)) {
+                self.state.withLock { $0.isCheckScheduled = false }
+                self.reconcile()
+            }
+        }
+    }
+
+    private func start(_ integration: Integration) -> Worker? {
+        guard let subscriber = subscribers[integration.row.kind] else { return nil }
+        let (gateway, bot) = (context.accounts.gateway, integration.row.account)
+        let signals = DeliveryWorker.Signals(DeliveryWatch(bot: bot, gateway.reading))
+        running.enter()
+        // The fair queue keeps a long catch-up from delaying requests and other integrations.
+        let task = Task(executorPreference: gateway.userExecutor(for: bot)) { [context, running] in
+            await DeliveryWorker.run(integration, subscriber, signals, context)
+            running.leave()
+        }
+        return Worker(signals: signals, task: task)
+    }
+}

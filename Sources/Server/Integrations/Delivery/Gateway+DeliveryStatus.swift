@@ -1,0 +1,12 @@
+package import GatewayCore
+import Homeserver
+package import Queries
+
+/// Reports the delivery of events to integrations.
+extension Gateway {
+    /// Returns the health and backlog of an integration. Any node can answer.
+    package func deliveryStatus(of integration: Integration) async throws -> DeliveryStatus {
+        guard integration.row.kind != .incomingWebhook else { return DeliveryStatus() }
+        return try await reading.deliveryStatus(of: integration.row, isActive: integration.isActive)
+    }
+}

@@ -1,0 +1,87 @@
+package import Homeserver
+import Keyspace
+package import MatrixModel
+package import Primitives
+import Projections
+import Sync
+
+/// A decrypted room event for an integration.
+package struct DeliveredEvent: Sendable {
+    package let roomID: RoomID
+    package let position: StreamPosition
+    package let eventID: EventID
+    package let type: ByteString
+    package let sender: UserID
+    package let stateKey: ByteString?
+    package let timestamp: WallTime
+    package let content: JSONValue
+    /// The event in the client format, including `room_id`.
+    package let json: [UInt8]
+    /// Whether the content was removed by a redaction or an erasure.
+    package let isRedacted: Bool
+
+    package var location: DeliveryCursor.PendingEvent { .init(roomID: roomID, position: position) }
+}
+
+/// Reads a room on behalf of an integration's bot account.
+extension RoomRows {
+    /// Returns the position of the first event at or after `start` that `bot` may receive.
+    ///
+    /// - Parameter isJoined: Whether `bot` is joined at `start`. Otherwise, the next such event is
+    ///   its own member event.
+    func nextDeliverable(
+        to bot: UserID,
+        from start: StreamPosition,
+        isJoined: Bool
+    ) throws -> StreamPosition? {
+        let (keys, stateKey) = (reader.keys, ByteString(bot))
+        var found: UInt64?
+        func first(_ key: inout KeyParser, _: UnsafeRawBufferPointer) -> Bool {
+            found = key.u64()
+            return false
+        }
+        if isJoined {
+            let lower = keys.timeline(room.number, start)
+            try reader.scan(keys.timeline(room.number), from: lower, first)
+        } else {
+            let history = keys.stateHistory(room.number, "m.room.member", stateKey)
+            let lower = keys.stateHistory(room.number, "m.room.member", stateKey, start)
+            try reader.scan(history, from: lower, first)
+        }
+        return found.map { StreamPosition($0) }
+    }
+
+    func isJoined(_ bot: UserID, at position: StreamPosition) throws -> Bool {
+        try reader.state("m.room.member", ByteString(bot), in: room, at: position)?.row.word
+            == "join"
+    }
+
+    /// Renders an event for `bot`. Returns nil if the event has expired.
+    func deliveredEvent(
+        at position: StreamPosition,
+        to bot: UserID,
+        now: WallTime
+    ) throws -> DeliveredEvent? {
+        guard let event = try event(at: position) else { return nil }
+        var extras = EventExtras(event)
+        if let redaction = try event.redactedBy.flatMap({ try self.event($0) }),
+            try isJoined(bot, at: StreamPosition(redaction.position))
+        {
+            extras.redactedBecause = redaction
+        }
+        var writer = JSONWriter()
+        extras.writeState(into: &writer, roomID: roomID, now: now)
+        return DeliveredEvent(
+            roomID: roomID,
+            position: position,
+            eventID: event.eventID,
+            type: event.type,
+            sender: event.sender,
+            stateKey: event.stateKey,
+            timestamp: event.timestamp,
+            content: try JSONValue(parsing: Array(event.content)),
+            json: writer.finish(),
+            isRedacted: event.redactedBy != nil || event.isErased
+        )
+    }
+}

@@ -1,0 +1,82 @@
+package import Homeserver
+import Keyspace
+package import MatrixModel
+import Primitives
+import Synchronization
+
+/// A collector of the change feed's reports about the rooms of one bot account. It stores one
+/// position per room, however many events arrive while the integration is down.
+package final class DeliveryWatch: Sendable {
+    /// The changes since the previous call of `take`.
+    struct Updates {
+        /// The position of the first new event in each room.
+        var rooms: [RoomID: StreamPosition] = [:]
+        /// The position in each partition before which all events have been reported.
+        var ends: [PartitionID: StreamPosition] = [:]
+        /// Whether the feed has skipped changes, so that the scan must start again.
+        var isIncomplete = false
+    }
+
+    private struct State {
+        /// The rooms in which the bot has ever had a membership.
+        var rooms: Set<RoomID> = []
+        /// Whether `rooms` is complete.
+        var isLoaded = false
+        var updates = Updates()
+    }
+
+    private let bot: UserID
+    private let map: PartitionMap
+    private let state = Mutex(State())
+
+    package init(bot: UserID, _ reading: ReadService) {
+        self.bot = bot
+        map = reading.map
+    }
+
+    /// Records a batch from the change feed, and returns whether the scan has new work.
+    package func receive(_ changes: [Change]) -> Bool {
+        state.withLock { state in
+            var hasWork = false
+            for change in changes {
+                switch change {
+                // A room reports a membership before the member event itself.
+                case .membership(bot, let room, _): state.rooms.insert(room)
+                case .room(let room, let position):
+                    let isWatched = state.rooms.contains(room)
+                    guard isWatched || !state.isLoaded else { continue }
+                    state.updates.ends[map.partition(of: room)] = position.next
+                    if isWatched, state.updates.rooms[room] == nil {
+                        state.updates.rooms[room] = position
+                    }
+                    hasWork = true
+                case .partitionReplaced:
+                    state.updates.isIncomplete = true
+                    hasWork = true
+                default: break
+                }
+            }
+            return hasWork
+        }
+    }
+
+    func beginLoading() {
+        state.withLock { ($0.isLoaded, $0.updates) = (false, Updates()) }
+    }
+
+    /// Adds the rooms that were found in the state store, and returns all rooms.
+    func finishLoading(_ rooms: [RoomID]) -> Set<RoomID> {
+        state.withLock { state in
+            state.rooms.formUnion(rooms)
+            state.isLoaded = true
+            return state.rooms
+        }
+    }
+
+    func take() -> Updates {
+        state.withLock { state in
+            defer { state.updates = Updates() }
+            return state.updates
+        }
+    }
+}

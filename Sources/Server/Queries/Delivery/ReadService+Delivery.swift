@@ -1,0 +1,163 @@
+package import Homeserver
+import Keyspace
+package import MatrixModel
+package import Primitives
+import Projections
+
+/// The health and backlog of the delivery to one integration.
+package struct DeliveryStatus: Sendable, Equatable {
+    package static let backlogMax = 1_000
+
+    /// The number of events that are waiting, up to `backlogMax`. It includes messages that the
+    /// integration will ignore.
+    package var backlog = 0
+    package var failingSince: WallTime?
+    /// The reason for which delivery is failing.
+    package var failure: String?
+    /// The latest time at which events were skipped because they had expired or were unreadable.
+    package var missedAt: WallTime?
+
+    package init() {}
+}
+
+/// The stored progress of an integration, and the scan that continues from there.
+package struct DeliveryProgress: Sendable {
+    package var cursor: DeliveryCursor
+    package var scan: DeliveryScan
+    /// The random ID of the cluster's latest restore, or 0 if there was none.
+    package let historyID: UInt64
+}
+
+/// The queries of the delivery loop.
+extension ReadService {
+    /// Loads the progress of an integration. Returns nil if its bot account is not active.
+    ///
+    /// - Parameter watch: A watch that already receives the change feed.
+    package func deliveryProgress(
+        of integration: IntegrationRow,
+        _ watch: DeliveryWatch
+    ) async throws -> DeliveryProgress? {
+        let (bot, home) = (integration.account, map.partition(of: integration.account))
+        watch.beginLoading()
+        // An account learns of a membership through the outbox of the room's partition. A message
+        // that is no longer in an outbox is in the account's rows after the barrier.
+        let before = view()
+        var rooms = try before.roomsWithQueuedMembership(of: bot)
+        let view = try await latest(in: [home, .control], .linearizable)
+        guard try view.reader(home).account(bot)?.isDeactivated == false else { return nil }
+        rooms += try view.reader(home).memberships(bot).map(\.roomID)
+        let restores = try view.reader(.control).restorations()
+        let cursor = try view.deliveryCursor(of: integration, after: restores)
+        return DeliveryProgress(
+            cursor: cursor,
+            scan: DeliveryScan(
+                integration,
+                cursor,
+                rooms: watch.finishLoading(rooms),
+                upTo: before
+            ),
+            historyID: restores.last?.historyID ?? 0
+        )
+    }
+
+    /// Returns the status of an integration after a read barrier.
+    ///
+    /// - Parameter isActive: Whether events are being delivered. The backlog is then zero unless a
+    ///   transaction is pending, because the cursor is not stored after every ignored event.
+    package func deliveryStatus(
+        of integration: IntegrationRow,
+        isActive: Bool
+    ) async throws -> DeliveryStatus {
+        let (bot, home) = (integration.account, map.partition(of: integration.account))
+        let view = try await latest(in: [home, .control], .linearizable)
+        let restores = try view.reader(.control).restorations()
+        let cursor = try view.deliveryCursor(of: integration, after: restores)
+        var status = DeliveryStatus()
+        (status.failingSince, status.failure) = (cursor.failure?.since, cursor.failure?.reason)
+        (status.missedAt, status.backlog) = (cursor.missedAt, cursor.pending.count)
+        if isActive, cursor.pending.isEmpty { return status }
+        let rooms = try view.reader(home).memberships(bot).map(\.roomID)
+        let partitions = Set(rooms.map { map.partition(of: $0) }).intersection(view.served)
+        let current = try await latest(in: partitions, .confirmedIfReachable)
+        var scan = DeliveryScan(integration, cursor, rooms: rooms, upTo: current)
+        _ = try scan.advance(in: current, work: 8 * DeliveryStatus.backlogMax) { rows, position in
+            let event = try rows.reader.event(at: position, in: rows.room)?.event
+            if let event, event.stateKey == nil, event.sender != bot { status.backlog += 1 }
+            return status.backlog < DeliveryStatus.backlogMax
+        }
+        return status
+    }
+
+    /// Waits until this node has all keys that were created before the call.
+    package func awaitKeys() async throws { _ = try await latest(in: PartitionID.keys) }
+}
+
+extension ReadView {
+    /// Renders the events of a pending transaction in their current state. The view must contain
+    /// their positions.
+    package func render(
+        _ pending: [DeliveryCursor.PendingEvent],
+        for bot: UserID,
+        skipsUnreadable: Bool
+    ) throws -> DeliveryBatch {
+        var batch = DeliveryBatch()
+        for location in pending {
+            guard let rows = try rows(of: location.roomID) else {
+                batch.hasGap = true
+                continue
+            }
+            let event = batch.read(
+                location.position,
+                in: rows,
+                for: bot,
+                now: now(),
+                skipsUnreadable: skipsUnreadable
+            )
+            if let event { batch.events.append(event) }
+        }
+        return batch
+    }
+
+    /// Returns the rooms whose partitions have not finished reporting a membership of `user`.
+    fileprivate func roomsWithQueuedMembership(of user: UserID) throws -> [RoomID] {
+        var rooms: [RoomID] = []
+        for partition in served {
+            try reader(partition).outbox { _, _, message in
+                var bytes = ByteReader(message)
+                if message.first == MembershipChanged.kind,
+                    case .membershipChanged(let change)? = try? Fact(from: &bytes),
+                    change.userID == user
+                {
+                    rooms.append(change.roomID)
+                }
+                return true
+            }
+        }
+        return rooms
+    }
+
+    /// Returns the stored cursor, without the positions that a later restore has discarded. New
+    /// events reuse those positions.
+    fileprivate func deliveryCursor(
+        of integration: IntegrationRow,
+        after restores: [ClusterRestored]
+    ) throws -> DeliveryCursor {
+        let stored = try home(of: integration.account).deliveryCursor(of: integration.account)
+        var cursor = stored ?? DeliveryCursor()
+        for restore in restores where restore.timeline > cursor.timeline {
+            cursor.timeline = restore.timeline
+            if stored == nil, restore.at < integration.createdAt { continue }
+            let positions = integration.positions(at: cursor)
+            for end in restore.ends {
+                let limit = StreamPosition.after(end.last)
+                guard let position = positions[end.partition], position > limit else { continue }
+                cursor.positions.removeAll { $0.partition == end.partition }
+                cursor.positions.append(DeliveryPosition(partition: end.partition, position: limit))
+                cursor.pending.removeAll {
+                    store.map.partition(of: $0.roomID) == end.partition && $0.position >= limit
+                }
+            }
+        }
+        return cursor
+    }
+}

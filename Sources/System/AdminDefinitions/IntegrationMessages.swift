@@ -1,0 +1,66 @@
+// The arguments and results of the commands that control integrations. Times are milliseconds since
+// the Unix epoch.
+
+/// An integration without its secrets.
+package struct IntegrationResponse: Codable, Sendable {
+    package let name: String
+    package let kind: String
+    /// The user ID of the bot account.
+    package let account: String
+    /// The user ID of the creator, or `unix:NAME` for the local admin socket.
+    package let owner: String
+    package let createdAt: Int64
+    /// `active`, `paused`, or `stopped` for an agent while all agents are stopped.
+    package let state: String
+    /// `healthy`, `failing`, or `unknown` if the node cannot read the delivery status.
+    package var health = "healthy"
+    /// The number of events that wait for delivery. An incoming webhook has no backlog.
+    package var backlog: Int64?
+    package var failingSince: Int64?
+    package var failure: String?
+    /// The last time at which events expired before they were delivered.
+    package var missedAt: Int64?
+    /// What the integration may read and do, in English.
+    package let rights: [String]
+    package init(
+        name: String,
+        kind: String,
+        account: String,
+        owner: String,
+        createdAt: Int64,
+        state: String,
+        rights: [String]
+    ) {
+        (self.name, self.kind, self.account, self.owner) = (name, kind, account, owner)
+        (self.createdAt, self.state, self.rights) = (createdAt, state, rights)
+    }
+}
+
+/// The result of `integration.list`.
+package struct IntegrationListResponse: Codable, Sendable {
+    package let agentsStopped: Bool
+    package let integrations: [IntegrationResponse]
+    package init(agentsStopped: Bool, integrations: [IntegrationResponse]) {
+        (self.agentsStopped, self.integrations) = (agentsStopped, integrations)
+    }
+}
+
+/// The result of pausing, resuming or removing an integration. `state` is `removed`, or has the
+/// same meaning as in `IntegrationResponse`.
+package struct IntegrationStateResponse: Codable, Sendable {
+    package let name: String
+    package let state: String
+    package init(name: String, state: String) { (self.name, self.state) = (name, state) }
+}
+
+/// The arguments of `agent.stop` and `agent.resume`. `all` must be true.
+package struct AgentsRequest: Codable, Sendable {
+    package let all: Bool
+    package init(all: Bool) { self.all = all }
+}
+
+/// The result of `agent.stop` and `agent.resume`.
+package struct AgentsResponse: Codable, Sendable {
+    package let agentsStopped: Bool
+    package init(agentsStopped: Bool) { self.agentsStopped = agentsStopped }
+}

@@ -1,0 +1,171 @@
+import AdminDefinitions
+import AdminProtocol
+import ArgumentParser
+
+/// The `warbler integration` command group.
+struct IntegrationCommands: ParsableCommand {
+    static let configuration = CommandConfiguration(
+        commandName: "integration",
+        abstract: "List, pause, resume and remove webhooks and assistants.",
+        discussion: """
+            To create an integration, run `warbler webhook add` or `warbler assistant add`. See \
+            Specs/HowTo/ManageIntegrations.md.
+            """,
+        subcommands: [
+            IntegrationList.self, IntegrationShow.self, IntegrationPause.self,
+            IntegrationResume.self, IntegrationRemove.self,
+        ]
+    )
+}
+
+struct IntegrationList: ParsableCommand {
+    static let configuration = CommandConfiguration(
+        commandName: "list",
+        abstract: "List the integrations with their owner, state, health and backlog."
+    )
+
+    /// The fields that fit into a table.
+    private struct Row: Encodable {
+        let name, kind, owner, state, health: String
+        @Nullable var backlog: Int64?
+    }
+
+    @OptionGroup var node: NodeOptions
+
+    func run() throws {
+        let response = try node.call(\.integrationList)
+        let rows = response.integrations.map {
+            Row(
+                name: $0.name,
+                kind: $0.kind,
+                owner: $0.owner,
+                state: $0.state,
+                health: $0.health,
+                backlog: $0.backlog
+            )
+        }
+        node.show(response, asText: rows)
+        guard !node.json else { return }
+        for integration in response.integrations where integration.missedAt != nil {
+            Terminal.note(
+                "Events expired before they were delivered to "
+                    + "\(Report.oneLine(.string(integration.name))).\n"
+            )
+        }
+        if response.agentsStopped { Terminal.note(AgentCommands.stoppedNotice + "\n") }
+    }
+}
+
+struct IntegrationShow: ParsableCommand {
+    static let configuration = CommandConfiguration(
+        commandName: "show",
+        abstract: "Show the rights of an integration and the cause of failed deliveries."
+    )
+
+    @Argument(help: "The name of the integration.") var name: String
+    @OptionGroup var node: NodeOptions
+
+    func run() throws { node.show(try node.call(\.integrationShow, .init(name: name))) }
+}
+
+struct IntegrationPause: ParsableCommand {
+    static let configuration = CommandConfiguration(
+        commandName: "pause",
+        abstract: "Pause an integration on all nodes.",
+        discussion: """
+            A paused integration receives no events and cannot post messages. It keeps its \
+            settings, its rooms and its backlog.
+            """
+    )
+
+    @Argument(help: "The name of the integration.") var name: String
+    @OptionGroup var node: NodeOptions
+
+    func run() throws { node.show(try node.call(\.integrationPause, .init(name: name))) }
+}
+
+struct IntegrationResume: ParsableCommand {
+    static let configuration = CommandConfiguration(
+        commandName: "resume",
+        abstract: "Resume a paused integration.",
+        discussion: "The integration also receives the events that were sent during the pause."
+    )
+
+    @Argument(help: "The name of the integration.") var name: String
+    @OptionGroup var node: NodeOptions
+
+    func run() throws {
+        let response = try node.call(\.integrationResume, .init(name: name))
+        node.show(response)
+        if response.state == "stopped", !node.json {
+            Terminal.note(AgentCommands.stoppedNotice + "\n")
+        }
+    }
+}
+
+struct IntegrationRemove: ParsableCommand {
+    static let configuration = CommandConfiguration(
+        commandName: "remove",
+        abstract: "Remove an integration permanently, and deactivate its bot account.",
+        discussion: "The messages of the bot stay in their rooms. The name cannot be used again."
+    )
+
+    @Argument(help: "The name of the integration.") var name: String
+    @Flag(help: "Do not ask for confirmation.") var yes = false
+    @OptionGroup var node: NodeOptions
+
+    func run() throws {
+        if !yes {
+            try Terminal.confirm(
+                "Remove the integration \(name)? Its name cannot be used again.",
+                cancelled: "Cancelled. The integration was not removed."
+            )
+        }
+        node.show(try node.call(\.integrationRemove, .init(name: name)))
+    }
+}
+
+/// The `warbler agent` command group.
+struct AgentCommands: ParsableCommand {
+    static let configuration = CommandConfiguration(
+        commandName: "agent",
+        abstract: "Stop and resume all AI agents.",
+        discussion: """
+            Every assistant is an agent. Webhooks are not agents. See \
+            Specs/HowTo/ManageIntegrations.md.
+            """,
+        subcommands: [AgentStop.self, AgentResume.self]
+    )
+
+    static let stoppedNotice =
+        "All agents are stopped. To resume them, run `warbler agent resume --all`."
+}
+
+struct AgentStop: ParsableCommand {
+    static let configuration = CommandConfiguration(
+        commandName: "stop",
+        abstract: "Stop all AI agents on all nodes.",
+        discussion: """
+            The nodes cancel the running requests to models. The stop also applies to agents that \
+            are added later, and lasts until you run `warbler agent resume --all`.
+            """
+    )
+
+    @Flag(help: "Select all agents. This flag is required.") var all = false
+    @OptionGroup var node: NodeOptions
+
+    func run() throws { node.show(try node.call(\.agentStop, .init(all: all))) }
+}
+
+struct AgentResume: ParsableCommand {
+    static let configuration = CommandConfiguration(
+        commandName: "resume",
+        abstract: "Resume the AI agents after a stop.",
+        discussion: "An agent that was paused with `warbler integration pause` stays paused."
+    )
+
+    @Flag(help: "Select all agents. This flag is required.") var all = false
+    @OptionGroup var node: NodeOptions
+
+    func run() throws { node.show(try node.call(\.agentResume, .init(all: all))) }
+}

@@ -1,0 +1,158 @@
+"""The limits on integrations that hold across nodes, network failures, password resets and restores."""
+
+import json
+import queue
+import time
+
+import pytest
+
+from harness.assistant import say, start_assistant
+from harness.audit_log import audit, line, lines
+from harness.cluster import Cluster
+from harness.eventually import eventually
+from harness.history import page_to_start
+from harness.matrix import Client, Refused
+from harness.network import Network
+from harness.webhooks import add_incoming, post
+
+from .test_backups import _leader, _shipped
+from .test_snapshots import FEW, restore
+
+#: The time within which a stop or the loss of the network must take effect on a node.
+LIMIT_SECONDS = 1
+
+
+def _status(node, hook, text="hello"):
+    return post(node, hook, {"text": text}).status
+
+
+def _bodies(client, room):
+    return [event["content"]["body"] for event in page_to_start(client, room) if event["type"] == "m.room.message"]
+
+
+def _hook_in_new_room(node):
+    anna = Client.register(node.port, "anna")
+    room = anna.create_room()
+    return anna, room, add_incoming(node, "alerts", anna, room)
+
+
+@pytest.mark.timeout(120)
+def test_stop_through_any_node_cancels_a_model_call_within_a_second(context):
+    nodes = list(Cluster(context, 3, FEW).nodes.values())
+    _, model, assistant, anna, _ = start_assistant(context, node=nodes[0])
+    room = assistant.shared_room(anna)
+    cancellations = queue.Queue()
+
+    def hang(request):
+        request.wait_for_cancellation()
+        cancellations.put(time.monotonic())
+
+    for number, operator in enumerate(nodes):
+        model.respond = hang
+        question = say(anna, room, f"Question {number}", **assistant.mention)
+        model.request_for(f"Question {number}")
+        assert cancellations.empty()
+        operator.cli("agent", "stop", "--all")
+        stopped = time.monotonic()
+        assert cancellations.get(timeout=30) - stopped < LIMIT_SECONDS
+        assert len(assistant.messages(anna, room)) == number
+        model.respond = lambda _: "Resumed."
+        operator.cli("agent", "resume", "--all")
+        assert assistant.reply(anna, room, question)["body"] == "Resumed."
+
+
+@pytest.mark.timeout(180)
+@pytest.mark.parametrize("role", ["follower", "leader"])
+def test_cut_off_node_refuses_an_incoming_webhook(context, role):
+    with Network() as network:
+        cluster = Cluster(context, 3, FEW, network)
+        anna, room, hook = _hook_in_new_room(cluster.nodes["a"])
+        leader = _leader(cluster)
+        lost = next(node for node in cluster.running() if (node is leader) == (role == "leader"))
+        assert _status(lost, hook, "before") == 200
+
+        network.isolate(lost)
+        time.sleep(LIMIT_SECONDS)
+        # The body is invalid, so a node that accepted the secret would return 400 without any read or write.
+        assert post(lost, hook, b"not JSON").status == 503
+        assert _status(lost, hook, "cut off") == 503
+
+        network.heal()
+        eventually(lambda: post(lost, hook, b"not JSON").status == 400, "the node accepts the secret again")
+        eventually(lambda: _status(lost, hook, "after") == 200, "the node posts messages again")
+        assert set(_bodies(anna, room)) == {"before", "after"}
+
+
+@pytest.mark.ci
+def test_bot_cannot_log_in_after_a_password_reset(context):
+    node = context.node(settings=FEW).start()
+    _, _, hook = _hook_in_new_room(node)
+    node.cli("user", "reset-password", "alerts", input="a long password\n")
+    node.cli("user", "unlock", "alerts", check=False)
+
+    with pytest.raises(Refused, match="M_USER_LOCKED"):
+        Client.login(node.port, hook["account"], "a long password")
+
+    assert _status(node, hook) == 200
+    node.stop()
+
+
+@pytest.mark.timeout(120)
+def test_point_in_time_restore_does_not_undo_a_removal_pause_rotation_or_stop(context):
+    node, _, _, anna, _ = start_assistant(context, node=context.node("old", settings=FEW).start())
+    room = anna.create_room()
+    hooks = {name: add_incoming(node, name, anna, room) for name in ("paused", "removed", "rotated", "unchanged")}
+    key = context.scratch / "recovery"
+    node.cli("backup", "start", str(context.scratch / "target"), "--recovery-file", str(key))
+    # Restore points have a resolution of one second.
+    time.sleep(1.1 - time.time() % 1)
+    moment = time.strftime("%Y-%m-%d %H:%M:%S", time.gmtime())
+    time.sleep(1.1 - time.time() % 1)
+    anna.send(room, "late", "undone")
+    add_incoming(node, "later", anna, room)
+    node.cli("integration", "pause", "paused")
+    node.cli("integration", "remove", "removed", "--yes")
+    rotated = json.loads(node.cli("webhook", "rotate", "rotated", "--json").stdout)
+    node.cli("agent", "stop", "--all")
+    _shipped(node)
+    node.stop()
+
+    new = context.node("new", settings=FEW)
+    result = restore(new, key, moment=moment)
+    assert result.returncode == 0, result.stderr
+    new.start()
+
+    listed = json.loads(new.cli("integration", "list", "--json").stdout)["integrations"]
+    states = {one["name"]: one["state"] for one in listed}
+    assert states == {"helper": "stopped", "paused": "paused", "rotated": "active", "unchanged": "active"}
+    assert [name for name, hook in hooks.items() if _status(new, hook, name) == 200] == ["unchanged"]
+    assert _status(new, rotated, "new secret") == 200
+    with anna.clone(new.port) as client:
+        assert _bodies(client, room) == ["unchanged", "new secret"]
+    new.stop()
+
+
+@pytest.mark.timeout(180)
+def test_changes_and_writes_are_audited_without_secrets_or_text(context):
+    node = context.node(settings=FEW).start()
+    _, _, hook = _hook_in_new_room(node)
+    assert _status(node, hook, "planted text") == 200
+    commands = [
+        ("integration", "pause", "alerts"),
+        ("integration", "resume", "alerts"),
+        ("agent", "stop", "--all"),
+        ("agent", "resume", "--all"),
+        ("integration", "remove", "alerts", "--yes"),
+    ]
+    for words in commands:
+        node.cli(*words)
+
+    for action in ["webhook.add", *(f"{noun}.{verb}" for noun, verb, *_ in commands)]:
+        assert line(node, action, outcome="succeeded")["actor"].startswith("unix:")
+        assert len(lines(node, action)) == 1
+    line(node, "integration.create-bot", subject=hook["account"])
+    # The count of a minute is written 15 seconds after the minute has ended.
+    eventually(lambda: lines(node, "integration.send", subject=hook["account"]), "the message is counted", 100, interval=1)
+    everything = json.dumps(audit(node, "list", "--count", 10_000)) + node.log_text()
+    assert "planted text" not in everything and hook["path"].rpartition("/")[2] not in everything
+    node.stop()

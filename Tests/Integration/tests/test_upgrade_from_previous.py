@@ -1,0 +1,115 @@
+"""The upgrade from release 0.9.0. With WARBLER_PREVIOUS_BIN, the test runs the real programs of that release."""
+
+import json
+
+import pytest
+
+from harness import webhooks
+from harness.assistant import Assistant
+from harness.cluster import Cluster
+from harness.history import page_to_start
+from harness.language_model import ScriptedModel
+from harness.matrix import Client
+from harness.node import Release
+from harness.traffic import Traffic
+
+from .test_older_formats import _contents
+from .test_rolling_upgrade import _wait_for_upgrade
+
+VERSIONS = {Release.PREVIOUS: "0.9.0", Release.CURRENT: "0.10.0"}
+
+
+def _json(node, *words):
+    return json.loads(node.cli(*words, "--json").stdout)
+
+
+def _replace(cluster, node, release):
+    """Restarts a node with another release, and waits until all nodes report its version."""
+    node.cli("cluster", "can-stop", "--wait")
+    node.restart_as(release)
+    expected = [VERSIONS[one.release] for one in cluster.nodes.values()]
+    for observer in cluster.running():
+        cluster.wait_until(lambda seen: [one.get("version") for one in seen["nodes"]] == expected, observer)
+
+
+def _check_integrations_are_refused(node, room, model):
+    def state():
+        return [one["user_id"] for one in _json(node, "user", "list")["users"]], _json(node, "integration", "list")
+
+    before = state()
+    for words in (
+        ("webhook", "add", "alerts", "--room", room),
+        ("webhook", "add", "archive", "--room", room, "--url", model.url),
+        ("assistant", "add", "helper", "--url", model.url, "--model", "small"),
+        ("agent", "stop", "--all"),
+    ):
+        done = node.cli(*words, check=False)
+        assert done.returncode == 1 and "`warbler cluster finalize`" in " ".join(done.stderr.split()), done
+    assert state() == before
+
+
+def _check_integrations_work(context, nodes, anna, room, model):
+    """Uses the names that were refused earlier. A name that an earlier attempt had stored would be taken."""
+    a, b, c = nodes
+    incoming = webhooks.add_incoming(b, "alerts", anna, room)
+    receiver = webhooks.Receiver(context)
+    webhooks.add_outgoing(c, "archive", receiver, anna, room)
+    assert webhooks.post(c, incoming, {"text": "The disk is full"}).status == 200
+    receiver.wait_until(lambda _: "The disk is full" in receiver.bodies())
+
+    assistant = Assistant(a, model.url)
+    assistant.invite(anna, room)
+    assert assistant.ask(anna, room, "my question")["body"] == "Answer to my question"
+
+
+@pytest.mark.ci
+def test_single_node_of_the_previous_release_accepts_integrations_after_finalization(context):
+    node = context.node(settings={"partitions": {"count": 2}}, release=Release.PREVIOUS).start()
+    model = context.cleanup.enter_context(ScriptedModel())
+    anna = Client.register(node.port, "anna")
+    room = anna.create_room(preset="public_chat")
+    node.restart_as(Release.CURRENT)
+    _check_integrations_are_refused(node, room, model)
+    node.cli("cluster", "finalize", "--without-backup")
+    _check_integrations_work(context, [node] * 3, anna.clone(), room, model)
+
+
+@pytest.mark.timeout(240)
+def test_integrations_are_refused_until_the_upgrade_from_the_previous_release_is_finalized(context):
+    cluster = Cluster(context, 3, {"partitions": {"count": 2}}, release=Release.PREVIOUS)
+    a, b, c = nodes = cluster.running()
+    model = context.cleanup.enter_context(ScriptedModel())
+    anna = Client.register(a.port, "anna")
+    room = anna.create_room(preset="public_chat")
+    events = page_to_start(anna, room)
+    traffic = Traffic(a.port, rate=20)
+
+    for node, state in zip(nodes, ("mixed", "mixed", "pending")):
+        _replace(cluster, node, Release.CURRENT)
+        # The release keeps the row layout, so Raft snapshots continue.
+        _wait_for_upgrade(cluster, state=state, feature_level=1, rollback_possible=True, snapshots_paused=False)
+        _check_integrations_are_refused(node, room, model)
+
+    for node in reversed(nodes):
+        _replace(cluster, node, Release.PREVIOUS)
+    _wait_for_upgrade(cluster, state="none", feature_level=1)
+    traffic.wait_for(10)
+    # The previous release decodes every log entry again, and derives the rows that the new release has written.
+    for node in nodes:
+        node.cli("rebuild")
+    anna = anna.clone()
+    assert [one["event_id"] for one in page_to_start(anna, room)] == [one["event_id"] for one in events]
+
+    for node in nodes:
+        _replace(cluster, node, Release.CURRENT)
+    assert _json(a, "cluster", "finalize", "--without-backup")["feature_level"] == 2
+    _check_integrations_work(context, nodes, anna.clone(), room, model)
+    # Without a load balancer, the clients repeat their requests until their own node is back.
+    traffic.finish([b.port, c.port], allow_failures=True)
+
+    c.stop()
+    c.release = Release.PREVIOUS
+    before = _contents(c.data)
+    c.launch()
+    assert c.wait_exit() == 78 and "E-NODE-VERSION" in c.log_tail(), c.log_tail()
+    assert _contents(c.data) == before

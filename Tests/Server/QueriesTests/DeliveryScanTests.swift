@@ -1,0 +1,177 @@
+import ChangeFeeds
+import Homeserver
+import Keyspace
+import MatrixModel
+import Primitives
+import Queries
+import TestLiterals
+import Testing
+
+/// Tests which events the delivery loop reads, and where it resumes.
+@Suite("Delivery scan")
+struct DeliveryScanTests {
+    private let room: RoomID = "!r:t"
+    private let anna: UserID = "@anna:t"
+    private let bot: UserID = "@bot:t"
+    private let world = SyncWorld()
+    private let watch: DeliveryWatch
+
+    init() {
+        world.room(room, by: anna)
+        world.user(bot)
+        watch = DeliveryWatch(bot: bot, world.service)
+    }
+
+    private func follow() { world.feed.observeAll { [watch] in _ = watch.receive($0) } }
+
+    private func load() async throws -> DeliveryProgress {
+        let row = IntegrationRow(
+            id: IntegrationID(trusted: "i"),
+            kind: .outgoingWebhook,
+            name: "bot",
+            owner: "o",
+            account: bot,
+            createdAt: 1
+        )
+        return try #require(try await world.service.deliveryProgress(of: row, watch))
+    }
+
+    private func step(
+        _ progress: inout DeliveryProgress,
+        limit: Int = 100,
+        skips: Bool = false
+    ) throws -> DeliveryBatch {
+        let isValid = progress.scan.update(from: watch)
+        #expect(isValid)
+        let view = world.service.localView()
+        return try progress.scan.step(in: view, limit: limit, skipsUnreadable: skips) { _ in true }
+    }
+
+    private func texts(_ batch: DeliveryBatch) -> [String] {
+        batch.events.map { ($0.content["body"] ?? $0.content["membership"])?.string ?? "" }
+    }
+
+    private func store(_ progress: DeliveryProgress) {
+        var cursor = progress.cursor
+        cursor.positions = progress.scan.positions
+        let fact = DeliveryCursorSet(userID: bot, cursor: cursor)
+        world.apply([.deliveryCursorSet(fact)], in: world.map.partition(of: bot))
+    }
+
+    @Test(
+        "A bot receives its member events and the events sent while it was joined",
+        arguments: [true, false]
+    )
+    func membership(isLive: Bool) async throws {
+        follow()
+        var progress = try await load()
+        for membership in ["invite", "join", "leave", "join", "ban"] {
+            world.member(room, bot, membership, isLate: isLive)
+            world.send(room, anna, "after \(membership)")
+        }
+        if !isLive { progress = try await load() }
+        let expected = ["invite", "join", "after join", "leave", "join", "after join", "ban"]
+        #expect(texts(try step(&progress)) == expected)
+        #expect(!progress.scan.hasWork)
+    }
+
+    @Test("A membership that is still in the room's outbox is found")
+    func queuedMembership() async throws {
+        let position = world.member(room, bot, "invite", by: anna, isLate: true)
+        let partition = world.map.partition(of: room)
+        let change = MembershipChanged(
+            userID: bot,
+            roomID: room,
+            membership: "invite",
+            eventID: "$e",
+            sender: anna,
+            roomPartition: partition.raw,
+            position: position.raw,
+            strippedState: [],
+            isDirect: false
+        )
+        var writer = ByteWriter()
+        Fact.membershipChanged(change).encode(into: &writer)
+        world.apply([.outboxQueued(OutboxQueued(target: 1, message: writer.bytes))], in: partition)
+        var progress = try await load()
+        #expect(texts(try step(&progress)) == ["invite"])
+    }
+
+    @Test("Resuming after every event neither repeats nor skips events of rooms in one partition")
+    func resume() async throws {
+        let rooms = [room, world.neighbour(of: room)]
+        world.room(rooms[1], by: anna)
+        for room in rooms { world.member(room, bot, "join") }
+        for number in 0..<12 { world.send(rooms[number % 3 % 2], anna, "\(number)") }
+        var received: [String] = []
+        for _ in 0..<16 {
+            var progress = try await load()
+            received += texts(try step(&progress, limit: 1))
+            store(progress)
+        }
+        #expect(received == ["join", "join"] + (0..<12).map { "\($0)" })
+    }
+
+    @Test("A step over many unwanted events is bounded")
+    func boundedStep() async throws {
+        world.member(room, bot, "join")
+        for number in 0..<600 { world.send(room, anna, "\(number)") }
+        var scan = try await load().scan
+        let view = world.service.localView()
+        let batch = try scan.step(in: view, limit: 1, skipsUnreadable: false) { _ in false }
+        #expect((1...512).contains(batch.examinedCount) && scan.hasWork)
+    }
+
+    @Test("An event without its key blocks the scan until the scan is told to skip it")
+    func unreadable() async throws {
+        world.member(room, "@bert:t", "join")
+        world.member(room, bot, "join")
+        world.send(room, "@bert:t", "unreadable")
+        world.send(room, anna, "readable")
+        _ = world.hideKey(of: "@bert:t" as UserID)
+        var progress = try await load()
+        let blocked = try step(&progress)
+        #expect(texts(blocked) == ["join"] && blocked.isBlocked && !blocked.hasGap)
+        let skipped = try step(&progress, skips: true)
+        #expect(texts(skipped) == ["readable"] && skipped.hasGap)
+    }
+
+    @Test("Expiry is a gap only if the scan had not passed the message", arguments: [true, false])
+    func expiry(isBehind: Bool) async throws {
+        world.member(room, bot, "join")
+        let position = world.nextPosition(of: room)
+        world.send(room, anna, "old")
+        var progress = try await load()
+        _ = try step(&progress, limit: isBehind ? 1 : 2)
+        store(progress)
+        let expired = EventsExpired(roomID: room, positions: [position], end: position.next)
+        world.apply([.eventsExpired(expired)], in: world.map.partition(of: room))
+        world.send(room, anna, "new")
+        progress = try await load()
+        let batch = try step(&progress)
+        #expect(texts(batch) == ["new"] && batch.hasGap == isBehind)
+    }
+
+    @Test("A cursor that is ahead of a restored log moves back to the end of that log")
+    func restore() async throws {
+        let joined = world.member(room, bot, "join")
+        let partition = world.map.partition(of: room)
+        var cursor = DeliveryCursor()
+        cursor.positions = [.init(partition: partition, position: .after(LogIndex(900)))]
+        cursor.pending = [.init(roomID: room, position: StreamPosition(LogIndex(900), 0))]
+        let fact = DeliveryCursorSet(userID: bot, cursor: cursor)
+        world.apply([.deliveryCursorSet(fact)], in: world.map.partition(of: bot))
+        let restored = ClusterRestored(
+            timeline: 2,
+            historyID: 7,
+            at: 5,
+            restorePoint: 4,
+            ends: [.init(partition, joined.index)]
+        )
+        world.apply([.clusterRestored(restored)], in: .control)
+        world.send(room, anna, "new")
+        var progress = try await load()
+        #expect(progress.cursor.pending.isEmpty && progress.historyID == 7)
+        #expect(texts(try step(&progress)) == ["new"])
+    }
+}
