@@ -233,6 +233,11 @@ let package = Package(
             linkerSettings: [.linkedLibrary("z")]
         ),
         .target(
+            name: "CRE2",
+            path: "Sources/Server/CRE2",
+            linkerSettings: [.linkedLibrary("re2")]
+        ),
+        .target(
             name: "CCMark",
             path: "Sources/Server/CCMark",
             linkerSettings: [.linkedLibrary("cmark")]
@@ -298,6 +303,7 @@ let package = Package(
             "GatewayCore",
             in: "Server",
             [
+                "CRE2",
                 "AuditLog", "Blobs", "ChangeFeeds", "Egress",
                 "Encryption", "HTTPService", "Homeserver",
                 "Identity", "KeyValue", "Keyspace", "MatrixModel", "MatrixRules", "Media",
@@ -318,6 +324,7 @@ let package = Package(
             "ClientAPI",
             in: "Server",
             [
+                "AuditLog",
                 "URLPreviews",
                 "Accounts", "Blobs", "ChangeFeeds", "Egress", "Encryption", "GatewayCore",
                 "HTTPService", "Homeserver", "Identity", "Keyspace", "MatrixModel", "MatrixRules",
@@ -345,9 +352,10 @@ let package = Package(
             "Integrations",
             in: "Server",
             [
+                "Identity",
                 "Accounts", "AuditLog", "CCMark", "ChangeFeeds", "GatewayCore", "Homeserver",
                 "Keyspace", "MatrixModel", "MatrixRules", "Observability", "Platform", "Primitives",
-                "Queries", logging,
+                "Queries", "Egress", logging,
             ]
         ),
         effectful(
@@ -365,6 +373,14 @@ let package = Package(
                 "Accounts", "AuditLog", "Egress", "GatewayCore", "Homeserver",
                 "Integrations", "Keyspace", "MatrixModel", "MatrixRules", "Platform", "Primitives",
                 "Queries",
+            ]
+        ),
+        effectful(
+            "MCP",
+            in: "Server",
+            [
+                "Accounts", "AuditLog", "GatewayCore", "HTTPService", "Homeserver", "MatrixModel",
+                "MatrixRules", "Observability", "Platform", "Primitives", "Queries",
             ]
         ),
         effectful(
@@ -436,7 +452,7 @@ let package = Package(
             in: "Server",
             [
                 "AlertService", "Alerting",
-                "Integrations", "Webhooks", "Assistant", "MatrixRules",
+                "Integrations", "Webhooks", "Assistant", "MatrixRules", "Egress",
                 "Primitives", "Accounts", "AdminProtocol", "AuditLog", "AuditTrail", "Blobs",
                 "BackupService", "Backups", "Configuration", "Doctor", "Encryption", "GatewayCore",
                 "HTTPService", "Homeserver", "Identity", "KeyFiles", "KeyValue", "Keyspace",
@@ -459,7 +475,7 @@ let package = Package(
             dependencies: [
                 "URLPreviews",
                 "AlertService",
-                "Integrations", "Webhooks", "Assistant",
+                "Integrations", "Webhooks", "Assistant", "MCP",
                 "Console",
                 "Primitives", "MatrixModel", "Homeserver", "Keyspace", "KeyValue", "Encryption",
                 "KeyFiles", "Projections", "RocksKeyValue", "Partitions", "MultiRaft",
@@ -798,6 +814,7 @@ let package = Package(
             ["MatrixModel", "Primitives", "Webhooks"]
         ),
         tests("AssistantTests", at: "Server/AssistantTests", ["Assistant", "MatrixModel"]),
+        tests("MCPTests", at: "Server/MCPTests", ["MCP", "MatrixModel"]),
         tests(
             "AccountsTests",
             at: "Server/AccountsTests",

@@ -142,6 +142,7 @@ enum ModuleTable {
             ]
         ),
         Module("Server/CZlib", .foreign),
+        Module("Server/CRE2", .foreign),
         Module("Server/CCMark", .foreign),
         Module("Server/CQRCode", .foreign),
         Module(
@@ -201,6 +202,7 @@ enum ModuleTable {
             "Server/GatewayCore",
             .effectful,
             [
+                "CRE2",
                 "AuditLog", "Blobs", "ChangeFeeds", "Egress",
                 "Encryption", "HTTPService", "Homeserver",
                 "Identity", "KeyValue", "Keyspace", "MatrixModel", "MatrixRules", "Media",
@@ -221,6 +223,7 @@ enum ModuleTable {
             "Server/ClientAPI",
             .effectful,
             [
+                "AuditLog",
                 "URLPreviews",
                 "Accounts", "Blobs", "ChangeFeeds", "Egress", "Encryption", "GatewayCore",
                 "HTTPService", "Homeserver", "Identity", "Keyspace", "MatrixModel", "MatrixRules",
@@ -248,9 +251,10 @@ enum ModuleTable {
             "Server/Integrations",
             .effectful,
             [
+                "Identity",
                 "Accounts", "AuditLog", "CCMark", "ChangeFeeds", "GatewayCore", "Homeserver",
                 "Keyspace", "MatrixModel", "MatrixRules", "Observability", "Platform", "Primitives",
-                "Queries", "Logging",
+                "Queries", "Egress", "Logging",
             ]
         ),
         Module(
@@ -268,6 +272,14 @@ enum ModuleTable {
                 "Accounts", "AuditLog", "Egress", "GatewayCore", "Homeserver",
                 "Integrations", "Keyspace", "MatrixModel", "MatrixRules", "Platform", "Primitives",
                 "Queries",
+            ]
+        ),
+        Module(
+            "Server/MCP",
+            .effectful,
+            [
+                "Accounts", "AuditLog", "GatewayCore", "HTTPService", "Homeserver", "MatrixModel",
+                "MatrixRules", "Observability", "Platform", "Primitives", "Queries",
             ]
         ),
         Module(
@@ -344,7 +356,7 @@ enum ModuleTable {
             .effectful,
             [
                 "AlertService", "Alerting",
-                "Integrations", "Webhooks", "Assistant", "MatrixRules",
+                "Integrations", "Webhooks", "Assistant", "MatrixRules", "Egress",
                 "Primitives", "Accounts", "AdminProtocol", "AuditLog", "AuditTrail", "Blobs",
                 "BackupService", "Backups", "Configuration", "Doctor", "Encryption", "GatewayCore",
                 "HTTPService", "Homeserver", "Identity", "KeyFiles", "KeyValue", "Keyspace",
@@ -368,7 +380,7 @@ enum ModuleTable {
             [
                 "URLPreviews",
                 "AlertService",
-                "Integrations", "Webhooks", "Assistant",
+                "Integrations", "Webhooks", "Assistant", "MCP",
                 "Primitives", "MatrixModel", "Homeserver", "Keyspace", "KeyValue", "Encryption",
                 "KeyFiles", "Projections", "RocksKeyValue", "Partitions", "MultiRaft",
                 "Configuration", "AdminProtocol", "Observability", "HTTPService", "Identity",

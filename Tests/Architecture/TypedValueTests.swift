@@ -21,6 +21,7 @@ struct TypedValueTests {
         "Server/GatewayCore", "Server/Accounts", "Server/ClientAPI", "Server/WebUI",
         "Server/Identity", "Server/PushDelivery", "Server/Integrations", "Server/Webhooks",
         "Server/Assistant",
+        "Server/MCP",
     ]
 
     /// Returns whether a line breaks a rule. Comments and constant tables are exempt.

@@ -60,6 +60,13 @@ extension ChangeFeed {
             return woken
         }
         deliver(wakes)
+        for observer in typingObservers.withLock({ $0 }) { observer(roomID) }
+    }
+
+    /// Registers an observer that is called after a user starts, continues or stops typing in a
+    /// room, but not after a timeout. It must not block.
+    package func observeTyping(_ body: @escaping @Sendable (RoomID) -> Void) {
+        typingObservers.withLock { $0.append(body) }
     }
 
     /// The maximum duration of a typing notification that is not renewed, in milliseconds.

@@ -30,6 +30,7 @@ package final class ChangeFeed: Sendable {
     let state: Mutex<State>
     private let observers = Mutex<[@Sendable (Change) -> Void]>([])
     private let listeners = Mutex<[@Sendable ([Change]) -> Void]>([])
+    let typingObservers = Mutex<[@Sendable (RoomID) -> Void]>([])
     private let dispatch: @Sendable ([Wake]) -> Void
 
     /// - Parameter dispatch: Receives the wake-ups of one publish, on the publishing thread. It

@@ -26,6 +26,7 @@ extension Call {
                 "A username may contain only the characters a-z, 0-9 and . _ = - / +"
             )
         }
+        try gateway.checkNotReserved(user)
         return user
     }
 }

@@ -58,7 +58,7 @@ package struct CommandHandlers: Sendable {
         add(\.tokenCreate) { try $0.server.createToken($1, by: $0.caller) }
         add(\.tokenList) { try $0.server.listTokens(by: $0.caller) }
         add(\.tokenRevoke) { try $0.server.revokeToken($1, by: $0.caller) }
-        add(\.assistantAdd) { try $0.server.addAssistant($1, by: $0.caller) }
+        add(\.assistantAdd) { .completed(try $0.server.addAssistant($1, by: $0.caller)) }
         add(\.assistantSet) { try $0.server.setAssistant($1) }
         add(\.integrationList) { try $0.server.listIntegrations() }
         add(\.integrationShow) { try $0.server.showIntegration($1) }
@@ -67,7 +67,11 @@ package struct CommandHandlers: Sendable {
         add(\.integrationRemove) { try $0.server.removeIntegration($1) }
         add(\.webhookAdd) { try $0.server.addWebhook($1, by: $0.caller) }
         add(\.webhookRotate) { try $0.server.rotateWebhook($1) }
+        add(\.appServicePreview) { try $0.server.previewAppService($1) }
+        add(\.appServiceAdd) { .completed(try $0.server.addAppService($1, by: $0.caller)) }
+        add(\.appServicePing) { try $0.server.pingAppService($1) }
         add(\.agentStop) { try $0.server.stopAgents($1, true) }
+        add(\.agentRevoke) { try $0.server.revokeGrant($1) }
         add(\.agentResume) { try $0.server.stopAgents($1, false) }
         add(\.accessExplain) { try $0.server.explainAccess($1, by: $0.caller) }
         add(\.approvalList) { try $0.server.listApprovals(by: $0.caller) }

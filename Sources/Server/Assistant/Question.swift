@@ -21,6 +21,8 @@ struct Question: Sendable {
         guard event.type == "m.room.message", event.stateKey == nil, content["msgtype"] == "m.text",
             content["m.relates_to"]?["rel_type"] != "m.replace", let body = content["body"]?.string
         else { return nil }
+        // Through the assistant's tools, an agent could read rooms that are not in its grant.
+        guard content["io.warbler.agent"] == nil else { return nil }
         isInPrivateRoom = gateway.assistantRoomIDs(of: event.sender).contains(event.roomID)
         guard isInPrivateRoom || content.mentions(bot) else { return nil }
         (roomID, eventID, position) = (event.roomID, event.eventID, event.position)

@@ -1,5 +1,4 @@
 import MatrixModel
-import Platform
 import Primitives
 import Queries
 
@@ -54,37 +53,14 @@ struct ReadTools {
 
     private func rooms(in view: ReadView) throws -> [PromptRecord] {
         let joined = try view.account(requester.userID)?.roomsJoined() ?? []
-        return joined.prefix(Self.roomsMax).map { roomID in
-            let content = try? view.stateEvent(
-                roomID: roomID,
-                type: "m.room.name",
-                stateKey: "",
-                format: nil,
-                by: requester
-            )
-            let name = content.flatMap { try? JSONValue(parsing: $0)["name"]?.string }
-            return [("room_id", roomID.raw), ("name", name)]
+        return joined.prefix(Self.roomsMax).map {
+            [("room_id", $0.raw), ("name", view.name(of: $0, by: requester))]
         }
     }
 
     private func search(for query: String, in view: ReadView) async throws -> [PromptRecord] {
-        let criteria: JSONValue = ["search_term": .string(query), "keys": ["content.body"]]
-        let request = try SearchRequest(
-            parsing: JSONDocument(parsing: criteria.serialized()).root,
-            nextBatch: nil
-        )
-        let response = try JSONValue(parsing: await view.search(request, by: requester))
-        return (response["results"]?.elements ?? []).compactMap { $0["result"] }.map { event in
-            let edit = event["unsigned"]?["m.relations"]?["m.replace"]?["content"]
-            let content = edit?["m.new_content"] ?? event["content"]
-            let time = UInt64(clamping: event["origin_server_ts"]?.integer ?? 0)
-            return [
-                ("room_id", event["room_id"]?.string),
-                ("thread_id", event["content"]?.threadRoot?.raw),
-                ("sender", event["sender"]?.string),
-                ("time", readableUTC(WallTime(milliseconds: time))),
-                ("text", content?["body"]?.string),
-            ]
+        try await view.messages(matching: query, in: nil, by: requester).map { roomID, message in
+            [("room_id", roomID.raw), ("thread_id", message.threadRoot?.raw)] + message.record
         }
     }
 

@@ -28,7 +28,8 @@ extension Endpoint {
 
     private static let services: [Endpoint] = [
         capabilities, turnServer, thirdPartyIDs, thirdPartyProtocols,
-        thirdPartyRooms, thirdPartyUsers, rtcTransports, getDelayedEvents,
+        thirdPartyProtocol, thirdPartyRooms, thirdPartyProtocolRooms, thirdPartyUsers,
+        thirdPartyProtocolUsers, pingAppService, rtcTransports, getDelayedEvents,
     ]
 
     private static let sessions: [Endpoint] = [

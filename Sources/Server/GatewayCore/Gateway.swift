@@ -1,5 +1,6 @@
 import Blobs
 import ChangeFeeds
+import Egress
 package import HTTPService
 import Homeserver
 package import Identity
@@ -33,6 +34,7 @@ package final class Gateway: Sendable {
     let loginObservers = Mutex<[@Sendable (LoginAttempt) -> Void]>([])
     /// The keys that encrypted the most recent audit entry.
     let cachedMonthKeys = Mutex<MonthKeys?>(nil)
+    let appServiceClient = Mutex<EgressClient?>(nil)
     let executor: RequestExecutor
     private let fairQueue: FairQueue
     package let pool: WorkerPool
@@ -202,6 +204,11 @@ package final class Gateway: Sendable {
         }
         let isOffered = endpoint.descriptor.caller == .anyoneOrUser && token(of: request) != nil
         guard isOffered || requiresToken(endpoint) else {
+            if endpoint.descriptor.isAppServiceLogin, let token = token(of: request),
+                AppServiceRegistration.canBeToken(token), (try? mac(of: token)) == nil
+            {
+                return handle(request, endpoint, responder, appServiceToken: token)
+            }
             begin(
                 endpoint,
                 Call(gateway: self, request: request, authenticated: nil),
@@ -211,9 +218,13 @@ package final class Gateway: Sendable {
         }
         do throws(MatrixError) {
             guard let token = token(of: request) else { throw missingToken(in: request) }
-            let mac = try mac(of: token)
+            guard let mac = try? mac(of: token) else {
+                guard AppServiceRegistration.canBeToken(token) else { throw .unknownToken() }
+                return handle(request, endpoint, responder, appServiceToken: token)
+            }
             let known = sessions.session(of: mac.digest)
-            if let session = known, session.recheckAt > time, tokenFreshness.isFresh(mac.partition)
+            if let session = known, session.recheckAt > time, tokenFreshness.isFresh(mac.partition),
+                mac.service == nil
             {
                 let caller = Call.Authenticated(session: session, mac: mac)
                 begin(
@@ -246,6 +257,32 @@ package final class Gateway: Sendable {
         }
     }
 
+    /// Handles a request whose token is not an access token, but may be that of a service.
+    private func handle(
+        _ request: HTTPRequest,
+        _ endpoint: BoundEndpoint,
+        _ responder: Responder,
+        appServiceToken token: String
+    ) {
+        let network = ByteString(request.remoteAddress.network.description)
+        run(request.template, responder, for: network) { [self] in
+            let isLogin = endpoint.descriptor.isAppServiceLogin
+            let service = try await caller(
+                withAppServiceToken: token,
+                of: request,
+                assertsIdentity: !isLogin
+            )
+            // A login ignores an unknown token, which a client may have kept from another server.
+            guard service != nil || isLogin else { throw MatrixError.unknownToken() }
+            begin(
+                endpoint,
+                Call(gateway: self, request: request, authenticated: service),
+                responder
+            )
+            return nil
+        }
+    }
+
     private func begin(_ endpoint: BoundEndpoint, _ call: Call, _ responder: Responder) {
         if let known = call.authenticated {
             responder.setAccount(known.session.userID.raw)
@@ -253,6 +290,10 @@ package final class Gateway: Sendable {
                 admits(call.request.remoteAddress, as: role(of: known.session.userID), at: .client)
             else {
                 return rejectAfterDelay(.addressNotAllowed, endpoint, call, responder)
+            }
+            if known.mac.service != nil, !endpoint.descriptor.isOpenToAppServices {
+                let error = MatrixError.forbidden("An application service cannot use this endpoint")
+                return responder.respond(response(to: error))
             }
             // A soft logout keeps the device, its keys and its pending messages.
             if let lease = known.mac.lease, lease.endsAt <= time {
@@ -264,7 +305,7 @@ package final class Gateway: Sendable {
             ?? principal(withoutToken: call.request)
         let formatError = endpoint.work.errorFormatter(call) ?? response
         do throws(MatrixError) {
-            try limit(endpoint.descriptor.rate, caller)
+            if !call.isExemptFromLimits { try limit(endpoint.descriptor.rate, caller) }
         } catch {
             refuse(caller, error, formatError, responder)
             return
@@ -277,7 +318,10 @@ package final class Gateway: Sendable {
                 return responder.respond(formatError(.suspended))
             }
             do throws(MatrixError) {
-                try observe(session, from: call.request.remoteAddress, calling: endpoint)
+                // A service acts as many users from one address, which resembles an attack.
+                if call.appService == nil {
+                    try observe(session, from: call.request.remoteAddress, calling: endpoint)
+                }
             } catch {
                 return refuse(caller, error, formatError, responder)
             }
@@ -290,7 +334,7 @@ package final class Gateway: Sendable {
         switch endpoint.descriptor.rate {
         // These requests show that the user is active.
         case .message, .typing:
-            if let user = call.authenticated?.session.userID {
+            if let user = call.authenticated?.session.userID, call.appService == nil {
                 reading.presence?.recordActivity(user)
             }
         default: break
@@ -314,6 +358,7 @@ package final class Gateway: Sendable {
                     )
                 }
                 var response = HTTPResponse(json: reply.body)
+                response.status = reply.status
                 response.allowsCompression = !endpoint.descriptor.returnsSecret
                 return response
             }

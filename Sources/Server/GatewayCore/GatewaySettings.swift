@@ -17,6 +17,8 @@ package struct GatewaySettings: Sendable {
     package var logo = Branding.Logo.warbler
     /// Whether OAuth is advertised to clients. It also requires `publicBaseURL`.
     package var isOAuthAdvertised = true
+    /// Whether users can connect AI agents. It also requires OAuth.
+    package var isMCPEnabled = false
     package var defaultRoomVersion = RoomVersion.v11
     package var newRoomEncryption = NewRoomEncryption.off
     package var registration = Registration.closed

@@ -24,3 +24,25 @@ extension GatewaySettings {
         isOAuthAdvertised ? publicBaseURL.map { OAuthAddresses(base: $0) } : nil
     }
 }
+
+/// The URLs of the MCP endpoint.
+package struct MCPAddresses: Sendable {
+    package static let path = "/_warbler/mcp"
+    package static let metadataPath = "/.well-known/oauth-protected-resource" + path
+
+    /// The URL of the endpoint, which is also its OAuth resource indicator (RFC 8707).
+    package let resource: String
+    /// The URL of the protected resource metadata (RFC 9728).
+    package let metadata: String
+}
+
+extension GatewaySettings {
+    /// The MCP URLs, or nil if MCP or OAuth is turned off.
+    package var mcp: MCPAddresses? {
+        guard isMCPEnabled, isOAuthAdvertised, let base = publicBaseURL else { return nil }
+        return MCPAddresses(
+            resource: base + MCPAddresses.path,
+            metadata: base + MCPAddresses.metadataPath
+        )
+    }
+}

@@ -22,6 +22,11 @@ package struct IntegrationView: Sendable {
         try view.mappingErrors { try view.reader(.control).areAgentsStopped() }
     }
 
+    /// Returns a value that changes whenever all agents are stopped, and that a resume keeps.
+    package func lastAgentStop() throws(MatrixError) -> [UInt8] {
+        try view.mappingErrors { try view.reader(.control).lastAgentStop() }
+    }
+
     package func featureLevel() throws(MatrixError) -> FeatureLevel {
         try view.mappingErrors { try view.reader(.control).featureLevel() }
     }

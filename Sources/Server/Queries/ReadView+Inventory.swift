@@ -100,6 +100,32 @@ extension ReadView {
         }
     }
 
+    /// Returns a user ID that satisfies a condition. It examines every account.
+    package func anyUser(where matches: (UserID) -> Bool) throws(MatrixError) -> UserID? {
+        try anyID(in: \.accounts, where: matches)
+    }
+
+    /// Returns a room alias that satisfies a condition. It examines every alias.
+    package func anyAlias(where matches: (RoomAlias) -> Bool) throws(MatrixError) -> RoomAlias? {
+        try anyID(in: \.aliases, where: matches)
+    }
+
+    private func anyID<ID: ByteStringRepresentable, Value: RowValue>(
+        in table: (StateKeys) -> RowPrefix<Value>,
+        where matches: (ID) -> Bool
+    ) throws(MatrixError) -> ID? {
+        try mappingErrors {
+            var found: ID?
+            for rows in served.map(reader) where found == nil {
+                try rows.scan(table(rows.keys), from: nil) { rest, _ in
+                    if let id = rest.last(as: ID.self), matches(id) { found = id }
+                    return found == nil
+                }
+            }
+            return found
+        }
+    }
+
     /// Returns the room ID that `text` is or, if `text` is an existing alias, points to.
     package func roomID(named text: String) throws(MatrixError) -> RoomID? {
         guard let name = RoomAlias(text) else { return RoomID(text) }

@@ -21,6 +21,7 @@ import KeyFiles
 import KeyValue
 import Keyspace
 import Logging
+import MCP
 import MultiRaft
 import NodeRuntime
 import Observability
@@ -290,9 +291,11 @@ final class Service: Sendable {
         let anomalies = AnomalyMonitor(gateway, cluster, maintenance, configuration, logger)
         anomalies.start()
         let egress = EgressClient(EgressClient.Settings(configuration))
+        gateway.connectAppServices(through: egress)
         let subscribers: [IntegrationKind: any Subscriber] = [
             .outgoingWebhook: OutgoingWebhooks(gateway, egress),
             .assistant: AssistantService(accounts, egress),
+            .applicationService: AppServiceSubscriber(gateway),
         ]
         let delivery = DeliveryService(accounts, feed, metrics, logger, subscribers: subscribers) {
             node.partitions().filter(\.isLeader).map(\.partition)
@@ -303,6 +306,7 @@ final class Service: Sendable {
             client.addRoutes(to: &router)
             WebRoutes.add(to: &router, accounts: accounts)
             IncomingWebhooks(gateway).add(to: &router)
+            MCPEndpoint(accounts).add(to: &router)
             ConsoleServer(accounts, adminDispatcher, health).add(to: &router)
             adminDispatcher.remoteAPI(at: accounts).add(to: &router)
             if mode.isBench {

@@ -30,6 +30,7 @@ extension GatewaySettings {
             configuration.branding.logo.map { .init(bytes: $0.bytes, mediaType: $0.mediaType) }
             ?? logo
         isOAuthAdvertised = configuration.oauthDisabledReason == nil
+        isMCPEnabled = configuration.mcp.isEnabled
         defaultRoomVersion =
             RoomVersion(rawValue: configuration.server.defaultRoomVersion.rawValue) ?? .v11
         openIDProviders = configuration.openIDProviders.map { OpenIDProvider($0) }

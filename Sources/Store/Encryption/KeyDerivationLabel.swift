@@ -91,6 +91,8 @@ package enum KeyDerivationLabel: String, CaseIterable, Sendable {
     case oauthClientID = "warbler/oauth-client-id/1"
     /// The key that encrypts OAuth authorization codes.
     case authorizationCode = "warbler/authorization-code/1"
+    /// The key that encrypts the tokens of AI agents. The timeline number follows the label.
+    case agentToken = "warbler/agent-token/1"
     /// The seed of the key that signs ID tokens.
     case idToken = "warbler/id-token/1"
     /// The key that encrypts the state in the forms of the login page.

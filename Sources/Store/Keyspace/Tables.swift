@@ -54,6 +54,8 @@ package enum Table: UInt8, Sendable, CaseIterable {
     case factors = 0x2F
     case delayedEvent = 0x33
     case assistantUsage = 0xE3
+    case agentGrants = 0xE5
+    case proposal = 0xE6
     case deliveryCursor = 0xE2
     // Directory
     case alias = 0x30

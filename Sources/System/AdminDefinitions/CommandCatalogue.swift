@@ -76,9 +76,9 @@ package struct CommandCatalogue: Sendable {
     package let tokenRevoke = AdminCommand<IDRequest, IDResponse>(
         "token.revoke", .manageTokens, .atomicWrite, about: [.argument("id")])
 
-    package let assistantAdd = AdminCommand<AssistantRequest, AssistantResponse>(
+    package let assistantAdd = AdminCommand<AssistantRequest, Approvable<AssistantResponse>>(
         "assistant.add", .manageIntegrations, .atomicWrite, about: [.argument("name")],
-        audited: ["url", "model", "daily_requests", "timeout_seconds"])
+        audited: ["url", "model", "daily_requests", "timeout_seconds"], approval: .always)
     package let assistantSet = AdminCommand<AssistantRequest, AssistantResponse>(
         "assistant.set", .manageIntegrations, .atomicWrite, about: [.argument("name")],
         audited: ["model", "daily_requests", "timeout_seconds"])
@@ -93,8 +93,17 @@ package struct CommandCatalogue: Sendable {
         "integration.resume", .manageIntegrations, .atomicWrite, about: [.argument("name")])
     package let integrationRemove = AdminCommand<NameRequest, IntegrationStateResponse>(
         "integration.remove", .manageIntegrations, .atomicWrite, about: [.argument("name")])
+    package let appServicePreview = AdminCommand<AppServicePreviewRequest, AppServiceResponse>(
+        "appservice.preview", .manageIntegrations, .unaudited)
+    package let appServiceAdd = AdminCommand<AppServiceAddRequest, Approvable<AppServiceResponse>>(
+        "appservice.add", .manageIntegrations, .atomicWrite, about: [.argument("name")],
+        audited: ["broad", "reach"], approval: .flag("broad"))
+    package let appServicePing = AdminCommand<NameRequest, AppServicePingResponse>(
+        "appservice.ping", .readIntegrations, .unaudited, about: [.argument("name")])
     package let agentStop = AdminCommand<AgentsRequest, AgentsResponse>(
         "agent.stop", .stopIntegrations, .atomicWrite, audited: ["all"])
+    package let agentRevoke = AdminCommand<AgentRevokeRequest, IDResponse>(
+        "agent.revoke", .stopIntegrations, .atomicWrite, about: [.user("user")], audited: ["id"])
     package let agentResume = AdminCommand<AgentsRequest, AgentsResponse>(
         "agent.resume", .manageIntegrations, .atomicWrite, audited: ["all"])
 

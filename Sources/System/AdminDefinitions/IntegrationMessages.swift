@@ -40,9 +40,45 @@ package struct IntegrationResponse: Codable, Sendable {
 package struct IntegrationListResponse: Codable, Sendable {
     package let agentsStopped: Bool
     package let integrations: [IntegrationResponse]
-    package init(agentsStopped: Bool, integrations: [IntegrationResponse]) {
-        (self.agentsStopped, self.integrations) = (agentsStopped, integrations)
+    /// The grants, or nil if a partition with accounts is unavailable.
+    package let grants: [AgentGrantSummary]?
+    package init(
+        agentsStopped: Bool,
+        integrations: [IntegrationResponse],
+        grants: [AgentGrantSummary]?
+    ) {
+        (self.agentsStopped, self.integrations, self.grants) = (agentsStopped, integrations, grants)
     }
+}
+
+/// The access that a user has given to an AI agent, without its token and the IDs of its rooms.
+package struct AgentGrantSummary: Codable, Sendable {
+    package let id: String
+    package let user: String
+    /// The name that the agent chose for itself. It is not verified.
+    package let client: String
+    package let scopes: [String]
+    /// The number of rooms.
+    package let rooms: Int64
+    package let expiresAt: Int64
+    package init(
+        id: String,
+        user: String,
+        client: String,
+        scopes: [String],
+        rooms: Int64,
+        expiresAt: Int64
+    ) {
+        (self.id, self.user, self.client) = (id, user, client)
+        (self.scopes, self.rooms, self.expiresAt) = (scopes, rooms, expiresAt)
+    }
+}
+
+/// The arguments of `agent.revoke`.
+package struct AgentRevokeRequest: Codable, Sendable {
+    package let user: String
+    package let id: String
+    package init(user: String, id: String) { (self.user, self.id) = (user, id) }
 }
 
 /// The result of pausing, resuming or removing an integration. `state` is `removed`, or has the

@@ -30,6 +30,7 @@ package struct Configuration: Sendable, Equatable {
     package var calls = Calls()
     package var media = Media()
     package var search = Search()
+    package var mcp = MCP()
     package var logging = Logging()
     package var metrics = Metrics()
     package var admin = Admin()

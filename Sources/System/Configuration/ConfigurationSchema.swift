@@ -16,7 +16,7 @@ package enum ConfigurationSchema {
         server, branding, network, outbound, push, data, keys, partitions, cluster, storage, login,
         passwords,
         ldap, audit, approvals, detection, alerts,
-        limits, rateLimits, calls, media, search, logging, metrics, admin,
+        limits, rateLimits, calls, media, search, mcp, logging, metrics, admin,
     ]
 
     /// The documented sections and the hidden `testing` section.

@@ -2,7 +2,7 @@ import CLibYAML
 
 /// A value in a YAML document, with its line number. Scalars stay text, and tags are ignored,
 /// because each setting defines its own type.
-struct YAMLNode {
+package struct YAMLNode {
     fileprivate enum Content {
         case scalar(String, isPlain: Bool)
         case sequence([YAMLNode])
@@ -17,27 +17,33 @@ struct YAMLNode {
     /// The number of nodes plus the number of bytes of text, with all aliases expanded.
     fileprivate let size: Int
 
-    var string: String? {
+    package var string: String? {
         if case .scalar(let text, _) = content { text } else { nil }
     }
 
-    var sequence: [YAMLNode]? {
+    package var sequence: [YAMLNode]? {
         if case .sequence(let items) = content { items } else { nil }
     }
 
-    var mapping: [(key: YAMLNode, value: YAMLNode)]? {
+    package var mapping: [(key: YAMLNode, value: YAMLNode)]? {
         if case .mapping(let pairs) = content { pairs } else { nil }
     }
 
-    var isNull: Bool {
+    package var isNull: Bool {
         guard case .scalar(let text, isPlain: true) = content else { return false }
         return ["", "~", "null", "Null", "NULL"].contains(text)
+    }
+
+    /// The value of an unquoted `true` or `false`, or nil for any other node.
+    package var bool: Bool? {
+        guard case .scalar(let text, isPlain: true) = content else { return nil }
+        return Bool(text.lowercased())
     }
 
     /// Parses one YAML document. Returns nil if `text` contains only comments and white space.
     ///
     /// - Throws: The first syntax error, duplicate key or exceeded limit.
-    static func parse(_ text: String) throws(YAMLProblem) -> YAMLNode? {
+    package static func parse(_ text: String) throws(YAMLProblem) -> YAMLNode? {
         guard let parser = WYAML_open(text, text.utf8.count) else {
             throw YAMLProblem(line: 1, message: "cannot parse the YAML: out of memory")
         }
@@ -52,9 +58,9 @@ struct YAMLNode {
 }
 
 /// An error in a YAML document. The message contains no values, because they can be secrets.
-struct YAMLProblem: Error {
-    let line: Int
-    let message: String
+package struct YAMLProblem: Error {
+    package let line: Int
+    package let message: String
 
     fileprivate static func invalid(_ reason: String, on line: Int) -> YAMLProblem {
         YAMLProblem(line: line, message: "invalid YAML: \(reason)")

@@ -51,7 +51,7 @@ struct Warbler: ParsableCommand {
             DetectionCommands.self,
             ServiceTokenCommands.self,
             WebhookCommands.self,
-            AssistantCommands.self,
+            AssistantCommands.self, AppServiceCommands.self,
             IntegrationCommands.self, AgentCommands.self,
             BackupCommands.self, SnapshotCommands.self, KeysCommands.self,
             LogCommands.self, RebuildCommand.self, ExplainCommand.self, ConfigCommands.self,

@@ -36,7 +36,7 @@ struct GoldenCommand: Sendable, CustomStringConvertible {
     static let all: [GoldenCommand] =
         rooms + GoldenAdminAccess.commands + accounts + directory + partitions
         + GoldenDelayedEvents.commands + GoldenDelivery.commands + GoldenIntegrations.commands
-        + [GoldenAssistantUsage.command]
+        + [GoldenAssistantUsage.command] + GoldenProposals.commands + GoldenAgentGrants.commands
 
     private static let rooms: [GoldenCommand] = [
         GoldenCommand(

@@ -3,7 +3,7 @@ import MatrixModel
 import Primitives
 import TestLiterals
 
-/// The golden bytes of the delivery cursor, its fact and its command.
+/// The golden bytes of the delivery cursor, its fact and its command, and of backdated events.
 enum GoldenDelivery {
     static var cursor: DeliveryCursor {
         var cursor = DeliveryCursor()
@@ -28,8 +28,15 @@ enum GoldenDelivery {
 
     static let commands = [
         GoldenCommand(
+            action: .sendBackdatedEvent(
+                SendBackdatedEvent(GoldenDelayedEvents.event.send, at: 300)
+            ),
+            hex: "ad01" + "01" + "0421723a740440613a74ac020000" + "017401016b027b7d000000"
+                + "000000" + "ac02"
+        ),
+        GoldenCommand(
             action: .advanceDeliveryCursor(AdvanceDeliveryCursor(userID: "@a:t", cursor: cursor)),
             hex: hex
-        )
+        ),
     ]
 }

@@ -72,7 +72,7 @@ struct GoldenFact: Sendable, CustomStringConvertible {
     static let all: [GoldenFact] =
         rooms + GoldenAdminAccess.facts + accounts + directory + partitions
         + GoldenDelayedEvents.facts + GoldenDelivery.facts + GoldenIntegrations.facts
-        + [GoldenAssistantUsage.fact]
+        + [GoldenAssistantUsage.fact] + GoldenProposals.facts + [GoldenAgentGrants.fact]
 
     private static let rooms: [GoldenFact] = [
         GoldenFact(

@@ -33,6 +33,18 @@ enum GoldenIntegrations {
             action: .setIntegration(SetIntegration(IntegrationSet(row))),
             hex: "a00101" + rowHex
         ),
+        GoldenCommand(
+            action: .createBridgedAccount(CreateBridgedAccount(userID: "@n:t")),
+            hex: "aa01" + "04406e3a74"
+        ),
+        GoldenCommand(
+            action: .addAppServiceDevice(
+                AddAppServiceDevice(
+                    AddDevice(userID: "@n:t", deviceID: "D", tokenMAC: [1], displayName: nil)
+                )
+            ),
+            hex: "ab01" + "04406e3a74" + "0144" + "0101" + "00" + "00" + "0000000000000000"
+        ),
         GoldenCommand(action: .setAgentsStopped(SetAgentsStopped(true)), hex: "a10101"),
         GoldenCommand(
             action: .createBotAccount(CreateBotAccount(userID: "@n:t", displayName: "N")),

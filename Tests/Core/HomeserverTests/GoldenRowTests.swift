@@ -73,6 +73,12 @@ struct GoldenRowTests {
         #expect(throws: DecodeError.trailingBytes(1)) { try R(bytes(golden) + [0]) }
     }
 
+    @Test("A row of agents' grants matches its golden bytes")
+    func agentGrants() throws { try check(GoldenAgentGrants.row, "01" + GoldenAgentGrants.rowHex) }
+
+    @Test("A proposal row matches its golden bytes")
+    func proposal() throws { try check(GoldenProposals.row, "01" + GoldenProposals.rowHex) }
+
     @Test("An assistant usage row matches its golden bytes")
     func assistantUsage() throws {
         try check(GoldenAssistantUsage.row, "01" + GoldenAssistantUsage.rowHex)

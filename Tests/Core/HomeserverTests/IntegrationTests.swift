@@ -86,6 +86,17 @@ struct IntegrationTests {
         #expect(try leader.run(.addDevice(login)).rejection?.code == .forbidden)
     }
 
+    @Test("Only an application service can add a device to a bridged account, which is not locked")
+    func bridgedAccount() throws {
+        var leader = try Leader(seed: 1)
+        let ghost: UserID = "@ghost:t.example"
+        _ = try leader.run(.createBridgedAccount(CreateBridgedAccount(userID: ghost)))
+        #expect(try leader.reader.account(ghost)?.locks == [])
+        let login = AddDevice(userID: ghost, deviceID: "D", tokenMAC: [1], displayName: nil)
+        #expect(try leader.run(.addDevice(login)).rejection?.code == .forbidden)
+        #expect(try leader.run(.addAppServiceDevice(AddAppServiceDevice(login))).rejection == nil)
+    }
+
     @Test("Every fact and command of integrations needs feature level 2")
     func levels() {
         #expect(GoldenIntegrations.facts.allSatisfy { $0.fact.requiredLevel == .integrations })

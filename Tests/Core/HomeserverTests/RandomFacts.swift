@@ -279,6 +279,13 @@ struct RandomFacts {
             return .roleSet(RoleSet(userID: user, row: below(2) == 0 ? RoleRow() : .golden))
         case 14:
             return .approvalSet(ApprovalSet(id: "e\(below(3))", row: below(2) == 0 ? nil : .golden))
+        case 15 where below(2) == 0:
+            let slot = UInt8(below(2))
+            return below(2) == 0
+                ? .proposalStored(
+                    ProposalStored(userID: user, slot: slot, row: GoldenProposals.row)
+                )
+                : .proposalDecided(ProposalDecided(userID: user, slot: slot, isApproved: true))
         case 15:
             return .invitationSet(InvitationSet(userID: user, row: below(2) == 0 ? nil : .golden))
         case 16:
@@ -288,6 +295,9 @@ struct RandomFacts {
             return .assistantUsageSet(
                 AssistantUsageSet(userID: user, row: GoldenAssistantUsage.row)
             )
+        case 11 where below(2) == 0:
+            let row = below(4) == 0 ? AgentGrantsRow([]) : GoldenAgentGrants.row
+            return .agentGrantsSet(AgentGrantsSet(userID: user, row: row))
         case 11: return .roomForgotten(RoomForgotten(userID: user, roomID: room()))
         case 12 where below(2) == 0:
             let month = MonthKeys(month: UInt64(below(3)), names: 1, details: 2)

@@ -29,7 +29,7 @@ RELEASES = ("/_matrix/client/r0", "/_matrix/client/v3")
 REASONS = [
     (r"/3pid/(un)?bind$", "404 by design", "Requires an identity server"),
     (r"/(email|msisdn)/requestToken$|/account/3pid", "later", "Requires email addresses or phone numbers"),
-    (r"/appservice/|/thirdparty/", "later", "Requires application services"),
+    (r"/directory/list/appservice/", "later", "Requires a room directory for each bridged network"),
     (r"/matrix/policy_server$", "later", "Requires federation"),
     (r"/matrix/support$", "404 by design", "Optional; any web server can serve this file"),
     (r"/initialSync$|/v3/events", "404 by design", "Legacy API; use `/sync`"),

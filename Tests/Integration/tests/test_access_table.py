@@ -46,10 +46,10 @@ PERMISSIONS = {
                                         "room list, room show"),
     "rooms.erase":      ("2 2 - 2 - -", "keys shred-room"),
     "retention.manage": ("✓ ✓ - - - -", "retention preview, retention set, retention resume"),
-    "integrations.read":   ("✓ ✓ ✓ - ✓ -", "integration list, integration show"),
-    "integrations.stop":   ("✓ ✓ ✓ - - -", "integration pause, agent stop"),
+    "integrations.read":   ("✓ ✓ ✓ - ✓ -", "integration list, integration show, appservice ping"),
+    "integrations.stop":   ("✓ ✓ ✓ - - -", "integration pause, agent stop, agent revoke"),
     "integrations.manage": ("✓ ✓ - - - -", "integration resume, integration remove, agent resume, "
-                                           "webhook add, webhook rotate, assistant add, assistant set"),
+                                           "webhook add, webhook rotate, assistant add, assistant set, appservice preview, appservice add"),
     "holds.read":       ("✓ ✓ - - ✓ -", "hold list"),
     "holds.manage":     ("✓ ✓ - - - -", "hold place, hold lift, hold read"),
     "holds.export":     ("2 2 - - - -", "hold export"),

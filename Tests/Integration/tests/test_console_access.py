@@ -50,6 +50,7 @@ ACTIONS = {
     "integrations/resume": ("integrations.manage", "integration.resume"),
     "integrations/remove": ("integrations.manage", "integration.remove"),
     "integrations/stop-agents": ("integrations.stop", "agent.stop"),
+    "integrations/revoke-agent": ("integrations.stop", "agent.revoke"),
     "integrations/resume-agents": ("integrations.manage", "agent.resume"),
     "security/dismiss": ("security.manage", "detection.dismiss"),
     "security/add-ip-rule": ("ip_rules.manage", "access.change"),
@@ -119,6 +120,8 @@ class Objects:
             "integrations/pause": ({"name": self.hook}, {}),
             "integrations/resume": ({"name": self.hook}, {}),
             "integrations/remove": ({"name": self.hook}, {"confirmation": self.hook}),
+            # The user has no such grant, so a permitted role receives status 404.
+            "integrations/revoke-agent": ({"user": self.name, "id": "none"}, {}),
             "security/dismiss": ({"id": self.detection}, {}),
             # The rule blocks its own sender, so it needs a confirmation.
             "security/add-ip-rule": ({}, {"edit": "deny", "source": "127.0.0.9", **network}),
@@ -179,7 +182,7 @@ def test_each_role_sees_and_can_do_exactly_what_the_permission_table_says(contex
                 expected = 403, 403
                 denials.add((session.user, command))
             else:
-                expected = 200, 202 if path == "cluster/remove" else 200
+                expected = 200, {"cluster/remove": 202, "integrations/revoke-agent": 404}.get(path, 200)
             if (form.status, result.status) != expected:
                 mismatches.append(f"{role} at {path}: {form.status}, {result.status}: {result.text}")
             if path == "security/create-token":

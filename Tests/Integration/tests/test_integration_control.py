@@ -6,7 +6,7 @@ from urllib.parse import urlencode
 
 import pytest
 
-from harness import audit_log, webhooks
+from harness import agents, audit_log, webhooks
 from harness.cluster import Cluster
 from harness.console import ConsoleCluster
 from harness.eventually import eventually
@@ -14,6 +14,7 @@ from harness.loop_disk import LoopDisk, require
 from harness.matrix import Client
 from harness.node import SERVER_NAME
 from harness.regions import RegionalCluster
+from harness.remote_cli import PUBLIC, RemoteUser
 
 from .test_console_people import HOSTILE, Administrator
 from .test_disk_full import CRITICAL_MEGABYTES, DISK_MEGABYTES, LOW_MEGABYTES, _fill
@@ -39,7 +40,7 @@ def test_integrations_are_listed_paused_stopped_and_removed(context):
     node = context.node(settings=FEW).start()
     anna, receiver = Client.register(node.port, "anna"), webhooks.Receiver(context)
     room = anna.create_room()
-    assert _run(node, "integration", "list") == {"agents_stopped": False, "integrations": []}
+    assert _run(node, "integration", "list") == {"agents_stopped": False, "integrations": [], "grants": []}
     incoming = webhooks.add_incoming(node, "builds", anna, room)
     outgoing = webhooks.add_outgoing(node, "archive", receiver, anna, room)
     _add_assistant(node)
@@ -94,6 +95,35 @@ def test_health_names_the_reason_why_a_webhook_cannot_work(context):
     anna.set_state(room, "m.room.encryption", {"algorithm": "m.megolm.v1.aes-sha2"})
     assert "end-to-end encrypted" in _listed(node, "failure")["builds"]
     assert _listed(node, "health") == {"builds": "failing"}
+
+
+def test_grant_is_listed_and_revoked_by_an_administrator(context):
+    node = agents.start_node(context)
+    anna = Client.register(node.port, "anna")
+    agent = agents.Agent(context, node, anna, [anna.create_room()], "chat:read")
+    (grant,) = _run(node, "integration", "list")["grants"]
+    assert [grant[name] for name in ("user", "client", "scopes", "rooms")] == [anna.user, "Scout", ["chat:read"], 1]
+    assert grant["id"] in node.cli("integration", "list").stdout
+    assert agents.rpc(node.port, agent.token).status == 200
+    node.cli("agent", "revoke", "anna", grant["id"])
+    assert agents.rpc(node.port, agent.token).status == 401
+    assert _run(node, "integration", "list")["grants"] == []
+    assert "M_NOT_FOUND" in node.cli("agent", "revoke", "anna", grant["id"], check=False).stderr
+    assert audit_log.line(node, "agent.revoke", outcome="succeeded", subject=anna.user)["actor"].startswith("unix:")
+
+
+def test_remote_caller_needs_approval_to_add_an_assistant(context):
+    node = context.node(settings=FEW | {"server": PUBLIC}).start()
+    first, second = (RemoteUser(context, node, name).create_with_role("owner").log_in() for name in ("olga", "otto"))
+    arguments = {"name": "helper", "url": "https://model.example.org", "model": "small", "key": "the-secret-key"}
+    pending = first.ask("assistant.add", arguments)[1]["result"]
+    assert pending["state"] == "pending" and arguments["url"] in pending["action"]
+    assert arguments["key"] not in json.dumps([second.json("approval", "list"), audit_log.audit(node, "list")])
+    assert second.ask("approval.approve", {"id": pending["id"], "target": "helper"})[1]["ok"]
+    assert first.ask("assistant.add", arguments | {"url": "https://other.example.org"})[1]["result"]["state"] == "pending"
+    assert _listed(node, "state") == {}
+    first.ask("assistant.add", arguments)
+    assert _listed(node, "state") == {"helper": "active"}
 
 
 @pytest.mark.timeout(180)

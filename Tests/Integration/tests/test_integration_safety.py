@@ -3,9 +3,11 @@
 import json
 import queue
 import time
+from concurrent.futures import ThreadPoolExecutor
 
 import pytest
 
+from harness.appservices import add_service, as_user, registration
 from harness.assistant import say, start_assistant
 from harness.audit_log import audit, line, lines
 from harness.cluster import Cluster
@@ -81,6 +83,69 @@ def test_cut_off_node_refuses_an_incoming_webhook(context, role):
         eventually(lambda: post(lost, hook, b"not JSON").status == 400, "the node accepts the secret again")
         eventually(lambda: _status(lost, hook, "after") == 200, "the node posts messages again")
         assert set(_bodies(anna, room)) == {"before", "after"}
+
+
+@pytest.mark.timeout(120)
+def test_cut_off_leader_refuses_the_tokens_of_an_application_service(context):
+    with Network() as network:
+        cluster = Cluster(context, 3, FEW, network)
+        service = registration("irc")
+        add_service(context, cluster.nodes["a"], service)
+        lost = _leader(cluster)
+        sender = as_user(lost, service)
+        ghost = sender.post("/_matrix/client/v3/register", {"type": "m.login.application_service", "username": "irc_a"})
+        clients = [sender, Client(lost.port, token=ghost["access_token"])]
+        for client in clients:
+            client.get("/_matrix/client/v3/account/whoami")
+
+        network.isolate(lost)
+        time.sleep(LIMIT_SECONDS)
+
+        for client in clients:
+            with pytest.raises(Refused, match="^503"):
+                client.get("/_matrix/client/v3/account/whoami")
+
+
+def test_waiting_sync_of_a_service_returns_no_event_from_after_a_pause(context):
+    node = context.node(settings=FEW).start()
+    service = registration("irc")
+    add_service(context, node, service)
+    anna, sender = Client.register(node.port, "anna"), as_user(node, service)
+    ghost = sender.post("/_matrix/client/v3/register", {"type": "m.login.application_service", "username": "irc_a"})
+    clients = [sender, Client(node.port, token=ghost["access_token"])]
+    room = anna.create_room(preset="public_chat")
+    for client in clients:
+        client.join(room)
+    last = anna.send(room, "before", "before the pause")
+
+    def wait_for_secret(client):
+        response = client.sync()
+        assert last in json.dumps(response)
+        while "after the pause" not in json.dumps(response):
+            response = client.sync(response["next_batch"], timeout=20_000)
+
+    eventually(lambda: all(last in json.dumps(client.sync()) for client in clients), "both clients are in the room")
+    with ThreadPoolExecutor() as pool:
+        waits = [pool.submit(wait_for_secret, client) for client in clients]
+        eventually(lambda: node.metric("warbler_sync_requests_waiting") == len(clients), "both syncs wait", 10)
+        node.cli("integration", "pause", "irc")
+        anna.send(room, "after", "after the pause")
+        for wait in waits:
+            with pytest.raises(Refused, match="^403"):
+                wait.result()
+    node.stop()
+
+
+def test_bridged_user_cannot_log_in_after_a_password_reset(context):
+    node = context.node(settings=FEW).start()
+    service = registration("irc")
+    add_service(context, node, service)
+    ghost = as_user(node, service).register_user("irc_a")
+    node.cli("user", "reset-password", "irc_a", input="a long password\n")
+
+    with pytest.raises(Refused, match="belongs to an integration"):
+        Client.login(node.port, ghost.user, "a long password")
+    node.stop()
 
 
 @pytest.mark.ci

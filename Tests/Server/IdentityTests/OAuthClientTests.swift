@@ -235,6 +235,7 @@ struct AuthorizationCodeTests {
             .client(name: "Pigeon", try request()),
             .legacyClient(try #require(RedirectAddress(legacyClient: "element://vector/"))),
             .account(.crossSigningReset),
+            .account(.proposal(id: "0a")),
             .console,
             .confirmation(.init(userID: "@a:t", name: [1], action: "POST /a")),
         ]

@@ -24,7 +24,7 @@ struct DeliveryScanTests {
 
     private func follow() { world.feed.observeAll { [watch] in _ = watch.receive($0) } }
 
-    private func load() async throws -> DeliveryProgress {
+    private func load(_ other: DeliveryWatch? = nil) async throws -> DeliveryProgress {
         let row = IntegrationRow(
             id: IntegrationID(trusted: "i"),
             kind: .outgoingWebhook,
@@ -33,7 +33,7 @@ struct DeliveryScanTests {
             account: bot,
             createdAt: 1
         )
-        return try #require(try await world.service.deliveryProgress(of: row, watch))
+        return try #require(try await world.service.deliveryProgress(of: row, other ?? watch))
     }
 
     private func step(
@@ -73,6 +73,28 @@ struct DeliveryScanTests {
         let expected = ["invite", "join", "after join", "leave", "join", "after join", "ban"]
         #expect(texts(try step(&progress)) == expected)
         #expect(!progress.scan.hasWork)
+    }
+
+    @Test("An application service receives a room's events only while one of its users is joined")
+    func namespaces() async throws {
+        let namespaces = DeliveryNamespaces(
+            users: { $0.raw.hasPrefix("@irc_") },
+            rooms: { _ in false },
+            aliases: nil,
+            includesEphemeralEvents: false
+        )
+        let watch = DeliveryWatch(bot: bot, namespaces: namespaces, world.service)
+        let changes: [(UserID, String)] = [
+            ("@irc_a:t", "invite"), ("@irc_a:t", "join"), ("@irc_b:t", "join"),
+            ("@irc_a:t", "leave"), ("@irc_b:t", "leave"),
+        ]
+        for (number, change) in changes.enumerated() {
+            world.member(room, change.0, change.1)
+            world.send(room, anna, "\(number)")
+        }
+        var progress = try await load(watch)
+        let expected = ["invite", "join", "1", "join", "2", "leave", "3", "leave"]
+        #expect(texts(try step(&progress)) == expected)
     }
 
     @Test("A membership that is still in the room's outbox is found")

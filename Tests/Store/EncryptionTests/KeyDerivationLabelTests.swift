@@ -73,6 +73,7 @@ struct KeyDerivationLabelTests {
         .delayID: "c385a05d963922fd562799b9e49c84c44cddca4edf59990eb3ddca497bcf6075",
         .oauthClientID: "26af7cd6b0948c3a32662874d0607f9acc6dd0cfc2a702981b37c5a502313562",
         .authorizationCode: "c7dba49b4c4534f204d43027f263f9920cb38f4cce6c3f88d18506ded293beb1",
+        .agentToken: "480d824a4bc40fcca67d215cab50fab7e192f45630cd541c5ffeebdbed033d7a",
         .idToken: "9219f53635c56cb6ad84a9a45439d3804723aab0aee67c7e7332cb56863b8986",
         .loginForm: "45d5a1319edcd8d4bcdebabffa64f8a33e6a9837cd2a1311cfa187df2780a897",
         .browserSession: "3ce880751454240fde21bd6fe62f33d917dd599853428d2a9f628c430bd3d047",

@@ -34,9 +34,11 @@ package struct AccountDeactivated: FactPayload {
         rows.delete(rows.keys.profile(userID))
         rows.delete(rows.keys.spentCodes(userID))
         rows.delete(rows.keys.cliLogins(userID))
+        rows.delete(rows.keys.agentGrants(userID))
         rows.delete(rows.keys.factors(userID))
         rows.delete(rows.keys.baseline(userID))
         rows.delete(rows.keys.assistantUsage(userID))
+        for slot in 0..<ProposalRow.slotCount { rows.delete(rows.keys.proposal(userID, slot)) }
         rows.delete(rows.keys.deliveryCursor(userID))
         rows.notify(.deactivated(userID: userID))
     }

@@ -23,7 +23,8 @@ package struct AccountRow: Row {
     package var restrictions: AccountLocks = []
 
     /// The reasons for which the account is locked.
-    package var locks: AccountLocks { restrictions.subtracting(.suspension) }
+    package var locks: AccountLocks { restrictions.subtracting([.suspension, .bridged]) }
+    package var isBridged: Bool { restrictions.contains(.bridged) }
     package var isSuspended: Bool { restrictions.contains(.suspension) }
 
     package init(

@@ -17,6 +17,9 @@ package struct AccountLocks: OptionSet, Sendable, Hashable {
     package static let byOIDC = AccountLocks(rawValue: 8)
     /// The account is the bot of an integration. This lock is permanent.
     package static let integration = AccountLocks(rawValue: 0x10)
+    /// The account belongs to an application service, and no person can log in to it. This is
+    /// permanent, but is not a lock: `AccountRow.locks` never contains it.
+    package static let bridged = AccountLocks(rawValue: 0x20)
 }
 
 /// A command that adds or removes one lock reason. The account is unlocked when no reason remains.
@@ -88,6 +91,7 @@ package struct AccountLocked: FactPayload {
     package func apply(into rows: inout Projector, at position: FactPosition) throws {
         try rows.change(rows.keys.account(userID)) { $0.restrictions = locks }
         if !locks.isEmpty { rows.delete(rows.keys.cliLogins(userID)) }
+        if !locks.subtracting(.suspension).isEmpty { rows.delete(rows.keys.agentGrants(userID)) }
         rows.notify(.locked(userID: userID))
     }
 }

@@ -12,7 +12,7 @@ package import Primitives
 /// - pending delayed events, because a delay ID can send its event without an access token;
 /// - service tokens, and invitation and recovery links, that the account created;
 /// - everything that is bound to the account's `passwordVersion`: browser sessions, CLI logins,
-///   login tokens, authorization codes, pending confirmations and recovery links.
+///   login tokens, authorization codes, pending confirmations, recovery links and agents' grants.
 ///
 /// A new kind of credential must be revoked here or be bound to `passwordVersion`.
 package struct RevokeCredentials: UserCommand {

@@ -30,6 +30,7 @@ package struct Command: Hashable, Sendable {
         case createRoom(CreateRoom)
         indirect case upgradeRoom(UpgradeRoom)
         case sendEvent(SendEvent)
+        indirect case sendBackdatedEvent(SendBackdatedEvent)
         case publishRoom(PublishRoom)
         case reportContent(ReportContent)
         case closeReport(CloseReport)
@@ -57,6 +58,10 @@ package struct Command: Hashable, Sendable {
         case forgetRoom(ForgetRoom)
         case issueOpenIDToken(IssueOpenIDToken)
         case chargeQuestion(ChargeQuestion)
+        case addAgentGrant(AddAgentGrant)
+        case revokeAgentGrant(RevokeAgentGrant)
+        case storeProposal(StoreProposal)
+        case decideProposal(DecideProposal)
         case spendCode(SpendCode)
         case changeFactors(ChangeFactors)
         case lockAccount(LockAccount)
@@ -133,6 +138,8 @@ package struct Command: Hashable, Sendable {
         // Integrations
         case setIntegration(SetIntegration)
         case setAgentsStopped(SetAgentsStopped)
+        case createBridgedAccount(CreateBridgedAccount)
+        case addAppServiceDevice(AddAppServiceDevice)
         case createBotAccount(CreateBotAccount)
         // Retention
         case setRetentionPolicy(SetRetentionPolicy)
@@ -153,6 +160,7 @@ extension Command.Action {
         case .createRoom(let command): command
         case .upgradeRoom(let command): command
         case .sendEvent(let command): command
+        case .sendBackdatedEvent(let command): command
         case .publishRoom(let command): command
         case .reportContent(let command): command
         case .closeReport(let command): command
@@ -178,6 +186,10 @@ extension Command.Action {
         case .forgetRoom(let command): command
         case .issueOpenIDToken(let command): command
         case .chargeQuestion(let command): command
+        case .addAgentGrant(let command): command
+        case .revokeAgentGrant(let command): command
+        case .storeProposal(let command): command
+        case .decideProposal(let command): command
         case .spendCode(let command): command
         case .changeFactors(let command): command
         case .lockAccount(let command): command
@@ -245,6 +257,8 @@ extension Command.Action {
         case .setFeatureLevel(let command): command
         case .setIntegration(let command): command
         case .setAgentsStopped(let command): command
+        case .createBridgedAccount(let command): command
+        case .addAppServiceDevice(let command): command
         case .createBotAccount(let command): command
         case .setRetentionPolicy(let command): command
         case .resumeExpiry(let command): command
@@ -264,6 +278,7 @@ extension Command.Action {
         case CreateRoom.kind: self = .createRoom(try .read(version, from: &reader))
         case UpgradeRoom.kind: self = .upgradeRoom(try .read(version, from: &reader))
         case SendEvent.kind: self = .sendEvent(try .read(version, from: &reader))
+        case SendBackdatedEvent.kind: self = .sendBackdatedEvent(try .read(version, from: &reader))
         case PublishRoom.kind: self = .publishRoom(try .read(version, from: &reader))
         case ReportContent.kind: self = .reportContent(try .read(version, from: &reader))
         case CloseReport.kind: self = .closeReport(try .read(version, from: &reader))
@@ -291,6 +306,10 @@ extension Command.Action {
         case ForgetRoom.kind: self = .forgetRoom(try .read(version, from: &reader))
         case IssueOpenIDToken.kind: self = .issueOpenIDToken(try .read(version, from: &reader))
         case ChargeQuestion.kind: self = .chargeQuestion(try .read(version, from: &reader))
+        case AddAgentGrant.kind: self = .addAgentGrant(try .read(version, from: &reader))
+        case RevokeAgentGrant.kind: self = .revokeAgentGrant(try .read(version, from: &reader))
+        case StoreProposal.kind: self = .storeProposal(try .read(version, from: &reader))
+        case DecideProposal.kind: self = .decideProposal(try .read(version, from: &reader))
         case SpendCode.kind: self = .spendCode(try .read(version, from: &reader))
         case ChangeFactors.kind: self = .changeFactors(try .read(version, from: &reader))
         case LockAccount.kind: self = .lockAccount(try .read(version, from: &reader))
@@ -371,6 +390,10 @@ extension Command.Action {
         case SetFeatureLevel.kind: self = .setFeatureLevel(try .read(version, from: &reader))
         case SetIntegration.kind: self = .setIntegration(try .read(version, from: &reader))
         case SetAgentsStopped.kind: self = .setAgentsStopped(try .read(version, from: &reader))
+        case CreateBridgedAccount.kind:
+            self = .createBridgedAccount(try .read(version, from: &reader))
+        case AddAppServiceDevice.kind:
+            self = .addAppServiceDevice(try .read(version, from: &reader))
         case CreateBotAccount.kind: self = .createBotAccount(try .read(version, from: &reader))
         case SetRetentionPolicy.kind: self = .setRetentionPolicy(try .read(version, from: &reader))
         case ResumeExpiry.kind: self = .resumeExpiry(try .read(version, from: &reader))

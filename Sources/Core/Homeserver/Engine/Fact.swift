@@ -33,6 +33,9 @@ package enum Fact: Sendable, Hashable {
     case loginTokenSpent(LoginTokenSpent)
     case openIDTokensSet(OpenIDTokensSet)
     case assistantUsageSet(AssistantUsageSet)
+    case agentGrantsSet(AgentGrantsSet)
+    case proposalStored(ProposalStored)
+    case proposalDecided(ProposalDecided)
     case codesSpent(CodesSpent)
     case factorsSet(FactorsSet)
     case accountLocked(AccountLocked)
@@ -151,6 +154,9 @@ package enum Fact: Sendable, Hashable {
         case .loginTokenSpent(let fact): fact
         case .openIDTokensSet(let fact): fact
         case .assistantUsageSet(let fact): fact
+        case .agentGrantsSet(let fact): fact
+        case .proposalStored(let fact): fact
+        case .proposalDecided(let fact): fact
         case .codesSpent(let fact): fact
         case .factorsSet(let fact): fact
         case .accountLocked(let fact): fact
@@ -279,6 +285,9 @@ package enum Fact: Sendable, Hashable {
         case LoginTokenSpent.kind: self = .loginTokenSpent(try read(version, &reader))
         case OpenIDTokensSet.kind: self = .openIDTokensSet(try read(version, &reader))
         case AssistantUsageSet.kind: self = .assistantUsageSet(try read(version, &reader))
+        case AgentGrantsSet.kind: self = .agentGrantsSet(try read(version, &reader))
+        case ProposalStored.kind: self = .proposalStored(try read(version, &reader))
+        case ProposalDecided.kind: self = .proposalDecided(try read(version, &reader))
         case CodesSpent.kind: self = .codesSpent(try read(version, &reader))
         case FactorsSet.kind: self = .factorsSet(try read(version, &reader))
         case AccountLocked.kind: self = .accountLocked(try read(version, &reader))

@@ -25,6 +25,8 @@ package enum AccountNotice: String, Sendable {
     case approvalRequested
     /// This notice goes to the owner of an integration, and names the integration.
     case integrationPaused
+    /// An agent is waiting for approval of a message. The name is the ID of the proposal.
+    case agentProposal
 
     var isAboutServer: Bool {
         self == .doneOnMachine || self == .approvalRequested || self == .integrationPaused

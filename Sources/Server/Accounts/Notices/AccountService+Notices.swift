@@ -32,7 +32,9 @@ extension AccountService {
             language: language,
             id: gateway.node.mintCommandID()
         )
-        let subject: ByteString = "\(notice.rawValue) \(userID)"
+        // Each proposal has its own link, so these notices are not combined.
+        let item = notice == .agentProposal ? name ?? "" : ""
+        let subject: ByteString = "\(notice.rawValue)\(item) \(userID)"
         proceed(
             notices.withLock { $0.add(pending, about: subject, now: .now) },
             subject

@@ -22,6 +22,7 @@ extension Gateway {
     func deliver(_ pending: PendingNotice, count: Int) async throws {
         let view = try await reading.latest([pending.userID])
         guard let recipient = try view.account(pending.userID), !recipient.isDeactivated,
+            !recipient.isBridged,
             // A user who has not logged in yet sees the change on the web page instead.
             try pending.notice.waitsForDevices || !recipient.deviceIDs().isEmpty
         else { return }
@@ -58,6 +59,11 @@ extension Gateway {
         }
     }
 
+    /// Returns the IDs that a user's server notice rooms can have.
+    package func noticeRoomIDs(of userID: UserID) -> [RoomID] {
+        (0..<noticeRoomsMax).map { noticeRoomID(of: userID, $0) }
+    }
+
     /// Returns the IDs that a user's private rooms with assistants can have. They are derived like
     /// those of the server notice rooms, so an erasure finds them after an assistant is removed.
     package func assistantRoomIDs(of userID: UserID) -> [RoomID] {
@@ -66,9 +72,7 @@ extension Gateway {
 
     /// Returns the key IDs of a user's server notice rooms and private rooms with assistants.
     func noticeKeys(of userID: UserID) async throws -> [UInt64] {
-        let rooms =
-            (0..<noticeRoomsMax).map { noticeRoomID(of: userID, $0) }
-            + assistantRoomIDs(of: userID)
+        let rooms = noticeRoomIDs(of: userID) + assistantRoomIDs(of: userID)
         let view = try await reading.latest(rooms)
         return try rooms.compactMap { try view.room($0)?.keyID }
     }

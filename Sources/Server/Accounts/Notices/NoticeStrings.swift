@@ -61,6 +61,8 @@ struct NoticeStrings: Sendable {
         case .approvalRequested:
             "An erasure or another sensitive action is waiting for approval. To review the request, run"
         case .integrationPaused: "An integration was paused because its deliveries kept failing"
+        case .agentProposal:
+            "An AI agent has proposed a message in your name. Review it within ten minutes"
         case .passwordSet:
             "An administrator reset your password and removed your two-factor authentication methods"
         case .rescued:
@@ -110,6 +112,8 @@ struct NoticeStrings: Sendable {
             "Eine Löschung oder eine andere kritische Aktion wartet auf Genehmigung. Prüfen Sie den Antrag mit"
         case .integrationPaused:
             "Eine Integration wurde pausiert, weil die Zustellung dauerhaft fehlgeschlagen ist"
+        case .agentProposal:
+            "Ein KI-Agent hat eine Nachricht in Ihrem Namen vorgeschlagen. Prüfen Sie sie innerhalb von zehn Minuten"
         case .passwordSet:
             "Ein Administrator hat Ihr Passwort zurückgesetzt und Ihre Methoden zur Zwei-Faktor-Authentifizierung entfernt"
         case .rescued:
@@ -148,6 +152,7 @@ struct NoticeStrings: Sendable {
         case .doneOnMachine: "有人在服务器节点上本地执行了管理命令"
         case .approvalRequested: "有一项数据删除或其他敏感操作正在等待批准。如需查看该申请，请运行"
         case .integrationPaused: "一个集成因投递持续失败已被暂停"
+        case .agentProposal: "AI 代理以您的名义提议了一条消息。请在十分钟内审核"
         case .passwordSet: "管理员重置了您的密码，并移除了您的双重验证方式"
         case .rescued: "管理员移除了您的双重验证方式，并创建了账户恢复链接"
         }

@@ -14,6 +14,9 @@ struct NoticeText: Sendable {
     ///   one.
     func body(of pending: PendingNotice, count: Int) -> String {
         var first = strings.sentence(pending.notice)
+        if pending.notice == .agentProposal {
+            return "\(first)\(strings.fullStop)\n\(accountURL ?? "")?proposal=\(pending.name ?? "")"
+        }
         if let name = pending.name.map(Self.sanitized), !name.isEmpty {
             first += strings.nameSuffix.filled(with: name)
         }

@@ -1,8 +1,12 @@
+import Accounts
 import AdminDefinitions
 import AdminProtocol
 import GatewayCore
 import Homeserver
 import Integrations
+import MatrixModel
+import Primitives
+import Queries
 
 /// The commands that list, pause and remove integrations of every kind.
 ///
@@ -19,9 +23,11 @@ extension AdminCommands {
                 for await response in group { responses.append(response) }
                 return responses
             }
+            let grants = try? await gateway.allAgentGrants()
             return IntegrationListResponse(
                 agentsStopped: gateway.integrations.areAgentsStopped,
-                integrations: described.sorted { $0.name < $1.name }
+                integrations: described.sorted { $0.name < $1.name },
+                grants: grants?.map { Self.summary(ofGrant: $0) }
             )
         }
     }
@@ -51,6 +57,30 @@ extension AdminCommands {
             try await gateway.removeIntegration(gateway.latestIntegration(named: request.name).id)
         }
         return IntegrationStateResponse(name: request.name, state: "removed")
+    }
+
+    func revokeGrant(_ request: AgentRevokeRequest) throws(AdminFailure) -> IDResponse {
+        try waiting { [accountService, gateway] in
+            let user = try await AccountAdministration(accountService).find(request.user).userID
+            guard let id = AgentGrantID(request.id) else {
+                throw MatrixError.notFound(
+                    "The user has no such grant. Run `warbler integration list` to see all grants."
+                )
+            }
+            try await gateway.revokeAgentGrant(id, of: user)
+        }
+        return IDResponse(id: request.id, state: "revoked")
+    }
+
+    private static func summary(ofGrant grant: AgentGrant) -> AgentGrantSummary {
+        AgentGrantSummary(
+            id: grant.id.raw,
+            user: grant.userID.raw,
+            client: grant.clientName,
+            scopes: grant.scopes.names,
+            rooms: Int64(grant.rooms.count),
+            expiresAt: Int64(grant.expiresAt.milliseconds)
+        )
     }
 
     func stopAgents(

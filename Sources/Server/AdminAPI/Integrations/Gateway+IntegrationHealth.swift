@@ -23,6 +23,7 @@ extension Integration {
         case .outgoingWebhook:
             let webhook = try OutgoingWebhookSettings(settings)
             return (webhook.rights, webhook.rooms)
+        case .applicationService: return (appService?.rights ?? [], [])
         case .assistant: return (try AssistantSettings(settings).rights, [])
         }
     }
@@ -67,7 +68,7 @@ extension Gateway {
     private func problem(ofBot userID: UserID, in rooms: [RoomID]) async throws -> String? {
         let view = try await reading.latest([ByteString(userID)] + rooms.map { ByteString($0) })
         guard let bot = try view.account(userID), !bot.isDeactivated, !bot.isSuspended,
-            bot.locks == .integration
+            bot.locks.subtracting(.integration).isEmpty
         else { return "The bot account is locked, suspended or deactivated." }
         for roomID in rooms {
             let room = try view.room(roomID)

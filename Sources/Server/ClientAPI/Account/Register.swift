@@ -26,12 +26,9 @@ extension Endpoint {
             }
             let body = try call.body()
             if try body.text("type") == "m.login.application_service" {
-                throw MatrixError(
-                    .appserviceLoginUnsupported,
-                    "This server does not support application services",
-                    status: 400
-                )
+                return try await call.registerForAppService(body)
             }
+            try call.refuseAppService()
             var challenge = try call.registrationChallenge(body)
             var registration = try Registration(body, after: challenge.sessionData)
             // All random values derive from the session, so a retry gets the same result.

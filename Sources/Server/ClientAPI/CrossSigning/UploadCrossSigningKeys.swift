@@ -17,6 +17,10 @@ extension Endpoint {
         "/keys/device_signing/upload",
         prefixes: APIPrefixes.releases + ["/_matrix/client/unstable"],
         work: .json { call, services in
+            // A person would keep these keys after the removal of the service.
+            if call.authenticated?.mac.service != nil, try await !call.ownAccount().isBridged {
+                throw MatrixError.forbidden("An application service cannot set a person's keys")
+            }
             let body = try call.body()
             let keys = CrossSigningKeys(
                 master: try call.crossSigningKey(body, "master_key", for: "master"),
@@ -36,7 +40,7 @@ extension Endpoint {
                 let needsAuthentication = stored.requiresAuthentication(from: keys)
                 let account =
                     needsAuthentication
-                    ? try await AccountCall(call, services.accounts).confirm(
+                    ? try await AccountCall(call, services.accounts).confirmUnlessBridged(
                         body,
                         approvedAs: .crossSigningReset
                     ) : nil

@@ -46,9 +46,9 @@ extension Call {
     /// Charges the rate limits for a key change, which is announced in every room and
     /// causes all members to fetch the keys.
     func chargeKeyChange() async throws {
-        try gateway.limit(.deviceKeys, user)
+        try limit(.deviceKeys)
         let rooms = try await ownAccount().joinedRoomCount()
-        try gateway.limit(.bytesPerDay, user, cost: Double(rooms * Command.entryOverheadBytes))
+        try limit(.bytesPerDay, cost: Double(rooms * Command.entryOverheadBytes))
     }
 
     /// Returns a device's signed identity keys as canonical JSON, or no bytes if they are absent.

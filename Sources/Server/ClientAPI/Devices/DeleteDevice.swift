@@ -14,7 +14,7 @@ extension Endpoint {
         work: .account { call in
             let device = try call.base.deviceID()
             let body = try call.optionalBody()
-            let account = try await call.confirm(body)
+            let account = try await call.confirmUnlessBridged(body)
             try await call.perform(
                 .removeDevices(RemoveDevices(userID: call.user, deviceIDs: [device])),
                 confirmedBy: account

@@ -20,7 +20,7 @@ extension Endpoint {
                 throw MatrixError.invalidParam("A request may delete at most 1,000 devices")
             }
             let unique = Set(try devices.map { try DeviceID.parse($0, in: "devices") })
-            let account = try await call.confirm(body)
+            let account = try await call.confirmUnlessBridged(body)
             // The command would interpret an empty list as all devices.
             guard !devices.isEmpty else { return .empty }
             try await call.perform(

@@ -12,17 +12,20 @@ extension Endpoint {
     static let renameDevice = Endpoint(.put, "/devices/{deviceId}") { call in
         let device = try call.deviceID()
         let name = try call.body().text("display_name")
+        guard name?.utf8.count ?? 0 <= NewDevice.nameBytesMax else {
+            throw MatrixError.tooLarge(
+                "A device display name must not be longer than \(NewDevice.nameBytesMax) bytes"
+            )
+        }
+        if let account = try await call.bridgedAccount(), try account.device(device) == nil {
+            return try await call.addAppServiceDevice(device, name: name)
+        }
         guard let name else {
             // There is nothing to change, but the device must exist.
             guard try await call.ownAccount().device(device) != nil else {
                 throw MatrixError.notFound("Device not found")
             }
             return .empty
-        }
-        guard name.utf8.count <= NewDevice.nameBytesMax else {
-            throw MatrixError.tooLarge(
-                "A device display name must not be longer than \(NewDevice.nameBytesMax) bytes"
-            )
         }
         if try await call.latest(call.user).deviceKeys(of: call.user, device)?.isEmpty == false {
             // Other users fetch the device's keys again, because the keys include the name.

@@ -13,7 +13,7 @@ extension Endpoint {
     static let getAlias = Endpoint(.get, "/directory/room/{roomAlias}", by: .anyoneOrUser) { call in
         let alias = try call.alias()
         let unknown = MatrixError.notFound("Room alias not found")
-        guard let roomID = try await call.latest(alias).alias(alias)?.roomID else { throw unknown }
+        guard let roomID = try await call.roomID(of: alias) else { throw unknown }
         if call.authenticated == nil, !call.settings.isDirectoryOpen {
             guard let room = try await call.latest(roomID).room(roomID),
                 try room.joinRules().rule == .public || room.isPublished()

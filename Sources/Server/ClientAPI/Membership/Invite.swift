@@ -12,6 +12,7 @@ extension Endpoint {
         let roomID = try call.roomID()
         let (user, reason) = try call.target(try call.body())
         try call.countInvitations(1)
+        try await call.provision([user])
         // The account's leader withdraws the invitation if the account was just deactivated.
         let member = try await call.locally { try await $0.account(user).member() }
         try await call.change(

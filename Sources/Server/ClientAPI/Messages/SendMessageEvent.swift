@@ -101,7 +101,7 @@ extension Call {
             let command = Command(
                 id: commandID(route, roomID, transactionID),
                 resultLifetime: Command.clientLifetime,
-                action: .sendEvent(event)
+                action: try action(sending: event)
             )
             guard let target = mustOwn else {
                 gateway.submit(command, to: partition(of: roomID), self, responder, \.eventReply)

@@ -114,7 +114,7 @@ extension Call {
             isDirect: isDirect
         )
         if let delay { return try await sendLater(event, afterMilliseconds: delay) }
-        return try await perform(.sendEvent(event), in: partition(of: roomID)).eventReply
+        return try await perform(action(sending: event), in: partition(of: roomID)).eventReply
     }
 
     /// Returns the other user whose profile is in a member event, so that it can be encrypted with
@@ -127,8 +127,8 @@ extension Call {
         }
         // Apply the same rate limits as the dedicated endpoints.
         switch membership {
-        case .join, .knock: try gateway.limit(.join, user)
-        case .invite: try gateway.limit(.invite, user)
+        case .join, .knock: try limit(.join)
+        case .invite: try limit(.invite)
         case .leave, .ban: break
         }
         guard target != user else { return nil }

@@ -31,6 +31,7 @@ extension Call {
         guard let user = UserID(path("userId")) else {
             throw MatrixError.invalidParam("Invalid user ID")
         }
+        try await provision([user])
         guard let account = try await latest(user).account(user) else {
             throw MatrixError.notFound("User not found on this server")
         }

@@ -38,9 +38,8 @@ extension Call {
             if isSeen {
                 // The change creates an event in every joined room.
                 let rooms = try account.joinedRoomCount()
-                try gateway.limit(
+                try limit(
                     .bytesPerDay,
-                    user,
                     cost: Double(rooms * Command.entryOverheadBytes)
                 )
             }

@@ -54,6 +54,7 @@ extension Call {
         in partitions: [PartitionID]
     ) async throws -> CommandResult {
         try countRoom(inviting: request.invitees.count)
+        try await provision(request.invitees)
         // An account's leader undoes the membership if the account was just deactivated.
         let members = try await locally { call in
             let users = [call.user] + request.invitees
@@ -72,6 +73,7 @@ extension Call {
         let minted = request.version.roomIDIsCreateHash ? nil : mintRoomID(in: partitions)
         let home = minted.map { partition(of: $0) } ?? partitions.randomElement() ?? .control
         if let alias = request.alias {
+            try checkMayManage(alias)
             try await perform(
                 .reserveAlias(
                     ReserveAlias(
@@ -130,6 +132,7 @@ extension Call {
 extension Call {
     /// Charges a new room and its invitations to the user's daily limits.
     func countRoom(inviting count: Int) throws(MatrixError) {
+        guard !isExemptFromLimits else { return }
         try countInvitations(count)
         let now = MonotonicTime.now
         guard gateway.limiter.take(.roomsPerDay, user, now: now) == nil else {
@@ -138,7 +141,7 @@ extension Call {
     }
 
     func countInvitations(_ count: Int) throws(MatrixError) {
-        guard count > 0 else { return }
+        guard count > 0, !isExemptFromLimits else { return }
         try observeInvitations(count)
         let now = MonotonicTime.now
         let cost = Double(count)

@@ -20,6 +20,10 @@ extension Endpoint {
             let body = try call.body()
             let device = try body.newDevice()
             let type = try body.requiredText("type")
+            if type == "m.login.application_service" {
+                return try await call.logInForAppService(body, device)
+            }
+            try call.refuseAppService()
             let (user, tokens) =
                 switch type {
                 case "m.login.password":

@@ -21,6 +21,9 @@ extension Endpoint {
                 "identity_providers": .array(providers),
             ])
         }
+        if call.gateway.integrations.all.contains(where: { $0.appService != nil }) {
+            flows.append(["type": "m.login.application_service"])
+        }
         return Reply(["flows": .array(flows)])
     }
 }

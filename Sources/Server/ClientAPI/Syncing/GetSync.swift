@@ -51,9 +51,14 @@ extension Call {
             case .success where !gateway.admits(address, as: gateway.role(of: user), at: .client):
                 responder.respond(gateway.response(to: .addressNotAllowed))
             // The waiter learns of a logout only when this node applies it.
-            case .success(let body) where gateway.tokenFreshness.mayLackRevocation(partition):
+            // It never learns that an application service was paused or removed.
+            case .success(let body)
+            where authenticated?.mac.service != nil
+                || gateway.tokenFreshness.mayLackRevocation(partition):
                 gateway.run(template, responder) {
-                    if let authenticated {
+                    if let service = authenticated?.appService {
+                        try await gateway.activeAppService(service.id)
+                    } else if let authenticated {
                         _ = try await gateway.confirmedSession(authenticated.mac)
                     }
                     return HTTPResponse(json: body)
@@ -69,7 +74,9 @@ extension Call {
     /// Checks the session again after the long poll is registered. This detects a token that was
     /// revoked before the registration; the waiter detects later revocations.
     private func confirmSession(of ticket: SyncTicket, in syncs: SyncWaiter) {
-        guard let authenticated, !gateway.isCached(authenticated.mac) else { return }
+        guard let authenticated, appService == nil, !gateway.isCached(authenticated.mac) else {
+            return
+        }
         let gateway = gateway
         gateway.run(request.template) {
             let now = try await gateway.current(authenticated.mac, of: authenticated.session)

@@ -30,9 +30,9 @@ extension ConsoleAction {
         let name = try c.required("name")
         return ActionForm(
             summary: c.t(
-                "“\(name)” will work again. An outgoing webhook or an assistant also receives the messages that were sent during the pause.",
-                "„\(name)“ wird wieder aktiv. Ein ausgehender Webhook oder ein Assistent erhält auch die Nachrichten, die während der Pause gesendet wurden.",
-                "“\(name)”将重新运行。传出 Webhook 或助手还会收到暂停期间发送的消息。"
+                "“\(name)” will work again. It also receives the messages that were sent during the pause.",
+                "„\(name)“ wird wieder aktiv. Die Integration erhält auch die Nachrichten, die während der Pause gesendet wurden.",
+                "“\(name)”将重新运行。该集成还会收到暂停期间发送的消息。"
             )
         )
     } perform: { c in
@@ -78,14 +78,35 @@ extension ConsoleAction {
     ) { c in
         ActionForm(
             summary: c.t(
-                "Every assistant will stop on all nodes, and running requests to models will be cancelled. Webhooks keep working.",
-                "Alle Assistenten werden auf allen Knoten gestoppt und laufende Anfragen an Modelle abgebrochen. Webhooks funktionieren weiter.",
-                "所有节点上的助手都将停止，正在进行的模型请求将被取消。Webhook 不受影响。"
+                "Every assistant and connected agent will stop on all nodes, and running requests to models will be cancelled. Bridges and webhooks keep working.",
+                "Alle Assistenten und verbundenen Agenten werden auf allen Knoten gestoppt und laufende Anfragen an Modelle abgebrochen. Bridges und Webhooks funktionieren weiter.",
+                "所有节点上的助手和已连接的智能体都将停止，正在进行的模型请求将被取消。桥接和 Webhook 不受影响。"
             )
         )
     } perform: { c in
         try c.run(\.agentStop, AgentsRequest(all: true))
         return .done(c.agentsAreStopped)
+    }
+
+    static let revokeAgent = ConsoleAction(
+        "integrations/revoke-agent",
+        Text("Revoke agent access", "Agentenzugriff widerrufen", "撤销智能体访问权限"),
+        command: \.agentRevoke,
+        isDestructive: true
+    ) { c in
+        let user = try c.required("user")
+        return ActionForm(
+            summary: c.t(
+                "This agent will lose its access to the rooms of \(user). The user can connect it again.",
+                "Dieser Agent verliert den Zugriff auf die Räume von \(user). Der Benutzer kann ihn erneut verbinden.",
+                "该智能体将无法再访问 \(user) 的房间。用户可以重新连接。"
+            )
+        )
+    } perform: { c in
+        try c.run(\.agentRevoke, AgentRevokeRequest(user: c.required("user"), id: c.required("id")))
+        return .done(
+            c.t("The access has been revoked.", "Der Zugriff wurde widerrufen.", "访问权限已撤销。")
+        )
     }
 
     static let resumeAgents = ConsoleAction(
@@ -95,9 +116,9 @@ extension ConsoleAction {
     ) { c in
         ActionForm(
             summary: c.t(
-                "Every assistant that is not paused will answer again.",
-                "Alle Assistenten, die nicht pausiert sind, antworten wieder.",
-                "所有未暂停的助手将重新开始回复。"
+                "Every connected agent, and every assistant that is not paused, will work again.",
+                "Alle verbundenen Agenten und alle nicht pausierten Assistenten arbeiten wieder.",
+                "所有已连接的智能体和未暂停的助手将恢复运行。"
             )
         )
     } perform: { c in

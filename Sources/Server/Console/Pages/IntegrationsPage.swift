@@ -2,7 +2,7 @@ import AdminDefinitions
 import WebUI
 
 extension ConsolePage {
-    /// The webhooks and assistants with their rights, owner, health and backlog.
+    /// The integrations with their rights, owner, health and backlog.
     static let integrations = ConsolePage(
         "integrations",
         Text("Integrations", "Integrationen", "集成"),
@@ -20,19 +20,20 @@ extension ConsolePage {
             actions: [c.button(list.agentsStopped ? .resumeAgents : .stopAgents)]
         )
         let stop: HTML = list.agentsStopped ? c.notice(.warning, c.agentsAreStopped) : ""
-        guard !list.integrations.isEmpty else { return "\(header)\(stop)\(c.firstIntegration)" }
-        let page = c.page(of: list.integrations)
-        let cards = HTML(joining: page.items.map { c.card(of: $0) })
-        return "\(header)\(stop)\(cards)\(c.englishOnlyHint)\(page.pager)"
+        let cards: HTML =
+            list.integrations.isEmpty
+            ? c.firstIntegration
+            : HTML(joining: list.integrations.map { c.card(of: $0) } + [c.englishOnlyHint])
+        return "\(header)\(stop)\(cards)\(c.card(of: list.grants))"
     }
 }
 
 extension ConsoleContext {
     var agentsAreStopped: String {
         t(
-            "All agents are stopped. No assistant answers until an administrator resumes the agents.",
-            "Alle Agenten sind gestoppt. Kein Assistent antwortet, bis ein Administrator die Agenten fortsetzt.",
-            "所有智能体均已停止。在管理员恢复之前，助手不会回复。"
+            "All agents are stopped. No assistant or connected agent works until an administrator resumes them.",
+            "Alle Agenten sind gestoppt. Assistenten und verbundene Agenten arbeiten erst wieder, wenn ein Administrator sie fortsetzt.",
+            "所有智能体均已停止。在管理员恢复之前，助手和已连接的智能体均不会运行。"
         )
     }
 
@@ -63,6 +64,14 @@ extension ConsoleContext {
                 )
             ),
             command("warbler assistant add NAME --url URL --model MODEL"),
+            hint(
+                t(
+                    "Connect another chat network through a bridge:",
+                    "Ein anderes Chat-Netzwerk über eine Bridge anbinden:",
+                    "通过桥接连接其他聊天网络："
+                )
+            ),
+            command("warbler appservice add FILE"),
         ]
         return card(
             t("No integrations", "Keine Integrationen", "没有集成"),
@@ -109,10 +118,45 @@ extension ConsoleContext {
         return "<div class=\"long\">\(content)</div>"
     }
 
+    /// Returns the table of the agents that users have connected, or nothing if there are none.
+    fileprivate func card(of grants: [AgentGrantSummary]?) -> HTML {
+        guard let grants else {
+            let text = t(
+                "The connected agents cannot be listed, because a partition is unavailable.",
+                "Die verbundenen Agenten können nicht angezeigt werden, weil eine Partition nicht verfügbar ist.",
+                "由于某个分区不可用，无法列出已连接的智能体。"
+            )
+            return notice(.warning, text)
+        }
+        guard !grants.isEmpty else { return "" }
+        let page = self.page(of: grants)
+        let rows = page.items.map { grant -> [HTML] in
+            [
+                titled("<bdi>\(grant.client)</bdi>"), titled(userLink(grant.user)),
+                list(grant.scopes), "\(number(grant.rooms))", "\(time(grant.expiresAt))",
+                button(.revokeAgent, ["user": grant.user, "id": grant.id], label: revokeLabel),
+            ]
+        }
+        let headings = [
+            t("Agent", "Agent", "智能体"), userLabel, t("Rights", "Rechte", "权限"),
+            t("Rooms", "Räume", "房间数"), expiresLabel, "",
+        ]
+        return card(
+            t("Connected agents", "Verbundene Agenten", "已连接的智能体"),
+            t(
+                "Users have connected these agents through MCP. Their names are not verified.",
+                "Benutzer haben diese Agenten über MCP verbunden. Die Namen werden nicht geprüft.",
+                "用户通过 MCP 连接了这些智能体，其名称未经验证。"
+            ),
+            "\(table(headings, rows))\(page.pager)"
+        )
+    }
+
     private func kind(of integration: IntegrationResponse) -> String {
         switch integration.kind {
         case "incoming-webhook": t("Incoming webhook", "Eingehender Webhook", "传入 Webhook")
         case "outgoing-webhook": t("Outgoing webhook", "Ausgehender Webhook", "传出 Webhook")
+        case "application-service": t("Application service", "Anwendungsdienst", "应用服务")
         case "assistant": t("Assistant", "Assistent", "助手")
         default: integration.kind
         }

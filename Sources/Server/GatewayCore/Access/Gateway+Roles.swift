@@ -22,7 +22,7 @@ extension Gateway {
         let obstacle: RoleHolder.RoleRestriction? =
             if account.isDeactivated {
                 .deactivated
-            } else if !account.locks.isEmpty {
+            } else if !account.locks.isEmpty || account.isBridged {
                 .locked
             } else if account.isSuspended {
                 .suspended

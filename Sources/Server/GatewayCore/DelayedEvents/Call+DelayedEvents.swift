@@ -24,6 +24,10 @@ extension Call {
         as id: CommandID? = nil
     ) async throws -> String {
         guard !session.isSuspended else { throw MatrixError.suspended }
+        // The event would still be sent after an administrator has paused the service.
+        guard authenticated?.mac.service == nil else {
+            throw MatrixError.forbidden("An application service cannot schedule delayed events")
+        }
         // A member event carries evidence, such as the authorising user, that would become stale.
         guard send.draft.type != "m.room.member" else {
             throw MatrixError.invalidParam("A membership change cannot be delayed")

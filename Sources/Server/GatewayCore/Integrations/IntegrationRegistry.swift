@@ -12,8 +12,16 @@ package struct Integration: Sendable {
     package let settings: JSONValue
     /// False if the integration is paused, or is an agent while all agents are stopped.
     package let isActive: Bool
+    /// The parsed settings of an application service, or nil for another kind.
+    package let appService: AppServiceRegistration?
 
-    package init(row: IntegrationRow, settings: JSONValue, isActive: Bool) {
+    package init(
+        row: IntegrationRow,
+        settings: JSONValue,
+        isActive: Bool,
+        appService: AppServiceRegistration? = nil
+    ) {
+        self.appService = appService
         self.row = row
         self.settings = settings
         self.isActive = isActive
@@ -34,6 +42,8 @@ package final class IntegrationRegistry: Sendable {
     private let random: @Sendable (Int) -> [UInt8]
     /// Nil if the integrations must be loaded again.
     private let cached = Mutex<[Integration]?>(nil)
+    /// The compiled registrations. The settings of a service never change.
+    private let registrations = Mutex<[IntegrationID: AppServiceRegistration]>([:])
     private let observers = Mutex<[@Sendable () -> Void]>([])
 
     init(_ node: GatewayNode, _ reading: ReadService) {
@@ -43,6 +53,7 @@ package final class IntegrationRegistry: Sendable {
         reading.whenIntegrationsChange { [weak self] in
             guard let self else { return }
             cached.withLock { $0 = nil }
+            registrations.withLock { $0 = [:] }
             for observer in observers.withLock({ $0 }) { observer() }
         }
     }
@@ -86,11 +97,24 @@ package final class IntegrationRegistry: Sendable {
             row.encryptedSettings.dropFirst(Cipher.nonceCount)
         )
         let isStopped = try row.kind.isAgent && view.areAgentsStopped()
+        let settings = try JSONValue(parsing: plaintext)
         return Integration(
             row: row,
-            settings: try JSONValue(parsing: plaintext),
-            isActive: !row.isPaused && !isStopped
+            settings: settings,
+            isActive: !row.isPaused && !isStopped,
+            appService: try registration(of: row, settings)
         )
+    }
+
+    private func registration(
+        of row: IntegrationRow,
+        _ settings: JSONValue
+    ) throws -> AppServiceRegistration? {
+        guard row.kind == .applicationService else { return nil }
+        if let known = registrations.withLock({ $0[row.id] }) { return known }
+        let registration = try AppServiceRegistration(stored: settings)
+        registrations.withLock { $0[row.id] = registration }
+        return registration
     }
 
     /// Encrypts settings for `IntegrationRow.encryptedSettings`.

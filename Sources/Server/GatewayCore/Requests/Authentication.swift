@@ -1,6 +1,6 @@
 package import Encryption
 import HTTPService
-import Homeserver
+package import Homeserver
 package import Identity
 import Keyspace
 package import MatrixModel
@@ -17,6 +17,8 @@ package struct TokenMAC: Sendable {
     package let partition: PartitionID
     /// The lease of an expiring token, or nil for a token that is not refreshed.
     var lease: Lease?
+    /// The application service that owns the token or performed the login.
+    package var service: IntegrationID?
 
     struct Lease: Sendable {
         /// The refresh generation that issued the token.
@@ -61,6 +63,7 @@ extension Gateway {
                 lease: .init(refreshGeneration: token.generation, endsAt: token.expiresAt)
             )
         }
+        if let mac = mac(ofAppServiceLogin: token) { return mac }
         guard let partition = AccessToken.partition(of: token), storesAccounts(partition) else {
             throw .unknownToken()
         }
@@ -83,6 +86,7 @@ extension Gateway {
 
     /// Returns a token's session, after this node is current enough to know of any revocation.
     package func confirmedSession(_ mac: TokenMAC) async throws -> Session {
+        if let service = mac.service { try await activeAppService(service) }
         let isConfirmed = await withCheckedContinuation { continuation in
             tokenFreshness.confirm(mac.partition) { continuation.resume(returning: $0) }
         }

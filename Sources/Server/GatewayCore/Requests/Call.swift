@@ -21,6 +21,8 @@ package struct Call: Sendable {
     package struct Authenticated: Sendable {
         package let session: Session
         package let mac: TokenMAC
+        /// The application service, if the token is its `as_token`.
+        package var appService: Integration?
     }
 
     package var settings: GatewaySettings { gateway.settings }

@@ -33,6 +33,7 @@ extension Gateway {
         in partition: PartitionID
     ) async throws(MatrixError) -> CommandResult {
         try command.action.checkSize()
+        try checkNotReserved(accountOf: command.action)
         let command = try await audited(command, in: partition)
         let confined = command.action.isConfinedToPartition ? partition : nil
         return try await submitWithRetries(confinedTo: confined) { [node] in
@@ -166,6 +167,7 @@ extension Gateway {
 extension Call {
     /// Charges the bytes that a command adds to the log against the user's daily limit.
     fileprivate func countBytes(of action: Command.Action) throws(MatrixError) {
+        guard !isExemptFromLimits else { return }
         try gateway.limit(
             .bytesPerDay,
             action.principal(of: user),

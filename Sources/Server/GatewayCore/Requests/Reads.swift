@@ -76,7 +76,7 @@ extension Call {
             guard let alias = RoomAlias(text) else {
                 throw MatrixError.invalidParam("Invalid room alias")
             }
-            guard let roomID = try await latest(alias).alias(alias)?.roomID else {
+            guard let roomID = try await roomID(of: alias) else {
                 throw MatrixError.notFound("Room alias not found")
             }
             return roomID

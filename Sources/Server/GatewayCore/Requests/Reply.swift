@@ -1,8 +1,9 @@
 package import MatrixModel
 
-/// The JSON body of a successful (status 200) response from an endpoint.
+/// The JSON body of a successful response from an endpoint.
 package struct Reply: Sendable {
     package let body: [UInt8]
+    package var status = 200
 
     package init(_ body: [UInt8]) { self.body = body }
 

@@ -14,8 +14,10 @@ package struct OAuthClient: Sendable, Hashable {
 
     /// Parses and validates a registration request.
     ///
+    /// - Parameter allowsAgents: Whether a client that has only loopback redirect URIs may omit
+    ///   `client_uri`, as MCP clients do.
     /// - SeeAlso: <https://spec.matrix.org/v1.19/client-server-api/#client-metadata>
-    package init(registering metadata: JSONView) throws(OAuthError) {
+    package init(registering metadata: JSONView, allowsAgents: Bool = false) throws(OAuthError) {
         func invalidMetadata(_ message: String) -> OAuthError {
             OAuthError(.invalidClientMetadata, message)
         }
@@ -33,8 +35,15 @@ package struct OAuthClient: Sendable, Hashable {
         } catch {
             throw invalidMetadata(error.message)
         }
-        guard let website = website.flatMap({ RedirectAddress($0) }), case .site = website.target
-        else { throw invalidMetadata("client_uri must be an HTTPS URL") }
+        let isLocalAgent =
+            allowsAgents && website == nil
+            && (addresses ?? []).allSatisfy { RedirectAddress($0)?.target == .loopback }
+        var host = ""
+        if !isLocalAgent {
+            guard let site = website.flatMap({ RedirectAddress($0) }), case .site = site.target
+            else { throw invalidMetadata("client_uri must be an HTTPS URL") }
+            host = site.host
+        }
         guard ["web", "native"].contains(type ?? "web") else {
             throw invalidMetadata("application_type must be web or native")
         }
@@ -55,7 +64,7 @@ package struct OAuthClient: Sendable, Hashable {
         var redirects: [RedirectAddress] = []
         for address in addresses {
             guard let redirect = RedirectAddress(address),
-                redirect.belongs(to: website.host, isNative: type == "native")
+                redirect.belongs(to: host, isNative: type == "native" || isLocalAgent)
             else {
                 throw OAuthError(
                     .invalidRedirectURI,

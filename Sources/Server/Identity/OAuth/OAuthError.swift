@@ -16,6 +16,7 @@ package struct OAuthError: Error, Hashable, Sendable {
         case invalidRedirectURI = "invalid_redirect_uri"
         case invalidRequest = "invalid_request"
         case invalidScope = "invalid_scope"
+        case invalidTarget = "invalid_target"
         case unsupportedGrantType = "unsupported_grant_type"
         case unsupportedResponseType = "unsupported_response_type"
     }

@@ -2,14 +2,17 @@ package import MatrixModel
 import Primitives
 
 /// The scope that a client requests: the whole Client-Server API, as one device whose ID the client
-/// chooses.
+/// chooses, or the MCP endpoint.
 ///
 /// - SeeAlso: <https://spec.matrix.org/v1.19/client-server-api/#scope>
 package struct OAuthScope: Sendable, Hashable {
     /// Clients that predate Matrix v1.15 use the second, unstable prefix.
     private static let prefixes = ["urn:matrix:client:", "urn:matrix:org.matrix.msc2967.client:"]
 
-    package let device: DeviceID
+    private static let agentTokens: [Substring] = ["chat:read", "chat:propose", "chat:write"]
+
+    /// The client's device, or nil for an AI agent, which can use only the MCP endpoint.
+    package let device: DeviceID?
     /// The granted scope, spelt as in the request.
     package let text: String
     /// Whether the client requested an ID token.
@@ -30,6 +33,13 @@ package struct OAuthScope: Sendable, Hashable {
                 continue
             }
             granted.append(String(word))
+        }
+        let agentWords = Self.agentTokens.filter(text.split(separator: " ").contains)
+        if devices.isEmpty, !agentWords.isEmpty {
+            device = nil
+            self.text = agentWords.joined(separator: " ")
+            includesOpenID = false
+            return
         }
         guard hasAPI, let name = devices.first, devices.count == 1,
             let device = DeviceID(name.raw), device.utf8.allSatisfy(Self.isScopeByte)

@@ -26,9 +26,11 @@ package struct PageLogin: Sendable, Hashable {
     }
 
     /// The section of My account that the user requested.
-    package enum Account: UInt8, Sendable, Hashable {
-        case everything = 0
-        case crossSigningReset = 1
+    package enum Account: Sendable, Hashable {
+        case everything
+        case crossSigningReset
+        /// The approval page for a message that an agent has proposed.
+        case proposal(id: String)
     }
 
     /// The user-interactive authentication request that the user is asked to confirm.
@@ -142,9 +144,12 @@ extension PageLogin.Purpose {
         case .legacyClient(let address):
             writer.u8(2)
             writer.string(address.text)
+        case .account(.proposal(let id)):
+            writer.u8(16)
+            writer.string(id)
         case .account(let section):
             writer.u8(3)
-            writer.u8(section.rawValue)
+            writer.u8(section == .crossSigningReset ? 1 : 0)
         case .confirmation(let confirmation):
             writer.u8(4)
             writer.string(confirmation.userID)
@@ -166,7 +171,8 @@ extension PageLogin.Purpose {
                 throw DecodeError.invalid("invalid redirect URI")
             }
             self = .legacyClient(address)
-        case 3: self = .account(PageLogin.Account(rawValue: try reader.u8()) ?? .everything)
+        case 3: self = .account(try reader.u8() == 1 ? .crossSigningReset : .everything)
+        case 16: self = .account(.proposal(id: try reader.string()))
         case 4:
             self = .confirmation(
                 .init(

@@ -1,5 +1,6 @@
 package import GatewayCore
 package import Homeserver
+import Identity
 import Keyspace
 package import MatrixModel
 package import Primitives
@@ -11,7 +12,8 @@ extension Gateway {
         IntegrationID(random: node.random(IntegrationID.randomCount))
     }
 
-    /// Adds an integration and creates its bot account, whose localpart is `name`.
+    /// Adds an integration and creates its bot account, whose localpart is `name` or the sender of
+    /// an application service.
     ///
     /// An existing account is never used, because the integration would gain access to its rooms.
     @discardableResult
@@ -22,14 +24,18 @@ extension Gateway {
         displayName: String?,
         owner: ByteString,
         tokenMAC: [UInt8],
-        settings integrationSettings: JSONValue
+        settings integrationSettings: JSONValue,
+        appService: AppServiceRegistration? = nil
     ) async throws -> Integration {
         // All checks precede the creation of the account, because a user ID cannot be used again.
         let view = try await reading.latestIntegrations()
         try requireIntegrations()
         if let error = SetIntegration.rejection(ofAdding: name, to: try view.rows()) { throw error }
-        guard let bot = UserID(new: name, on: ServerName(trusted: settings.serverName)) else {
-            throw MatrixError.invalidParam("\(name) is not a valid user name. Choose another name.")
+        let localpart = appService?.senderLocalpart ?? name
+        guard let bot = UserID(new: localpart, on: ServerName(trusted: settings.serverName)) else {
+            throw MatrixError.invalidParam(
+                "\(localpart) is not a valid user name. Choose another name."
+            )
         }
         guard displayName?.utf8.count ?? 0 <= settings.limits.displayNameBytes else {
             throw MatrixError.invalidParam(
@@ -48,8 +54,12 @@ extension Gateway {
             start: view.logEnds
         )
         do {
-            let creation = CreateBotAccount(userID: bot, displayName: displayName)
-            try await performAsSeparateAction(.createBotAccount(creation), for: bot)
+            try checkNotReserved(bot)
+            let creation: Command.Action =
+                appService == nil
+                ? .createBotAccount(CreateBotAccount(userID: bot, displayName: displayName))
+                : .createBridgedAccount(CreateBridgedAccount(userID: bot))
+            try await performAsSeparateAction(creation, for: bot)
         } catch let error as MatrixError where error.code == .userInUse {
             throw MatrixError(
                 .userInUse,
@@ -59,7 +69,44 @@ extension Gateway {
         }
         _ = try await perform(.setIntegration(SetIntegration(IntegrationSet(row))), in: .control)
         let isStopped = try kind.isAgent && view.areAgentsStopped()
-        return Integration(row: row, settings: integrationSettings, isActive: !isStopped)
+        return Integration(
+            row: row,
+            settings: integrationSettings,
+            isActive: !isStopped,
+            appService: appService
+        )
+    }
+
+    /// Adds an application service and creates the account of its sender.
+    @discardableResult
+    package func addAppService(
+        _ registration: AppServiceRegistration,
+        name: String,
+        owner: ByteString
+    ) async throws -> Integration {
+        guard (try? mac(of: registration.asToken)) == nil else {
+            throw MatrixError.invalidParam(
+                "The as_token has the form of an access token. Generate a random token."
+            )
+        }
+        let tokenMAC = AccessToken.mac(registration.asToken, key: node.tokenKey)
+        for other in try await latestIntegrations()
+        where other.appService?.id == registration.id || other.row.tokenMAC == tokenMAC {
+            throw MatrixError.invalidParam(
+                "The application service \(other.row.name) has the same id or as_token. Remove "
+                    + "that service, or change the registration file."
+            )
+        }
+        return try await addIntegration(
+            .applicationService,
+            id: newIntegrationID(),
+            name: name,
+            displayName: nil,
+            owner: owner,
+            tokenMAC: tokenMAC,
+            settings: registration.json,
+            appService: registration
+        )
     }
 
     /// Removes an integration and deactivates its bot account. The deactivation makes the bot leave

@@ -120,7 +120,8 @@ extension Gateway {
 extension ReadView {
     /// Returns a bot account, unless an administrator has deactivated, locked or suspended it.
     func enabledBot(_ userID: UserID) throws -> AccountView {
-        guard let bot = try account(userID), !bot.isDeactivated, bot.locks == .integration,
+        guard let bot = try account(userID), !bot.isDeactivated,
+            bot.locks.isSubset(of: .integration),
             !bot.isSuspended
         else { throw MatrixError.integrationInactive }
         return bot

@@ -61,7 +61,8 @@ package final class DeliveryService: Sendable {
         )
         self.subscribers = subscribers
         self.leads = leads
-        feed.observeAll { [weak self] in self?.receive($0) }
+        feed.observeAll { [weak self] changes in self?.wakeWorkers { $0.receive(changes) } }
+        feed.observeTyping { [weak self] room in self?.wakeWorkers { $0.receiveTyping(in: room) } }
         accounts.gateway.integrations.observe { [weak self] in
             self?.queue.async { [weak self] in self?.reconcile() }
         }
@@ -77,10 +78,10 @@ package final class DeliveryService: Sendable {
         _ = running.wait(timeout: .now() + .seconds(Self.stopSeconds))
     }
 
-    private func receive(_ changes: [Change]) {
+    private func wakeWorkers(where hasWork: (DeliveryWatch) -> Bool) {
         guard hasWorkers.load(ordering: .sequentiallyConsistent) else { return }
         for worker in state.withLock({ $0.workers }).values
-        where worker.signals.watch.receive(changes) {
+        where hasWork(worker.signals.watch) {
             worker.signals.wake()
         }
     }
@@ -89,7 +90,7 @@ package final class DeliveryService: Sendable {
     private func reconcile() {
         let gateway = context.accounts.gateway
         let active = gateway.integrations.all.filter {
-            $0.isActive && subscribers[$0.row.kind] != nil
+            $0.isActive && $0.receivesEvents && subscribers[$0.row.kind] != nil
         }
         let canDeliver = !active.isEmpty && gateway.node.lag(.control) < Self.contactMilliseconds
         let led = Set(canDeliver ? leads() : [])
@@ -118,7 +119,8 @@ package final class DeliveryService: Sendable {
     private func start(_ integration: Integration) -> Worker? {
         guard let subscriber = subscribers[integration.row.kind] else { return nil }
         let (gateway, bot) = (context.accounts.gateway, integration.row.account)
-        let signals = DeliveryWorker.Signals(DeliveryWatch(bot: bot, gateway.reading))
+        let watch = DeliveryWatch(bot: bot, namespaces: integration.namespaces, gateway.reading)
+        let signals = DeliveryWorker.Signals(watch)
         running.enter()
         // The fair queue keeps a long catch-up from delaying requests and other integrations.
         let task = Task(executorPreference: gateway.userExecutor(for: bot)) { [context, running] in

@@ -163,10 +163,21 @@ struct DeliveryWorker {
             if batch.examinedCount > 0 { retries = 0 }
             if batch.isBlocked {
                 try await awaitKeys(&retries)
-            } else if progress.scan.hasWork {
+                continue
+            }
+            guard try await deliverEphemeralEvents() else { return false }
+            if progress.scan.hasWork || progress.scan.hasEphemeralWork {
                 await Task.yield()
             } else {
+                // A timer detects the timeout of a typing notification.
+                let cancelTimer =
+                    progress.scan.awaitsTypingTimeout
+                    ? gateway.timers.schedule(afterMilliseconds: 1_000) { [signals] in
+                        signals.wake()
+                    }
+                    : nil
                 await signals.wait()
+                cancelTimer?()
             }
         }
     }
@@ -217,7 +228,12 @@ struct DeliveryWorker {
             integration = confirmed
             let events = try await renderPending(isCurrent: isCurrent && failures == 0)
             if events.isEmpty { return true }
-            guard let failure = try await attempt(events) else { return true }
+            let transaction = Transaction(
+                id: progress.cursor.transactionID.raw,
+                events: events,
+                ephemeral: try progress.scan.takeEphemeralEvents(in: gateway.reading.localView())
+            )
+            guard let failure = try await attempt(transaction) else { return true }
             try await record(failure)
             failures += 1
             if failures >= Self.attemptsBeforePause, try await pauseIfDue() { return false }
@@ -227,14 +243,29 @@ struct DeliveryWorker {
         }
     }
 
-    /// Delivers the pending transaction once. Returns nil if it was acknowledged.
-    private func attempt(_ events: [DeliveredEvent]) async throws -> DeliveryFailure? {
+    /// Sends typing notifications and receipts in a transaction that is not stored or repeated.
+    ///
+    /// - Returns: False if the integration is no longer active.
+    private mutating func deliverEphemeralEvents() async throws -> Bool {
+        let ephemeral = try progress.scan.takeEphemeralEvents(in: gateway.reading.localView())
+        guard !ephemeral.isEmpty else { return true }
+        guard try await gateway.confirmedIntegration(integration.id)?.isActive == true else {
+            return false
+        }
+        let id = "ephemeral-" + hexadecimal(gateway.node.random(12))
+        if try await attempt(Transaction(id: id, events: [], ephemeral: ephemeral)) != nil {
+            try await Task.sleep(for: .milliseconds(Self.firstPauseMilliseconds))
+        }
+        return true
+    }
+
+    /// Delivers a transaction once. Returns nil if it was acknowledged.
+    private func attempt(_ transaction: Transaction) async throws -> DeliveryFailure? {
         try Task.checkCancellation()
         context.attempts.add()
         do {
             // This node leads the bot's partition, so the read needs no barrier.
             _ = try gateway.reading.localView().enabledBot(integration.row.account)
-            let transaction = Transaction(id: progress.cursor.transactionID.raw, events: events)
             try await subscriber.deliver(transaction, for: integration)
         } catch {
             try Task.checkCancellation()

@@ -6,7 +6,11 @@ package import Queries
 extension Gateway {
     /// Returns the health and backlog of an integration. Any node can answer.
     package func deliveryStatus(of integration: Integration) async throws -> DeliveryStatus {
-        guard integration.row.kind != .incomingWebhook else { return DeliveryStatus() }
-        return try await reading.deliveryStatus(of: integration.row, isActive: integration.isActive)
+        guard integration.receivesEvents else { return DeliveryStatus() }
+        return try await reading.deliveryStatus(
+            of: integration.row,
+            namespaces: integration.namespaces,
+            isActive: integration.isActive
+        )
     }
 }

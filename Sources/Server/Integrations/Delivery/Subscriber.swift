@@ -10,7 +10,8 @@ package protocol Subscriber: Sendable {
     var pausesAfterMilliseconds: UInt64? { get }
 
     /// Returns whether to deliver an event. The candidates are the events of rooms that the bot had
-    /// joined at the time of the event, and the bot's own member events.
+    /// joined at the time of the event, and the bot's own member events. For an application
+    /// service, they are the events in its namespaces.
     func wants(_ event: DeliveredEvent, for integration: Integration) -> Bool
 
     /// Delivers a transaction. After an error, the transaction is repeated with backoff.
@@ -24,10 +25,14 @@ package protocol Subscriber: Sendable {
 package struct Transaction: Sendable {
     /// An ID that no other transaction of the integration has, even after a restore.
     package let id: String
-    /// At least one event. The events of each room are in timeline order.
+    /// The events, which are in timeline order within each room.
     package let events: [DeliveredEvent]
+    /// Typing notifications and receipts for an application service, as JSON objects. They are not
+    /// repeated after a failure.
+    package let ephemeral: [[UInt8]]
 
-    package init(id: String, events: [DeliveredEvent]) {
+    package init(id: String, events: [DeliveredEvent], ephemeral: [[UInt8]] = []) {
+        self.ephemeral = ephemeral
         self.id = id
         self.events = events
     }

@@ -14,6 +14,7 @@ extension AuditEvent {
     /// The arguments that are recorded completely, and the maximum length of each.
     private static let listByteLimits = [
         "networks": 1 << 20, "addresses": argumentByteLimit, "loss_ids": argumentByteLimit,
+        "reach": 1 << 20,
     ]
     /// The arguments that contain personal data, which is stored encrypted.
     private static let personalArguments = ["subject", "address", "networks"]

@@ -36,6 +36,8 @@ package struct AccountView: Sendable {
     package var isServerNoticesUser: Bool { userID.isServerNoticesUser }
     /// Whether this is the bot of an integration. Such an account is permanently locked.
     package var isIntegration: Bool { locks.contains(.integration) }
+    /// Whether an application service created this account. No person can log in to it.
+    package var isBridged: Bool { row.isBridged }
 
     package var locks: AccountLocks { row.locks }
     package var isSuspended: Bool { row.isSuspended }
@@ -64,6 +66,27 @@ package struct AccountView: Sendable {
         return try view.mappingErrors {
             try bytes.map { try Factors(versioned: $0[...]) } ?? Factors()
         }
+    }
+
+    /// Returns the grants of AI agents that have not ended, with their decrypted content.
+    package func agentGrants(
+        at now: WallTime,
+        timeline: UInt64
+    ) throws -> [(grant: AgentGrantsRow.Grant, content: [UInt8])] {
+        try view.home(of: userID).agentGrants(of: userID).filter {
+            $0.validity.holds(at: now, passwordVersion: passwordVersion, timeline: timeline)
+        }.compactMap { grant in
+            try view.decryptor.decrypt(grant.ciphertext, for: .agentGrant(userID, grant.id))
+                .map { (grant, $0) }
+        }
+    }
+
+    /// Returns the proposal with a hexadecimal ID and its decrypted content. It may have expired.
+    package func proposal(_ id: String) throws -> (row: ProposalRow, content: [UInt8])? {
+        let rows = try view.home(of: userID).proposalSlots(of: userID).compactMap(\.row)
+        guard let row = rows.first(where: { hexadecimal($0.id) == id }) else { return nil }
+        return try view.decryptor.decrypt(row.ciphertext, for: .proposal(userID, row.id))
+            .map { (row, $0) }
     }
 
     /// Returns the single-use credentials that were spent, which may include expired ones.

@@ -37,6 +37,22 @@ extension ReadView {
         }
     }
 
+    /// Searches the user directory for members of the given rooms, best match first.
+    package func members(
+        named term: String,
+        of rooms: [RoomID]
+    ) throws(MatrixError) -> [(userID: UserID, displayName: String?)] {
+        try mappingErrors {
+            let members = Set(try rooms.flatMap { try room($0)?.currentMembers() ?? [] })
+            let query = SearchQuery(term)
+            return try service.caches.users.users(service).values
+                .filter { members.contains($0.userID) }
+                .compactMap { entry in entry.rank(of: query).map { (rank: $0, entry: entry) } }
+                .sorted { ($0.rank, $0.entry.userID) < ($1.rank, $1.entry.userID) }
+                .prefix(Self.resultsMax).map { ($0.entry.userID, $0.entry.profile.displayName) }
+        }
+    }
+
     /// Serves `GET /mutual_rooms`: the rooms that both users have joined.
     package func mutualRooms(
         with userID: UserID,

@@ -69,6 +69,10 @@ extension RoomRows {
         {
             extras.redactedBecause = redaction
         }
+        // Bridges need the previous membership to distinguish a join from a profile change.
+        if event.type == "m.room.member", let stateKey = event.stateKey {
+            extras.replaced = try state(event.type, stateKey, before: position)
+        }
         var writer = JSONWriter()
         extras.writeState(into: &writer, roomID: roomID, now: now)
         return DeliveredEvent(

@@ -34,9 +34,9 @@ package struct DeliveryBatch: Sendable {
     }
 }
 
-/// An iterator over the events that a bot account may receive.
+/// An iterator over the events that an integration may receive.
 ///
-/// No table lists the events of a partition in order, so the scan merges the timelines of the bot's
+/// No table lists the events of a partition in order, so the scan merges the timelines of the
 /// rooms with a min-heap. One position per partition then describes its progress.
 package struct DeliveryScan: Sendable {
     /// The maximum number of heap operations in one step. An event takes two.
@@ -67,14 +67,21 @@ package struct DeliveryScan: Sendable {
     private var ends: [PartitionID: StreamPosition]
     private let map: PartitionMap
     private var turns = 0
+    /// The filter of an application service. Other integrations receive the rooms of their bot.
+    private var filter: NamespaceFilter?
+    private var ephemeral = EphemeralQueue()
+    /// The number of events that the filter has rejected.
+    private var rejectedCount = 0
 
     init(
         _ integration: IntegrationRow,
         _ cursor: DeliveryCursor,
+        namespaces: DeliveryNamespaces?,
         rooms: some Sequence<RoomID>,
         upTo view: ReadView
     ) {
         bot = integration.account
+        filter = namespaces.map { NamespaceFilter($0) }
         map = view.store.map
         starts = integration.positions(at: cursor)
         ends = Dictionary(uniqueKeysWithValues: view.served.map { ($0, .after(view.applied($0))) })
@@ -105,7 +112,24 @@ package struct DeliveryScan: Sendable {
         let updates = watch.take()
         ends.merge(updates.ends, uniquingKeysWith: max)
         for (room, position) in updates.rooms { enqueue(room, at: position) }
+        ephemeral.typingRooms.formUnion(updates.typingRooms)
+        ephemeral.receipts.merge(updates.receipts, uniquingKeysWith: min)
         return !updates.isIncomplete
+    }
+
+    /// Whether `takeEphemeralEvents` has further rooms to read.
+    package var hasEphemeralWork: Bool { !ephemeral.isEmpty }
+
+    /// Whether a typing notification was sent whose timeout `takeEphemeralEvents` must detect.
+    package var awaitsTypingTimeout: Bool { !ephemeral.typists.isEmpty }
+
+    /// Returns the typing notifications and receipts since the previous call, as JSON objects.
+    package mutating func takeEphemeralEvents(in view: ReadView) throws -> [[UInt8]] {
+        guard let filter else { return [] }
+        return try ephemeral.take(in: view, filter.namespaces) { [queues] rows in
+            let isBehind = queues[rows.reader.partition]?.queued.contains(rows.roomID) == true
+            return try filter.covers(rows, at: .end, isExamined: !isBehind, view)
+        }
     }
 
     private mutating func enqueue(_ room: RoomID, at position: StreamPosition) {
@@ -131,6 +155,7 @@ package struct DeliveryScan: Sendable {
         wants: (DeliveredEvent) -> Bool
     ) throws -> DeliveryBatch {
         var batch = DeliveryBatch()
+        rejectedCount = 0
         let hasExpired = try advance(in: view, work: Self.stepWork) { [bot] rows, position in
             guard batch.events.count < limit else { return false }
             let event = batch.read(
@@ -146,6 +171,7 @@ package struct DeliveryScan: Sendable {
             return true
         }
         if hasExpired { batch.hasGap = true }
+        batch.examinedCount += rejectedCount
         return batch
     }
 
@@ -168,9 +194,13 @@ package struct DeliveryScan: Sendable {
             while workLeft > 0, let bound = queue.heap.first, bound.position < end {
                 workLeft -= 1
                 let rows = try view.rows(of: bound.roomID)
-                var next = try rows.flatMap { try find(bound.position, in: $0, &hasExpired) }
+                var next = try rows.flatMap { try find(bound.position, in: $0, view, &hasExpired) }
                 if let rows, next == bound.position {
-                    isStopped = try !consume(rows, bound.position)
+                    if try filter?.selects(bound.position, in: rows, view) == false {
+                        rejectedCount += 1
+                    } else {
+                        isStopped = try !consume(rows, bound.position)
+                    }
                     if isStopped { break }
                     next = bound.position.next
                     queue.position = bound.position.next
@@ -189,16 +219,19 @@ package struct DeliveryScan: Sendable {
         return hasExpired
     }
 
-    /// Returns the position of a room's first event for the bot at or after `start`.
+    /// Returns the position of a room's first candidate event at or after `start`.
     private func find(
         _ start: StreamPosition,
         in rows: RoomRows,
+        _ view: ReadView,
         _ hasExpired: inout Bool
     ) throws -> StreamPosition? {
-        let isJoined = try rows.isJoined(bot, at: start)
+        // An application service examines every event, as a member would.
+        let isJoined = try filter != nil || rows.isJoined(bot, at: start)
         let next = try rows.nextDeliverable(to: bot, from: start, isJoined: isJoined)
         if isJoined, next != start, let head = try rows.reader.head(rows.room),
-            head.expiredEnd > start, head.lastExpiry >= start.index
+            head.expiredEnd > start, head.lastExpiry >= start.index,
+            try filter?.covers(rows, at: start, isExamined: false, view) != false
         {
             hasExpired = true
         }

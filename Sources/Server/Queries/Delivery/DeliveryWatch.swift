@@ -4,8 +4,8 @@ package import MatrixModel
 import Primitives
 import Synchronization
 
-/// A collector of the change feed's reports about the rooms of one bot account. It stores one
-/// position per room, however many events arrive while the integration is down.
+/// A collector of the change feed's reports for one integration. It stores one position per
+/// room, however many events arrive while the integration is down.
 package final class DeliveryWatch: Sendable {
     /// The changes since the previous call of `take`.
     struct Updates {
@@ -15,6 +15,9 @@ package final class DeliveryWatch: Sendable {
         var ends: [PartitionID: StreamPosition] = [:]
         /// Whether the feed has skipped changes, so that the scan must start again.
         var isIncomplete = false
+        var typingRooms: Set<RoomID> = []
+        /// The index of the first new receipt in each room.
+        var receipts: [RoomID: LogIndex] = [:]
     }
 
     private struct State {
@@ -26,10 +29,14 @@ package final class DeliveryWatch: Sendable {
     }
 
     private let bot: UserID
+    let namespaces: DeliveryNamespaces?
     private let map: PartitionMap
     private let state = Mutex(State())
 
-    package init(bot: UserID, _ reading: ReadService) {
+    /// - Parameter namespaces: The namespaces of an application service, for which all rooms are
+    ///   watched. If nil, only the rooms of `bot` are watched.
+    package init(bot: UserID, namespaces: DeliveryNamespaces? = nil, _ reading: ReadService) {
+        self.namespaces = namespaces
         self.bot = bot
         map = reading.map
     }
@@ -43,12 +50,16 @@ package final class DeliveryWatch: Sendable {
                 // A room reports a membership before the member event itself.
                 case .membership(bot, let room, _): state.rooms.insert(room)
                 case .room(let room, let position):
-                    let isWatched = state.rooms.contains(room)
+                    let isWatched = namespaces != nil || state.rooms.contains(room)
                     guard isWatched || !state.isLoaded else { continue }
                     state.updates.ends[map.partition(of: room)] = position.next
                     if isWatched, state.updates.rooms[room] == nil {
                         state.updates.rooms[room] = position
                     }
+                    hasWork = true
+                case .receipts(let room, let index, let readers)
+                where namespaces?.includesEphemeralEvents == true && !readers.isEmpty:
+                    state.updates.receipts[room] = state.updates.receipts[room] ?? index
                     hasWork = true
                 case .partitionReplaced:
                     state.updates.isIncomplete = true
@@ -58,6 +69,12 @@ package final class DeliveryWatch: Sendable {
             }
             return hasWork
         }
+    }
+
+    /// Records a typing notification, and returns whether the scan has new work.
+    package func receiveTyping(in room: RoomID) -> Bool {
+        guard namespaces?.includesEphemeralEvents == true else { return false }
+        return state.withLock { $0.updates.typingRooms.insert(room).inserted }
     }
 
     func beginLoading() {

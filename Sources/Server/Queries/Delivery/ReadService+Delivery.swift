@@ -42,17 +42,18 @@ extension ReadService {
         // An account learns of a membership through the outbox of the room's partition. A message
         // that is no longer in an outbox is in the account's rows after the barrier.
         let before = view()
-        var rooms = try before.roomsWithQueuedMembership(of: bot)
+        var rooms = watch.namespaces == nil ? try before.roomsWithQueuedMembership(of: bot) : []
         let view = try await latest(in: [home, .control], .linearizable)
         guard try view.reader(home).account(bot)?.isDeactivated == false else { return nil }
-        rooms += try view.reader(home).memberships(bot).map(\.roomID)
         let restores = try view.reader(.control).restorations()
         let cursor = try view.deliveryCursor(of: integration, after: restores)
+        rooms += try await view.candidateRooms(of: integration, cursor, watch.namespaces)
         return DeliveryProgress(
             cursor: cursor,
             scan: DeliveryScan(
                 integration,
                 cursor,
+                namespaces: watch.namespaces,
                 rooms: watch.finishLoading(rooms),
                 upTo: before
             ),
@@ -66,6 +67,7 @@ extension ReadService {
     ///   transaction is pending, because the cursor is not stored after every ignored event.
     package func deliveryStatus(
         of integration: IntegrationRow,
+        namespaces: DeliveryNamespaces?,
         isActive: Bool
     ) async throws -> DeliveryStatus {
         let (bot, home) = (integration.account, map.partition(of: integration.account))
@@ -76,10 +78,16 @@ extension ReadService {
         (status.failingSince, status.failure) = (cursor.failure?.since, cursor.failure?.reason)
         (status.missedAt, status.backlog) = (cursor.missedAt, cursor.pending.count)
         if isActive, cursor.pending.isEmpty { return status }
-        let rooms = try view.reader(home).memberships(bot).map(\.roomID)
+        let rooms = try await view.candidateRooms(of: integration, cursor, namespaces)
         let partitions = Set(rooms.map { map.partition(of: $0) }).intersection(view.served)
         let current = try await latest(in: partitions, .confirmedIfReachable)
-        var scan = DeliveryScan(integration, cursor, rooms: rooms, upTo: current)
+        var scan = DeliveryScan(
+            integration,
+            cursor,
+            namespaces: namespaces,
+            rooms: rooms,
+            upTo: current
+        )
         _ = try scan.advance(in: current, work: 8 * DeliveryStatus.backlogMax) { rows, position in
             let event = try rows.reader.event(at: position, in: rows.room)?.event
             if let event, event.stateKey == nil, event.sender != bot { status.backlog += 1 }
@@ -116,6 +124,29 @@ extension ReadView {
             if let event { batch.events.append(event) }
         }
         return batch
+    }
+
+    /// Returns the rooms of the bot account or, for an application service, all rooms with events
+    /// after the cursor.
+    fileprivate func candidateRooms(
+        of integration: IntegrationRow,
+        _ cursor: DeliveryCursor,
+        _ namespaces: DeliveryNamespaces?
+    ) async throws -> [RoomID] {
+        guard namespaces != nil else {
+            return try home(of: integration.account).memberships(integration.account).map(\.roomID)
+        }
+        let positions = integration.positions(at: cursor)
+        var rooms: [RoomID] = []
+        for partition in served {
+            let (rows, start) = (reader(partition), positions[partition] ?? .zero)
+            for (id, room) in try rows.named(rows.keys.rooms, as: RoomID.self)
+            where try rows.head(room)?.lastPosition ?? .zero >= start {
+                rooms.append(id)
+            }
+            await Task.yield()
+        }
+        return rooms
     }
 
     /// Returns the rooms whose partitions have not finished reporting a membership of `user`.

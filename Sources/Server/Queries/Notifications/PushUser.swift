@@ -167,11 +167,14 @@ extension ReadView {
                 let rows = try rows(of: roomID)
             else { continue }
             let floor = pushed[rows.reader.partition]?.next ?? .zero
-            var left = min(settings.pageRowsMax, 1_000)
+            var (left, oldCount) = (min(settings.pageRowsMax, 1_000), 0)
             try rows.timeline(from: floor, to: end(of: rows), reverse: true) { scanned in
                 left -= 1
                 let event = try scanned.render()
-                guard event.timestamp >= time, left > 0 else { return false }
+                guard left > 0 else { return false }
+                // A bridge can backdate events, so newer events may precede an old one.
+                oldCount = event.timestamp < time ? oldCount + 1 : 0
+                if oldCount > 0 { return oldCount <= RoomRows.backdatedRunMax }
                 if let notification = try notification(of: event, in: rows, to: reader),
                     try isUnread(notification, by: reader)
                 {

@@ -17,7 +17,7 @@ package struct TextMessage: Sendable {
     let positions: [StreamPosition]
 }
 
-/// Reads conversations as plain text, for the assistant.
+/// Reads conversations as plain text, for the assistant and for agents.
 extension ReadView {
     /// The maximum number of rows that one call of `conversation` scans.
     private static let conversationRowsMax = 1_000
@@ -68,6 +68,57 @@ extension ReadView {
             if found.count < limit { _ = try take(root) }
             return found
         }
+    }
+
+    /// Returns the messages that contain all words of `query`, best match first.
+    ///
+    /// - Parameter rooms: The rooms to search, or nil for all of the user's rooms.
+    package func messages(
+        matching query: String,
+        in rooms: [RoomID]?,
+        by requester: Requester
+    ) async throws -> [(roomID: RoomID, message: TextMessage)] {
+        let criteria: JSONValue = ["search_term": .string(query), "keys": ["content.body"]]
+        let request = try SearchRequest(
+            parsing: JSONDocument(parsing: criteria.serialized()).root,
+            nextBatch: nil
+        )
+        let response = try JSONValue(parsing: await search(request, only: rooms, by: requester))
+        return try (response["results"]?.elements ?? []).compactMap { hit in
+            guard let roomID = hit["result"]?["room_id"]?.string.flatMap({ RoomID($0) }),
+                let eventID = hit["result"]?["event_id"]?.string.flatMap({ EventID($0) })
+            else { return nil }
+            let access = try access(roomID, requester)
+            guard let event = try access.rows.event(eventID) else { return nil }
+            return try Self.text(of: event, aggregation(access, requester)).map { (roomID, $0) }
+        }
+    }
+
+    /// Returns the position of an event, or throws a 404 error if the user may not see the event.
+    package func position(
+        of eventID: EventID,
+        in roomID: RoomID,
+        by requester: Requester
+    ) throws(MatrixError) -> StreamPosition {
+        try mappingErrors {
+            let access = try access(roomID, requester)
+            guard let event = try access.rows.event(eventID), access.permits(event) else {
+                throw MatrixError.notFound("The room has no event with this ID.")
+            }
+            return StreamPosition(event.position)
+        }
+    }
+
+    /// Returns the name of a room, or nil if it has none or the user may not read it.
+    package func name(of roomID: RoomID, by requester: Requester) -> String? {
+        let content = try? stateEvent(
+            roomID: roomID,
+            type: "m.room.name",
+            stateKey: "",
+            format: nil,
+            by: requester
+        )
+        return content.flatMap { try? JSONValue(parsing: $0)["name"]?.string }
     }
 
     /// Returns nil for an edit, and for an event that has no text, for example after a redaction.

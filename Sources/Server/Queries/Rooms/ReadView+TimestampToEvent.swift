@@ -48,9 +48,12 @@ extension ReadView {
 }
 
 extension RoomRows {
+    /// The number of consecutive backdated events that do not mislead a search by time.
+    static var backdatedRunMax: Int { 64 }
+
     /// Finds the first position from which events have a timestamp of `time` or later, by binary
-    /// search. Events are in timestamp order unless a clock was set back, in which case the result
-    /// is one of several such positions.
+    /// search. Events are in timestamp order unless a clock was set back or a bridge backdated
+    /// them, in which case the result is one of several such positions.
     func boundary(
         of time: WallTime,
         before end: StreamPosition
@@ -64,11 +67,18 @@ extension RoomRows {
                 next = (scanned.position.raw, scanned.header?.timestamp ?? .zero)
                 return false
             }
-            if let next, next.timestamp < time {
-                lower = next.position + 1
-            } else {
+            guard let next, next.timestamp < time else {
                 upper = middle
+                continue
             }
+            // A backdated event does not show that the events before it are too old as well.
+            var (later, remaining): (UInt64?, Int) = (nil, Self.backdatedRunMax)
+            try timeline(from: StreamPosition(lower), to: StreamPosition(middle), reverse: true) {
+                if $0.header?.timestamp ?? .zero >= time { later = $0.position.raw }
+                remaining -= 1
+                return later == nil && remaining > 0
+            }
+            if let later { upper = later } else { lower = next.position + 1 }
         }
         return StreamPosition(lower)
     }

@@ -13,8 +13,12 @@ extension ReadView {
     ///
     /// The task suspends while it prepares the rooms, scans them and builds the response, so that
     /// a long search does not keep a request thread from other users.
+    ///
+    /// - Parameter only: The exact rooms to search. Unlike the rooms in a filter, they do not
+    ///   include their predecessors.
     package func search(
         _ request: SearchRequest,
+        only: [RoomID]? = nil,
         by requester: Requester
     ) async throws(MatrixError) -> [UInt8] {
         let query = MessageQuery(request.term, languages: settings.searchLanguages)
@@ -22,7 +26,7 @@ extension ReadView {
         if !query.isEmpty, !request.keys.isEmpty, !request.filter.matchesNothing {
             let user = requester.userID
             let ignored = try mappingErrors { try self.ignored(by: user).value }
-            let roomIDs = try mappingErrors { try searchedRooms(of: user, request.filter) }
+            let roomIDs = try mappingErrors { try only ?? searchedRooms(of: user, request.filter) }
             for (number, roomID) in roomIDs.enumerated() {
                 let room = try mappingErrors { () -> RoomSearch? in
                     guard let access = try searchAccess(to: roomID, as: user) else { return nil }

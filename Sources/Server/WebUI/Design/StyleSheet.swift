@@ -99,6 +99,8 @@ package struct StyleSheet: Sendable {
         footer>:last-child{margin-bottom:0}
         summary{margin-top:1rem}
         code{font-size:1rem}
+        pre{padding:.75rem;background:var(--tint);border-radius:.5rem;white-space:break-spaces;\
+        overflow-wrap:anywhere}
         svg{display:block;width:13rem;max-width:100%;margin:1rem auto;border-radius:.5rem}
         """
     )

@@ -67,6 +67,10 @@ extension AccountCall {
             ),
         ]
         if settings.registration != .closed { metadata["prompt_values_supported"] = ["create"] }
+        if settings.mcp != nil {
+            let scopes = ["openid", "urn:matrix:client:api:*"] + AgentScopes.known.map(\.name)
+            metadata["scopes_supported"] = .array(scopes.map(JSONValue.string))
+        }
         return Reply(metadata)
     }
 }

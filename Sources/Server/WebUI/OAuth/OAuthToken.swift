@@ -54,8 +54,11 @@ extension AccountCall {
             )
         }
         let scope = code.request.scope
+        guard let deviceID = scope.device else {
+            return try await agentToken(for: code, resource: fields["resource"])
+        }
         let device = NewDevice(
-            id: scope.device,
+            id: deviceID,
             name: code.clientName.isEmpty ? nil : code.clientName,
             usesRefreshTokens: true
         )

@@ -15,7 +15,10 @@ extension Endpoint {
         body: .filter,
         work: .oauth { call in
             let metadata = try call.body()
-            let client = try OAuthClient(registering: metadata)
+            let client = try OAuthClient(
+                registering: metadata,
+                allowsAgents: call.settings.mcp != nil
+            )
             // A client may register more URIs than it uses here, so each login is checked again.
             let allowed = client.redirects.first(where: call.settings.login.allows)
             try call.checkRedirect(to: allowed ?? client.redirects[0])
@@ -26,8 +29,8 @@ extension Endpoint {
                 "response_types": ["code"],
                 "grant_types": ["authorization_code", "refresh_token"],
                 "application_type": .string(try metadata.text("application_type") ?? "web"),
-                "client_uri": .string(try metadata.requiredText("client_uri")),
             ]
+            if let site = try metadata.text("client_uri") { response["client_uri"] = .string(site) }
             if !client.name.isEmpty { response["client_name"] = .string(client.name) }
             return HTTPResponse(oauth: response, status: 201)
         }

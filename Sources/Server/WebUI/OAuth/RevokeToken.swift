@@ -19,6 +19,9 @@ extension Endpoint {
             let text = try OAuthFields(call.request.formItems).requiredValue("token")
             try await call.closeCLILogin(text)
             let gateway = call.gateway
+            if let (id, userID) = gateway.parseAgentToken(text) {
+                try await call.revokeGrant(id, of: userID)
+            }
             let known =
                 gateway.parseRefreshableToken(text, .refresh).map { ($0.mac, $0.partition) }
                 ?? (try? gateway.mac(of: text)).map { ($0.bytes, $0.partition) }

@@ -1,7 +1,6 @@
 import AdminDefinitions
 import AdminProtocol
 import ArgumentParser
-import Glibc
 import Platform
 
 /// The `warbler assistant` command group.
@@ -51,25 +50,10 @@ struct AssistantOptions: ParsableArguments {
         }
         var request = AssistantRequest(name: name)
         request.model = model
-        request.key = try keyFile.map(Self.text)
-        request.instructions = try instructionsFile.map(Self.text)
+        request.key = try keyFile.map { try textOfFile($0, byteLimit: 10_000) }
+        request.instructions = try instructionsFile.map { try textOfFile($0, byteLimit: 10_000) }
         (request.dailyRequests, request.timeoutSeconds) = (dailyRequests, timeout)
         return request
-    }
-
-    /// Returns the text of a file without final white space. It reads more than the server accepts,
-    /// so that the server rejects a file that is too long.
-    private static func text(of path: String) throws -> String {
-        func failure() -> ExitCode {
-            Outcome.fail("Cannot read \(path): \(String(cString: strerror(errno))).", Outcome.usage)
-        }
-        guard let file = fopen(path, "re") else { throw failure() }
-        defer { fclose(file) }
-        var bytes = [UInt8](repeating: 0, count: 10_000)
-        var count = Int(fread(&bytes, 1, bytes.count, file))
-        guard ferror(file) == 0 else { throw failure() }
-        while count > 0, bytes[count - 1] <= 0x20 { count -= 1 }
-        return String(decoding: bytes[..<count], as: UTF8.self)
     }
 }
 
@@ -81,6 +65,9 @@ struct AssistantAdd: ParsableCommand {
             Users invite the assistant to a room and mention it, or start a direct chat with it. \
             Their questions and the messages that the assistant reads are sent to the URL. The \
             assistant cannot read end-to-end encrypted rooms.
+
+            After `warbler login`, the command needs two-person approval, because the model can \
+            read the private rooms of a user who asks it.
             """
     )
 

@@ -6,10 +6,10 @@ import ArgumentParser
 struct IntegrationCommands: ParsableCommand {
     static let configuration = CommandConfiguration(
         commandName: "integration",
-        abstract: "List, pause, resume and remove webhooks and assistants.",
+        abstract: "List, pause, resume and remove bridges, webhooks and assistants.",
         discussion: """
-            To create an integration, run `warbler webhook add` or `warbler assistant add`. See \
-            Specs/HowTo/ManageIntegrations.md.
+            To create an integration, run `warbler appservice add`, `warbler webhook add` or \
+            `warbler assistant add`. See Specs/HowTo/ManageIntegrations.md.
             """,
         subcommands: [
             IntegrationList.self, IntegrationShow.self, IntegrationPause.self,
@@ -46,6 +46,12 @@ struct IntegrationList: ParsableCommand {
         }
         node.show(response, asText: rows)
         guard !node.json else { return }
+        if let grants = response.grants, !grants.isEmpty {
+            Terminal.show("\nAgents that users have connected:")
+            node.show(grants)
+        } else if response.grants == nil {
+            Terminal.note("Cannot list the connected agents. Run `warbler cluster status`.\n")
+        }
         for integration in response.integrations where integration.missedAt != nil {
             Terminal.note(
                 "Events expired before they were delivered to "
@@ -129,12 +135,12 @@ struct IntegrationRemove: ParsableCommand {
 struct AgentCommands: ParsableCommand {
     static let configuration = CommandConfiguration(
         commandName: "agent",
-        abstract: "Stop and resume all AI agents.",
+        abstract: "Stop, resume and revoke AI agents.",
         discussion: """
-            Every assistant is an agent. Webhooks are not agents. See \
-            Specs/HowTo/ManageIntegrations.md.
+            The agents are the assistants and the programs that users have connected through MCP. \
+            See Specs/HowTo/ManageIntegrations.md.
             """,
-        subcommands: [AgentStop.self, AgentResume.self]
+        subcommands: [AgentStop.self, AgentResume.self, AgentRevoke.self]
     )
 
     static let stoppedNotice =
@@ -146,8 +152,8 @@ struct AgentStop: ParsableCommand {
         commandName: "stop",
         abstract: "Stop all AI agents on all nodes.",
         discussion: """
-            The nodes cancel the running requests to models. The stop also applies to agents that \
-            are added later, and lasts until you run `warbler agent resume --all`.
+            The nodes cancel the running requests to models, and refuse the tokens of agents. The \
+            stop also applies to agents that are added later, and lasts until you run `warbler agent resume --all`.
             """
     )
 
@@ -168,4 +174,17 @@ struct AgentResume: ParsableCommand {
     @OptionGroup var node: NodeOptions
 
     func run() throws { node.show(try node.call(\.agentResume, .init(all: all))) }
+}
+
+struct AgentRevoke: ParsableCommand {
+    static let configuration = CommandConfiguration(
+        commandName: "revoke",
+        abstract: "Revoke the access that a user has given to one agent."
+    )
+
+    @Argument(help: "The user who connected the agent.") var user: String
+    @Argument(help: "The ID of the grant, which `warbler integration list` shows.") var id: String
+    @OptionGroup var node: NodeOptions
+
+    func run() throws { node.show(try node.call(\.agentRevoke, .init(user: user, id: id))) }
 }

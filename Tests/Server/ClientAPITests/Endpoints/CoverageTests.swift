@@ -46,7 +46,7 @@ struct CoverageTests {
         #expect(Set(named).subtracting(routes).sorted() == [])
         #expect(routes.subtracting(named).sorted() == [])
         #expect(Set(named).intersection(missing.flatMap(\.names)).sorted() == [])
-        #expect(missing.count > 20)
+        #expect(missing.count > 10)
         #expect(Set(missing.map(\.state)).isSubset(of: ["later", "404 by design", "missing"]))
         for row in served + missing {
             #expect(row.names.count == Set(row.names).count, "\(row.names)")

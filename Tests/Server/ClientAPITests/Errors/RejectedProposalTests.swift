@@ -36,6 +36,8 @@ struct RejectedProposalTests {
         var unused = Set(ReadyRequests.all.keys)
         for (number, route) in TestServer.routes.enumerated() where route.method != .get {
             let name = "\(route.method.name) \(short(route.template))"
+            // A ping writes nothing, and succeeds only with a running application service.
+            if name.hasSuffix("/appservice/{appserviceId}/ping") { continue }
             guard let make = ReadyRequests.all[name] else {
                 Issue.record("no request is prepared for \(route.method.name) \(route.template)")
                 continue

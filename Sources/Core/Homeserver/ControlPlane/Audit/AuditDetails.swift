@@ -154,7 +154,7 @@ extension LockAccount {
         func text(_ state: AccountLocks) -> String {
             state.isEmpty ? "active" : state == .suspension ? "suspended" : "locked"
         }
-        let before = try decider.rows.account(userID)?.restrictions ?? []
+        let before = try decider.rows.account(userID)?.restrictions.subtracting(.bridged) ?? []
         let after = isLocked ? before.union(reason) : before.subtracting(reason)
         return AuditDetail.change(from: text(before), to: text(after))
     }

@@ -29,6 +29,7 @@ package enum IntegrationKind: UInt8, CaseIterable, Sendable {
     case incomingWebhook = 1
     case outgoingWebhook = 2
     case assistant = 3
+    case applicationService = 4
 
     /// The name that is used in the CLI and in the audit log.
     package var name: String {
@@ -36,6 +37,7 @@ package enum IntegrationKind: UInt8, CaseIterable, Sendable {
         case .incomingWebhook: "incoming-webhook"
         case .outgoingWebhook: "outgoing-webhook"
         case .assistant: "assistant"
+        case .applicationService: "application-service"
         }
     }
 
@@ -152,6 +154,7 @@ extension StateKeys {
     }
     var integrations: RowPrefix<IntegrationRow> { RowPrefix(key(.integration)) }
     var agentsStopped: RowKey<BareRow> { RowKey(key(.agentsStopped)) }
+    var lastAgentStop: RowKey<BareRow> { RowKey(key(.agentsStopped).u64(0)) }
 }
 
 /// The queries for integrations. The reader must belong to the control partition.
@@ -166,4 +169,7 @@ extension StateReader {
     }
 
     package func areAgentsStopped() throws -> Bool { try self[keys.agentsStopped] != nil }
+
+    /// Returns a value that changes whenever all agents are stopped, and that a resume keeps.
+    package func lastAgentStop() throws -> [UInt8] { try self[keys.lastAgentStop]?.bytes ?? [] }
 }

@@ -19,6 +19,7 @@ package struct AgentsStopSet: FactPayload {
     package func apply(into rows: inout Projector, at position: FactPosition) throws {
         let key = rows.keys.agentsStopped
         if isStopped { rows.put(key, .empty) } else { rows.delete(key) }
+        if isStopped { rows.put(rows.keys.lastAgentStop, BareRow(String(position.index.raw))) }
         rows.notify(.integrations)
     }
 }

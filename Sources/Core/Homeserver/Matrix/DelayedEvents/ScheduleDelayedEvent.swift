@@ -71,7 +71,7 @@ extension Decider {
     /// Returns whether an account exists and is not deactivated, locked or suspended.
     func maySendDelayedEvents(_ userID: UserID) throws -> Bool {
         guard let account = try rows.account(userID) else { return false }
-        return !account.isDeactivated && account.restrictions.isEmpty
+        return !account.isDeactivated && account.locks.isEmpty && !account.isSuspended
     }
 }
 

@@ -67,10 +67,19 @@ package struct AddDevice: UserCommand {
         in decider: inout Decider,
         _ context: DecisionContext
     ) throws -> Decision {
+        try decide(in: &decider, context, refusing: [.integration, .bridged])
+    }
+
+    /// Decides the login, and rejects it if the account has one of the `refused` restrictions.
+    func decide(
+        in decider: inout Decider,
+        _ context: DecisionContext,
+        refusing refused: AccountLocks
+    ) throws -> Decision {
         try decider.withKey(userID) { decider, key in
             let account = try decider.rows.account(userID)
-            guard account?.locks.contains(.integration) != true else {
-                return .rejected(.forbidden("The bot of an integration cannot log in"))
+            guard account?.restrictions.isDisjoint(with: refused) != false else {
+                return .rejected(.forbidden("This account belongs to an integration"))
             }
             let networks = account?.networks ?? []
             let dehydrated = try decider.rows.dehydratedDevice(of: userID)?.deviceID

@@ -32,6 +32,7 @@ package struct AliasRow: Row {
 
 extension StateKeys {
     package func alias(_ alias: RoomAlias) -> RowKey<AliasRow> { RowKey(key(.alias).last(alias)) }
+    package var aliases: RowPrefix<AliasRow> { RowPrefix(key(.alias)) }
     package func aliasOfRoom(_ roomID: RoomID, _ alias: RoomAlias) -> RowKey<BareRow> {
         RowKey(key(.aliasOfRoom).text(roomID).last(alias))
     }

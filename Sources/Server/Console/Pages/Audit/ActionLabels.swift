@@ -50,12 +50,23 @@ extension ConsoleContext {
         case "integration.send":
             t("Messages of an integration", "Nachrichten einer Integration", "集成发送的消息")
         case "integration.create-bot": t("Create bot account", "Bot-Konto anlegen", "创建机器人账户")
+        case "appservice.act":
+            t("Service acted as a user", "Dienst handelte als Benutzer", "服务以用户身份操作")
         case "integration.miss":
             t("Events not delivered", "Ereignisse nicht zugestellt", "事件未能投递")
         case "assistant.model-call": t("Requests to a model", "Anfragen an ein Modell", "模型请求")
         case "assistant.tool-call": t("Reads by a model", "Lesezugriffe eines Modells", "模型读取")
+        case "agent.read": t("Reads by an agent", "Lesezugriffe eines Agenten", "智能体读取")
+        case "agent.send": t("Message from an agent", "Nachricht eines Agenten", "智能体发送消息")
+        case "agent.propose": t("Propose message", "Nachricht vorschlagen", "提议消息")
+        case "agent.approve": t("Approve message", "Nachricht genehmigen", "批准消息")
+        case "agent.reject": t("Reject message", "Nachricht ablehnen", "拒绝消息")
+        case "agent.grant": t("Connect agent", "Agent verbinden", "连接智能体")
+        case "agent.revoke": t("Revoke agent access", "Agentenzugriff widerrufen", "撤销智能体访问权限")
         case "agent.stop": t("Stop all agents", "Alle Agenten stoppen", "停止所有智能体")
         case "agent.resume": t("Resume agents", "Agenten fortsetzen", "恢复智能体")
+        case "appservice.add":
+            t("Add application service", "Anwendungsdienst hinzufügen", "添加应用服务")
         case "webhook.add": t("Add webhook", "Webhook hinzufügen", "添加 Webhook")
         case "webhook.rotate":
             t("Rotate webhook secret", "Webhook-Geheimnis wechseln", "轮换 Webhook 密钥")

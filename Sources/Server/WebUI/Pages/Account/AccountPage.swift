@@ -19,6 +19,7 @@ extension Endpoint {
             let fields = try OAuthFields(call.request.queryItems)
             let action = fields["action"].flatMap { AccountAction(rawValue: $0) }
             let language = PageLanguage(call, requested: fields["ui_locales"])
+            if let id = fields["proposal"] { return try await call.proposalPage(id, in: language) }
             guard let owner = try await call.accountOwner() else {
                 let place = action == .reset ? PageLogin.Account.crossSigningReset : .everything
                 return try await call.beginLogin(
@@ -87,11 +88,12 @@ enum AccountChange: String, Sendable {
     case beginPasskey, addPasskey, removePasskey
     case addAppPassword, removeAppPassword
     case showFiles, withdrawFile
+    case decideProposal, revokeAgent
     case changePassword, allowReset, unlink, linkDirectory, close
 
     var requiresRecentLogin: Bool {
         switch self {
-        case .leave, .leaveEverywhere, .showFiles: false
+        case .leave, .leaveEverywhere, .decideProposal, .revokeAgent, .showFiles: false
         default: true
         }
     }
@@ -169,6 +171,11 @@ extension AccountCall {
         case .removePasskey:
             try await removePasskey(fields, owner)
             return try await doneWithNewVersion(PasskeyStrings.of(language).removed)
+        case .decideProposal: return try await decideProposal(fields, by: owner, in: language)
+        case .revokeAgent:
+            guard let id = AgentGrantID(fields["grant"] ?? "") else { throw PageError.stale }
+            try await revokeGrant(id, of: authenticatedUser.userID)
+            return try await done(AgentStrings.of(language).disconnected)
         case .showFiles: return try await filesPage(of: authenticatedUser.userID, fields, language)
         case .withdrawFile:
             try await withdrawFile(fields["file"] ?? "", of: authenticatedUser, language)
@@ -382,6 +389,7 @@ extension AccountCall {
             devices: try owner.account.devices().map { device in
                 (device, gateway.lastSeen[owner.authenticatedUser.userID, device.id])
             },
+            agentGrants: try gateway.agentGrants(of: owner.account),
             linkedAccounts: HTML(
                 joining: [
                     ldapSection(of: owner, in: language),

@@ -13,6 +13,7 @@ import Queries
 struct AccountPages: Sendable {
     let owner: AccountOwner
     let devices: [(device: AccountView.Device, seen: LastSeen.Activity?)]
+    let agentGrants: [AgentGrant]
     /// The section that lists the user's external identities.
     let linkedAccounts: HTML
     /// The action for which a client opened the page, which is given prominence.
@@ -67,6 +68,7 @@ struct AccountPages: Sendable {
             ("factors", strings.factors, factorSection),
             ("password", LoginStrings.of(language).password, maySetPassword ? passwordSection : ""),
             ("app-passwords", strings.appPasswords, appPasswordSection),
+            ("agents", AgentStrings.of(language).heading, agentSection),
             ("linked-accounts", ProviderStrings.of(language).linkedAccounts, linkedAccounts),
             ("files", FileStrings.of(language).heading, filesSection),
             ("reset", strings.reset, action == .reset ? "" : resetSection),

@@ -14,7 +14,12 @@ import Primitives
 extension AccountCall {
     /// Completes a login according to its purpose, such as by sending an authorization code to the
     /// client. The browser stays logged in.
-    func finish(_ login: PageLogin) async throws -> HTTPResponse {
+    ///
+    /// - Parameter beforeCode: Runs with the ID of the authorization code before the code is sent.
+    func finish(
+        _ login: PageLogin,
+        beforeCode: ([UInt8]) async throws -> Void = { _ in }
+    ) async throws -> HTTPResponse {
         guard let authenticatedUser = login.user, try await spendTicket(of: login) else {
             throw PageError.stale
         }
@@ -29,6 +34,7 @@ extension AccountCall {
                 authenticatedUser,
                 now: time
             )
+            try await beforeCode(code.id)
             let text = code.sealed(
                 by: accounts.oauth.codes,
                 nonce: gateway.node.random(Cipher.nonceCount)
@@ -41,6 +47,7 @@ extension AccountCall {
                 of: address,
                 after: login
             )
+        case .account(.proposal(let id)): response = Page.redirect(to: "account?proposal=" + id)
         case .account(let place):
             let query = place == .crossSigningReset ? "?action=\(AccountAction.reset.rawValue)" : ""
             response = Page.redirect(to: "account" + query)

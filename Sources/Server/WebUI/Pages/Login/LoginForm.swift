@@ -104,14 +104,22 @@ struct LoginForm: Sendable {
         }
     }
 
-    private func accessRequest(of name: String) -> String {
+    func accessRequest(of name: String) -> String {
         name.isEmpty
             ? strings.unnamedAppRequestsAccess : strings.appRequestsAccess.filled(with: name)
     }
 
-    /// Describes the client and its redirect target, which is the only detail that a client cannot
-    /// forge.
     private func accessRequest(of name: String, at redirect: RedirectAddress) -> HTML {
+        """
+        <p>\(accessRequest(of: name))</p>
+        \(recipient(redirect))
+        <p>\(strings.permissions)</p>
+        <p class="small">\(strings.warning)</p>
+        """
+    }
+
+    /// Describes the redirect target, which is the only detail that a client cannot forge.
+    func recipient(_ redirect: RedirectAddress) -> HTML {
         let target =
             switch redirect.target {
             // Show the full URL, because some sites redirect to whatever the URL specifies.
@@ -119,12 +127,7 @@ struct LoginForm: Sendable {
             case .loopback: strings.program
             case .app(let name): strings.app.filled(with: name)
             }
-        return """
-            <p>\(accessRequest(of: name))</p>
-            <p class="note">\(strings.accessGoesTo)<br><strong>\(target)</strong></p>
-            <p>\(strings.permissions)</p>
-            <p class="small">\(strings.warning)</p>
-            """
+        return "<p class=\"note\">\(strings.accessGoesTo)<br><strong>\(target)</strong></p>"
     }
 
     /// The page that follows a confirmation. A client learns the result when it repeats its

@@ -31,6 +31,7 @@ extension Endpoint {
             let redirect = try client.redirect(try fields.requiredValue("redirect_uri"))
             try call.checkRedirect(to: redirect)
             let request = try AuthorizationRequest(fields, from: id, to: redirect)
+            try call.checkAudience(of: request, resource: fields["resource"])
             let prompts = (fields["prompt"] ?? "").split(separator: " ")
             return try await call.beginLogin(
                 for: .client(name: client.name, request),
@@ -129,6 +130,7 @@ extension AccountCall {
                 return try await setUpAuthenticator(of: account, by: fields, during: login)
             case .consent:
                 guard fields["answer"] == "allow" else { break }
+                if login.agentRequest != nil { return try await grantAgent(login, by: fields) }
                 return try await finish(login)
             }
         } catch let problem as PageError {
@@ -160,6 +162,9 @@ extension AccountCall {
             login.newSecret = gateway.node.random(TOTP.secretCount)
         }
         let form = form(of: login)
+        if case .consent = step, login.agentRequest != nil {
+            return try await agentConsentPage(on: form)
+        }
         let page =
             switch step {
             case .credentials: form.password(name: name, problem: problem)

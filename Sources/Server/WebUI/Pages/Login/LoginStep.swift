@@ -32,7 +32,7 @@ extension AccountCall {
         }
         let (role, isAdminLogin) = (gateway.role(of: account.userID), login.listener == .admin)
         try base.admit(role, of: account.userID, at: login.listener)
-        guard account.locks.isEmpty else {
+        guard account.locks.isEmpty, !account.isBridged else {
             countDeniedLogin(of: account.userID, reason: "account locked")
             throw PageError.locked
         }

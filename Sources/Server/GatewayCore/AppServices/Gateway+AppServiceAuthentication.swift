@@ -1,0 +1,186 @@
+import AuditLog
+import Encryption
+import HTTPService
+package import Homeserver
+import Identity
+import Keyspace
+package import MatrixModel
+import Primitives
+import Queries
+
+/// Authenticates application services
+/// (<https://spec.matrix.org/v1.19/application-service-api/#client-server-api-extensions>).
+///
+/// A service uses its `as_token`, or the access token of a login that it has performed. Every
+/// request with either token confirms that the service is still active.
+extension Gateway {
+    private static let loginTokenPrefix = "appservice_"
+
+    /// Returns an access token for a device that a service logs in, and the MAC to store.
+    ///
+    /// The token names the service. The MAC covers that name, so the service cannot remove it.
+    package func mintToken(for service: IntegrationID, as user: UserID) -> (String, [UInt8]) {
+        let secret = node.random(AccessToken.secretCount)
+        let inner = AccessToken.mint(.access, node.map.partition(of: user), secret: secret)
+        let token = Self.loginTokenPrefix + service.raw + inner
+        return (token, AccessToken.mac(token, key: node.tokenKey))
+    }
+
+    /// Parses a token from `mintToken`. Returns nil for any other text.
+    func mac(ofAppServiceLogin token: String) -> TokenMAC? {
+        guard token.hasPrefix(Self.loginTokenPrefix) else { return nil }
+        let rest = token.dropFirst(Self.loginTokenPrefix.count)
+        guard let service = IntegrationID(String(rest.prefix(IntegrationID.textCount))),
+            let partition = AccessToken.partition(
+                of: String(rest.dropFirst(IntegrationID.textCount))
+            ), storesAccounts(partition)
+        else { return nil }
+        let mac = AccessToken.mac(token, key: node.tokenKey)
+        return TokenMAC(bytes: mac, digest: Digest(mac), partition: partition, service: service)
+    }
+
+    /// Returns a service as it was at most 500 ms ago. Throws unless the service is active.
+    @discardableResult
+    package func activeAppService(_ id: IntegrationID) async throws -> Integration {
+        guard let service = try await confirmedIntegration(id) else {
+            throw MatrixError.unknownToken()
+        }
+        guard service.isActive else {
+            throw MatrixError.forbidden("An administrator has paused this application service.")
+        }
+        if let sender = try reading.localView().account(service.row.account),
+            sender.isDeactivated || sender.isSuspended || !sender.locks.isEmpty
+        {
+            throw MatrixError.forbidden("An administrator has disabled the sender of this service.")
+        }
+        return service
+    }
+
+    /// Returns the caller of a request whose token may be an `as_token`, or nil if no service has
+    /// this token.
+    ///
+    /// - Parameter assertsIdentity: Whether the parameters `user_id` and `device_id` apply.
+    func caller(
+        withAppServiceToken token: String,
+        of request: HTTPRequest,
+        assertsIdentity: Bool
+    ) async throws -> Call.Authenticated? {
+        let mac = AccessToken.mac(token, key: node.tokenKey)
+        func matches(_ candidate: Integration) -> Bool {
+            candidate.appService != nil && Cipher.constantTimeEquals(candidate.row.tokenMAC, mac)
+        }
+        var known = integrations.all.first(where: matches)
+        if known == nil {
+            try limit(.unknownToken, ByteString(request.remoteAddress.network.description))
+            // Another node may have just added the service.
+            known = try await latestIntegrations().first(where: matches)
+        }
+        guard let known else { return nil }
+        let service = try await activeAppService(known.id)
+        let session =
+            assertsIdentity
+            ? try await assertedSession(in: request, of: service)
+            : try await session(of: service.row.account, on: nil, for: service)
+        return Call.Authenticated(
+            session: session,
+            mac: TokenMAC(
+                bytes: mac,
+                digest: Digest(mac),
+                partition: session.partition,
+                service: service.id
+            ),
+            appService: service
+        )
+    }
+
+    private func assertedSession(
+        in request: HTTPRequest,
+        of service: Integration
+    ) async throws -> Session {
+        guard let user = UserID(request.query("user_id") ?? service.row.account.raw),
+            service.covers(user)
+        else { throw MatrixError.forbidden("This user is not in the service's namespace") }
+        let device = request.query("device_id") ?? request.query("org.matrix.msc3202.device_id")
+        guard let device else { return try await session(of: user, on: nil, for: service) }
+        guard let deviceID = DeviceID(device) else { throw MatrixError.unknownAssertedDevice }
+        return try await session(of: user, on: deviceID, for: service)
+    }
+
+    private func session(
+        of user: UserID,
+        on device: DeviceID?,
+        for service: Integration
+    ) async throws -> Session {
+        let partition = node.map.partition(of: user)
+        func session(in view: ReadView) throws -> Session {
+            guard let account = try view.account(user), !account.isDeactivated,
+                service.mayAct(as: account)
+            else {
+                throw MatrixError.forbidden("The application service has not registered this user")
+            }
+            if let device, try account.device(device) == nil {
+                throw MatrixError.unknownAssertedDevice
+            }
+            if !account.isBridged {
+                let name = AuditDetail("integration", service.row.name)
+                count(AuditEvent("appservice.act", details: [name]), of: user, from: nil)
+            }
+            return Session(
+                userID: user,
+                deviceID: device ?? .ofAppService,
+                keyID: account.keyID,
+                partition: partition,
+                isLocked: !account.locks.isEmpty,
+                isSuspended: account.isSuspended
+            )
+        }
+        // A refusal needs a read barrier, because another node may have just created the account.
+        if tokenFreshness.isFresh(partition), let local = try? session(in: reading.localView()) {
+            return local
+        }
+        return try session(in: await reading.latest([user]))
+    }
+}
+
+extension DeviceID {
+    /// The device of a request with an `as_token` that names no device. No such device is stored.
+    package static let ofAppService = DeviceID(trusted: "application-service")
+}
+
+extension MatrixError {
+    fileprivate static let unknownAssertedDevice = MatrixError(
+        .unknownDevice,
+        "The user has no device with this ID",
+        status: 400
+    )
+}
+
+extension Call {
+    /// The application service whose `as_token` authenticated the request.
+    package var appService: Integration? { authenticated?.appService }
+
+    /// Whether an application service acts as its sender, or is registered without rate limits.
+    package var isExemptFromLimits: Bool {
+        guard let service = appService else { return false }
+        return service.row.account == user || service.appService?.isRateLimited == false
+    }
+
+    /// Takes `cost` from the caller's token bucket, unless the caller is exempt from rate limits.
+    package func limit(_ kind: RateKind, cost: Double = 1) throws(MatrixError) {
+        if !isExemptFromLimits { try gateway.limit(kind, user, cost: cost) }
+    }
+}
+
+extension EndpointDescriptor {
+    /// Whether the endpoint needs no access token, but accepts the `as_token` of a service.
+    var isAppServiceLogin: Bool { method == .post && (path == "/login" || path == "/register") }
+
+    /// Whether services may call the endpoint. They must neither take over an account nor keep
+    /// access to it after a pause.
+    var isOpenToAppServices: Bool { !Self.pathsClosedToAppServices.contains(path) }
+
+    private static let pathsClosedToAppServices: Set = [
+        "/account/password", "/account/deactivate", "/login/get_token", "/logout/all",
+        "/pushers/set", "/dehydrated_device", "/user/{userId}/openid/request_token",
+    ]
+}

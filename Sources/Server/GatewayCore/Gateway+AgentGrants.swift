@@ -1,0 +1,97 @@
+import Encryption
+package import Homeserver
+import Identity
+import Keyspace
+package import MatrixModel
+import Primitives
+package import Queries
+
+/// Stores the grants of AI agents, and issues and checks their tokens.
+extension Gateway {
+    private static let agentTokenPrefix = "wag_"
+
+    private var agentTokens: EncryptedTokenCodec {
+        EncryptedTokenCodec(
+            key: node.tokenKey,
+            for: .agentToken,
+            number: reading.settings.timelineNumber
+        )
+    }
+
+    /// Returns a token for a grant. Only the MCP endpoint accepts such a token.
+    package func agentToken(for grant: AgentGrant) -> String {
+        var writer = ByteWriter(reserving: 96)
+        writer.string(grant.userID)
+        writer.string(grant.id)
+        let nonce = node.random(Cipher.nonceCount)
+        return Self.agentTokenPrefix
+            + agentTokens.seal(writer.bytes, until: grant.expiresAt, nonce: nonce)
+    }
+
+    /// Decrypts an agent's token without checking whether its grant has been revoked.
+    package func parseAgentToken(_ token: String) -> (id: AgentGrantID, userID: UserID)? {
+        let prefix = Self.agentTokenPrefix
+        guard token.hasPrefix(prefix),
+            let payload = agentTokens.open(token.utf8.dropFirst(prefix.utf8.count), now: time)
+        else { return nil }
+        var reader = ByteReader(payload.content)
+        guard let userID: UserID = try? reader.string(), let id: AgentGrantID = try? reader.string()
+        else { return nil }
+        return (id, userID)
+    }
+
+    /// Authenticates an agent. Both reads use a read barrier, so a revocation or a stop takes
+    /// effect at once, and a node without a quorum refuses the request.
+    ///
+    /// - Throws: Status 401 if the token has no valid grant, or 403 if all agents are stopped.
+    package func agentGrant(_ token: String) async throws -> AgentGrant {
+        guard let (id, userID) = parseAgentToken(token),
+            let grant = try await agentGrant(id, of: userID)
+        else { throw MatrixError.unknownToken() }
+        guard try await !reading.latestIntegrations().areAgentsStopped() else {
+            throw MatrixError.forbidden("An administrator has stopped all agents.")
+        }
+        return grant
+    }
+
+    /// Returns a grant, or nil if the grant has ended or MCP is turned off.
+    package func agentGrant(_ id: AgentGrantID, of userID: UserID) async throws -> AgentGrant? {
+        guard settings.mcp != nil, let account = try await account(userID) else { return nil }
+        return try agentGrants(of: account).first { $0.id == id }
+    }
+
+    /// Returns the grants of an account that have not ended, oldest first.
+    package func agentGrants(of account: AccountView) throws -> [AgentGrant] {
+        try account.agentGrants(at: time, timeline: reading.settings.timelineNumber).map {
+            try AgentGrant($0.grant, of: account.userID, content: $0.content)
+        }
+    }
+
+    /// Returns the grants of all users that have not ended, sorted by user.
+    package func allAgentGrants() async throws -> [AgentGrant] {
+        try await reading.latestOfShared().accounts().flatMap { try agentGrants(of: $0) }
+    }
+
+    /// Stores a grant, unless the account's password version has changed or the account is locked.
+    package func addAgentGrant(_ grant: AgentGrant, passwordVersion: UInt64) async throws {
+        let validity = AgentGrantsRow.Validity(
+            expiresAt: grant.expiresAt,
+            passwordVersion: passwordVersion,
+            timelineNumber: reading.settings.timelineNumber
+        )
+        let command = AddAgentGrant(
+            userID: grant.userID,
+            id: grant.id,
+            validity: validity,
+            content: grant.content
+        )
+        _ = try await perform(.addAgentGrant(command), in: node.map.partition(of: grant.userID))
+    }
+
+    /// Ends a grant. Throws an error with status 404 if the grant does not exist.
+    package func revokeAgentGrant(_ id: AgentGrantID, of userID: UserID) async throws {
+        try requireIntegrations()
+        let command = RevokeAgentGrant(userID: userID, id: id)
+        _ = try await perform(.revokeAgentGrant(command), in: node.map.partition(of: userID))
+    }
+}

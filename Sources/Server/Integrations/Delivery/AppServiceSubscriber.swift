@@ -1,0 +1,81 @@
+import Egress
+package import GatewayCore
+import Homeserver
+import MatrixModel
+import Primitives
+package import Queries
+
+/// The subscriber that pushes transactions to application services.
+///
+/// - SeeAlso: <https://spec.matrix.org/v1.15/application-service-api/#pushing-events>
+package struct AppServiceSubscriber: Subscriber {
+    package let eventsPerTransaction = DeliveryCursor.pendingEventsMax
+    /// A bridge that is down for a long time must receive its backlog when it returns.
+    package let pausesAfterMilliseconds: UInt64? = nil
+
+    /// Some bridges process all events of a transaction before they respond.
+    private static let timeoutMilliseconds = 60_000
+
+    private let gateway: Gateway
+
+    package init(_ gateway: Gateway) { self.gateway = gateway }
+
+    package func wants(_ event: DeliveredEvent, for integration: Integration) -> Bool { true }
+
+    package func deliver(_ transaction: Transaction, for integration: Integration) async throws {
+        guard let service = integration.appService else {
+            throw DeliveryFailure(reason: "the stored registration is invalid")
+        }
+        var writer = JSONWriter()
+        func write(_ key: StaticString, _ events: [[UInt8]]) {
+            writer.key(key)
+            writer.array { for event in events { $0.raw(event) } }
+        }
+        writer.beginObject()
+        write("events", transaction.events.map(\.json))
+        if !transaction.ephemeral.isEmpty {
+            write("ephemeral", transaction.ephemeral)
+            write("de.sorunome.msc2409.ephemeral", transaction.ephemeral)
+        }
+        writer.endObject()
+        let response: EgressResponse
+        do throws(EgressFailure) {
+            response = try await gateway.call(
+                service,
+                .put(writer.finish(), type: "application/json"),
+                // A bridge that is removed and added again still remembers its earlier IDs.
+                "/transactions/\(integration.id.raw.prefix(8))-\(transaction.id)",
+                timeoutMilliseconds: Self.timeoutMilliseconds
+            )
+        } catch {
+            throw DeliveryFailure(reason: error.description)
+        }
+        guard response.status / 100 == 2 else {
+            throw DeliveryFailure(
+                reason: "the service responded with HTTP status \(response.status)"
+            )
+        }
+    }
+}
+
+extension Integration {
+    var receivesEvents: Bool {
+        row.kind == .applicationService ? appService?.url != nil : row.kind != .incomingWebhook
+    }
+
+    /// The namespaces of an application service, or nil for any other integration.
+    var namespaces: DeliveryNamespaces? {
+        guard let service = appService else { return nil }
+        // An exclusive alias gives no access. It needs no approval and moderators cannot delete it,
+        // so a service could otherwise keep reading a room that has banned its users.
+        let containsAlias: @Sendable (RoomAlias) -> Bool = {
+            service.aliases.matches($0) && !service.aliases.isExclusive($0)
+        }
+        return DeliveryNamespaces(
+            users: { covers($0) },
+            rooms: { service.rooms.matches($0) },
+            aliases: service.aliases.entries.allSatisfy(\.isExclusive) ? nil : containsAlias,
+            includesEphemeralEvents: service.receivesEphemeral
+        )
+    }
+}

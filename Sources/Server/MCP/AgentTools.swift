@@ -1,0 +1,180 @@
+import Accounts
+import AuditLog
+import GatewayCore
+import Homeserver
+import MatrixModel
+import MatrixRules
+import Platform
+import Primitives
+import Queries
+
+/// Runs tools with a user's rights, narrowed to the rooms and scopes of a grant.
+struct AgentTools {
+    private static let queryBytesMax = 1_024
+    /// The limit for the texts of one result. The first message is always returned.
+    private static let resultBytesMax = 256 << 10
+
+    let accounts: AccountService
+    let grant: AgentGrant
+    let address: IPAddress
+
+    private var gateway: Gateway { accounts.gateway }
+
+    /// The tools that the grant's scopes allow.
+    var granted: [Tool] {
+        Tool.allCases.filter { tool in
+            switch tool {
+            case .listRooms: true
+            case .readMessages, .readThread, .searchMessages, .findPeople:
+                grant.scopes.contains(.read)
+            case .sendMessage: grant.scopes.contains(.propose) || grant.scopes.contains(.write)
+            }
+        }
+    }
+
+    /// Returns the result of `tools/call`. A refusal is also a result, so that the model reads it.
+    func call(_ tool: Tool, _ arguments: ToolArguments) async throws -> JSONValue {
+        func content(_ text: String) -> JSONValue { [["type": "text", "text": .string(text)]] }
+        do {
+            let result = try await run(tool, arguments)
+            if tool != .sendMessage { count("agent.read", .done) }
+            let text = String(decoding: result.serialized(), as: UTF8.self)
+            return ["content": content(text), "structuredContent": result, "isError": false]
+        } catch let error as MatrixError where error.status < 500 {
+            count(tool == .sendMessage ? "agent.send" : "agent.read", .refused)
+            let wait = error.retryAfterSeconds.map { " (retry after \($0) s)" } ?? ""
+            return ["content": content(error.message + wait), "isError": true]
+        }
+    }
+
+    private func count(_ action: String, _ outcome: AuditEvent.Outcome) {
+        let event = AuditEvent(action, outcome, details: [AuditDetail("grant", grant.id.raw)])
+        gateway.count(event, of: grant.userID, from: address)
+    }
+
+    private func run(_ tool: Tool, _ arguments: ToolArguments) async throws -> JSONValue {
+        guard granted.contains(tool) else {
+            throw MatrixError.forbidden("The user has not granted the scope that this tool needs.")
+        }
+        switch tool {
+        case .listRooms: return try await listRooms()
+        case .readMessages: return try await read(thread: nil, arguments)
+        case .readThread:
+            return try await read(thread: arguments.required(.thread) { EventID($0) }, arguments)
+        case .searchMessages: return try await search(arguments)
+        case .findPeople: return try await findPeople(arguments)
+        case .sendMessage: return try await send(arguments)
+        }
+    }
+
+    private func listRooms() async throws -> JSONValue {
+        let (view, rooms) = try await joinedRooms()
+        let entries = try rooms.map { roomID in
+            var entry: JSONValue = ["room_id": .string(roomID.raw)]
+            entry["name"] = view.name(of: roomID, by: grant.requester).map(JSONValue.string)
+            entry["encrypted"] = .bool(
+                try view.room(roomID)?.stateEventID("m.room.encryption") != nil
+            )
+            return entry
+        }
+        return ["rooms": .array(entries)]
+    }
+
+    private func read(thread: EventID?, _ arguments: ToolArguments) async throws -> JSONValue {
+        let roomID = try arguments.required(.room) { RoomID($0) }
+        let (view, _) = try await joinedRooms(only: roomID)
+        var end = StreamPosition.end
+        if let before = try arguments.optional(.before, { EventID($0) }) {
+            end = try view.position(of: before, in: roomID, by: grant.requester)
+        }
+        return Self.result(
+            of: try view.conversation(
+                in: roomID,
+                thread: thread,
+                before: end,
+                limit: arguments.limit(),
+                by: grant.requester
+            )
+            .map { (roomID, $0) }
+        )
+    }
+
+    private func search(_ arguments: ToolArguments) async throws -> JSONValue {
+        let query = try query(in: arguments)
+        let (view, rooms) = try await joinedRooms(only: arguments.optional(.room) { RoomID($0) })
+        let readable = try rooms.filter {
+            try view.room($0)?.stateEventID("m.room.encryption") == nil
+        }
+        return Self.result(
+            of: try await view.messages(matching: query, in: readable, by: grant.requester)
+        )
+    }
+
+    private func findPeople(_ arguments: ToolArguments) async throws -> JSONValue {
+        let query = try query(in: arguments)
+        let (view, rooms) = try await joinedRooms()
+        let people = try view.members(named: query, of: rooms).map { userID, displayName in
+            var person: JSONValue = ["user_id": .string(userID.raw)]
+            person["display_name"] = displayName.map(JSONValue.string)
+            return person
+        }
+        return ["people": .array(people)]
+    }
+
+    private func send(_ arguments: ToolArguments) async throws -> JSONValue {
+        let message = AgentMessage(
+            roomID: try arguments.required(.room) { RoomID($0) },
+            threadRoot: try arguments.optional(.thread) { EventID($0) },
+            text: try arguments.required(.text) { $0 }
+        )
+        if grant.scopes.contains(.write) {
+            let eventID = try await gateway.send(message, under: grant, id: nil, from: address)
+            return ["status": "sent", "event_id": .string(eventID.raw)]
+        }
+        let id = try await accounts.propose(message, under: grant, from: address)
+        let url = (gateway.settings.oauth?.issuer ?? "") + "account?proposal=" + id
+        return ["status": "awaiting_approval", "approval_url": .string(url)]
+    }
+
+    /// Returns the query of a search, and charges the search to the rate limit.
+    private func query(in arguments: ToolArguments) throws -> String {
+        try gateway.limit(.search, grant.ratePrincipal)
+        return try arguments.required(.query) { $0.utf8.count <= Self.queryBytesMax ? $0 : nil }
+    }
+
+    /// Returns a current view, and the granted rooms of which the user is still a member.
+    ///
+    /// - Parameter only: A room whose messages the agent wants to read. Throws if it may not.
+    private func joinedRooms(only: RoomID? = nil) async throws -> (ReadView, [RoomID]) {
+        if let only { try grant.require(only) }
+        let wanted = only.map { [$0] } ?? Array(grant.rooms)
+        let view = try await gateway.reading.latest(
+            wanted.map { ByteString($0) } + [ByteString(grant.userID)]
+        )
+        let joined = try wanted.filter { try view.room($0)?.membership(of: grant.userID) == .join }
+        if let only {
+            guard !joined.isEmpty else {
+                throw MatrixError.forbidden("The user is not a member of the room.")
+            }
+            guard try view.room(only)?.stateEventID("m.room.encryption") == nil else {
+                throw MatrixError.agentInEncryptedRoom
+            }
+        }
+        return (view, joined)
+    }
+
+    private static func result(of messages: [(roomID: RoomID, message: TextMessage)]) -> JSONValue {
+        var (entries, bytesLeft) = ([JSONValue](), resultBytesMax)
+        for (roomID, message) in messages where bytesLeft > 0 {
+            var entry: JSONValue = [
+                "room_id": .string(roomID.raw), "event_id": .string(message.eventID.raw),
+                "sender": .string(message.sender.raw),
+                "time": .string(readableUTC(message.timestamp)), "text": .string(message.body),
+            ]
+            entry["thread_id"] = message.threadRoot.map { .string($0.raw) }
+            entries.append(entry)
+            bytesLeft -= message.body.utf8.count
+        }
+        return ["messages": .array(entries)]
+    }
+}

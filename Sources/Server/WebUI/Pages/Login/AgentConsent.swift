@@ -1,0 +1,153 @@
+import Accounts
+import GatewayCore
+import HTTPService
+import Homeserver
+import Identity
+import Keyspace
+import MatrixModel
+import Primitives
+import Queries
+
+/// The consent page on which a user chooses the scopes, rooms and expiry of an AI agent's grant.
+extension AccountCall {
+    private static let grantDaysMax: UInt64 = 90
+
+    /// Throws unless an authorization request either names the MCP endpoint and asks for an agent's
+    /// scopes, or does neither.
+    func checkAudience(of request: AuthorizationRequest, resource: String?) throws {
+        let isForMCP = resource != nil && resource == settings.mcp?.resource
+        guard request.scope.device == nil else {
+            guard isForMCP else { return }
+            throw OAuthError(.invalidScope, "The MCP endpoint accepts only the chat: scopes")
+        }
+        guard let mcp = settings.mcp else {
+            throw OAuthError(.invalidScope, "MCP is turned off on this server (`mcp.enabled`)")
+        }
+        guard isForMCP else { throw OAuthError(.invalidTarget, "resource must be \(mcp.resource)") }
+        do throws(MatrixError) {
+            try gateway.requireIntegrations()
+        } catch {
+            throw OAuthError(.invalidScope, error.message)
+        }
+    }
+
+    /// Returns the consent page. `fields` is the submitted form if the page reports a problem.
+    func agentConsentPage(
+        on form: LoginForm,
+        submitted fields: OAuthFields? = nil,
+        problem: String? = nil
+    ) async throws -> HTTPResponse {
+        guard let (name, request) = form.login.agentRequest, let user = form.login.user else {
+            throw PageError.stale
+        }
+        let strings = AgentStrings.of(form.language)
+        func checkbox(_ name: String, _ label: HTML) -> HTML {
+            let state: HTML = fields?[name] == nil ? "" : " checked"
+            return """
+                <label><input type="checkbox" name="\(name)"\(state)> <span>\(label)</span></label>
+                """
+        }
+        let scopes = request.agentScopes.map { checkbox($0.name, "\(strings.label(of: $0.scope))") }
+        // Any room can have any name, so the ID is shown too.
+        let rooms = try await grantableRooms(of: user.userID).map {
+            checkbox($0.id.raw, "\($0.name)<br><code class=\"small\">\($0.id.raw)</code>")
+        }
+        let alert: HTML? = problem.map { "<p id=\"problem\" role=\"alert\">\($0)</p>" }
+        return form.page(
+            strings.title,
+            status: problem == nil ? 200 : 400,
+            """
+            <h1>\(strings.title)</h1>
+            <p>\(form.strings.signedInAs.filled(with: user.userID.raw))</p>
+            <p>\(form.accessRequest(of: name))</p>
+            \(form.recipient(request.redirect))
+            <p class="small">\(strings.warning)</p>
+            <form method="post" action="login">
+            \(alert ?? "")
+            <div role="group" aria-labelledby="scopes"><h2 id="scopes">\(strings.scopes)</h2>
+            \(HTML(joining: scopes))</div>
+            <div role="group" aria-labelledby="rooms"><h2 id="rooms">\(strings.roomsHeading)</h2>
+            <p class="small">\(strings.roomsNote)</p>
+            \(HTML(joining: rooms))</div>
+            <label for="days">\(strings.days)</label>
+            <input id="days" name="days" type="number" min="1" max="\(String(Self.grantDaysMax))" \
+            value="\(fields?["days"] ?? "30")" required>
+            \(form.stateField)
+            <button name="answer" value="allow">\(form.strings.allow)</button>
+            <button name="answer" value="refuse" class="quiet" formnovalidate>\(form.strings.refuse)</button>
+            <button name="answer" value="another" class="quiet" formnovalidate>\(form.strings.another)</button>
+            </form>
+            """
+        )
+    }
+
+    /// Validates the submitted consent page, and finishes the login with a new grant.
+    func grantAgent(_ login: PageLogin, by fields: OAuthFields) async throws -> HTTPResponse {
+        guard settings.mcp != nil, let (name, request) = login.agentRequest, let user = login.user,
+            let account = try await gateway.account(user.userID)
+        else { throw PageError.stale }
+        let strings = AgentStrings.of(PageLanguage(rawValue: login.language) ?? .english)
+        func refusal(_ problem: String) async throws -> HTTPResponse {
+            try await agentConsentPage(on: form(of: login), submitted: fields, problem: problem)
+        }
+        // Only the choices that the page offers are read from the form.
+        let scopes = AgentScopes(request.agentScopes.filter { fields[$0.name] != nil }.map(\.scope))
+        let rooms = try await grantableRooms(of: user.userID).map(\.id)
+            .filter { fields[$0.raw] != nil }
+        guard !scopes.isEmpty, (1...AgentGrant.roomsMax).contains(rooms.count) else {
+            return try await refusal(strings.choose.filled(with: String(AgentGrant.roomsMax)))
+        }
+        guard let days = UInt64(fields["days"] ?? ""), (1...Self.grantDaysMax).contains(days) else {
+            return try await refusal(strings.daysWrong.filled(with: String(Self.grantDaysMax)))
+        }
+        guard try gateway.agentGrants(of: account).count < AgentGrantsRow.grantsMax else {
+            return try await refusal(strings.tooMany)
+        }
+        return try await finish(login) { codeID in
+            let grant = AgentGrant(
+                id: AgentGrantID(random: codeID),
+                userID: user.userID,
+                clientName: name,
+                scopes: scopes,
+                rooms: rooms,
+                expiresAt: time.adding(milliseconds: days * 86_400_000)
+            )
+            try await add(grant, by: user, for: request.redirect)
+        }
+    }
+
+    /// Returns the joined rooms that an agent can use, sorted by name.
+    private func grantableRooms(of userID: UserID) async throws -> [(id: RoomID, name: String)] {
+        let joined = try await gateway.account(userID)?.roomsJoined() ?? []
+        let view = try await gateway.reading.latest(joined)
+        let requester = Requester(userID: userID, deviceID: DeviceID(trusted: ""))
+        var rooms: [(id: RoomID, name: String)] = []
+        // The answers in a private room with an assistant can quote all of the user's rooms.
+        let excluded = gateway.noticeRoomIDs(of: userID) + gateway.assistantRoomIDs(of: userID)
+        for roomID in joined where !excluded.contains(roomID) {
+            guard let room = try view.room(roomID),
+                try room.stateEventID("m.room.encryption") == nil
+            else { continue }
+            let name = view.name(of: roomID, by: requester) ?? ""
+            rooms.append((roomID, String(name.unicodeScalars.prefix(100))))
+        }
+        return rooms.sorted { ($0.name, $0.id.raw) < ($1.name, $1.id.raw) }
+    }
+}
+
+extension PageLogin {
+    /// The name and the request of the agent that this login authorises, if any.
+    var agentRequest: (name: String, request: AuthorizationRequest)? {
+        guard case .client(let name, let request) = purpose, request.scope.device == nil else {
+            return nil
+        }
+        return (name, request)
+    }
+}
+
+extension AuthorizationRequest {
+    fileprivate var agentScopes: [(scope: AgentScopes, name: String)] {
+        let requested = scope.text.split(separator: " ")
+        return AgentScopes.known.filter { requested.contains($0.name[...]) }
+    }
+}

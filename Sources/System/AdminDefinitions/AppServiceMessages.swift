@@ -1,0 +1,53 @@
+// The arguments and results of the commands for application services.
+
+/// The arguments of `appservice.preview`.
+package struct AppServicePreviewRequest: Codable, Sendable {
+    /// The text of the registration file, in YAML or JSON.
+    package let registration: String
+    /// The name of the integration. The default is the `id` of the registration, in lower case.
+    package let name: String?
+    package init(registration: String, name: String?) {
+        (self.registration, self.name) = (registration, name)
+    }
+}
+
+/// The arguments of `appservice.add`. Copy `name`, `broad` and `reach` from the preview.
+///
+/// An approval request stores only the audited arguments. They must agree with the registration, so
+/// that an approval cannot be used for a different one.
+package struct AppServiceAddRequest: Codable, Sendable {
+    package let name: String
+    package let registration: String
+    package let broad: Bool
+    package let reach: String
+    package init(_ registration: String, previewedAs preview: AppServiceResponse) {
+        self.registration = registration
+        (name, broad, reach) = (preview.name, preview.broad, preview.reach)
+    }
+}
+
+/// The result of `appservice.preview` and `appservice.add`.
+package struct AppServiceResponse: Codable, Sendable {
+    package let name: String
+    /// The user ID of the service's sender.
+    package let account: String
+    package let rights: [String]
+    /// Whether the service can act as people or read rooms without an invitation. A remote caller
+    /// then needs two-person approval.
+    package let broad: Bool
+    /// The receiver and the namespaces on one line, for approvers and for the audit log.
+    package let reach: String
+    package init(name: String, account: String, rights: [String], broad: Bool, reach: String) {
+        (self.name, self.account, self.rights) = (name, account, rights)
+        (self.broad, self.reach) = (broad, reach)
+    }
+}
+
+/// The result of `appservice.ping`.
+package struct AppServicePingResponse: Codable, Sendable {
+    package let name: String
+    package let durationMs: Int64
+    package init(name: String, durationMs: Int64) {
+        (self.name, self.durationMs) = (name, durationMs)
+    }
+}

@@ -1,0 +1,112 @@
+"""The OAuth flow, the consent page and the revocation of an AI agent's grant, without the SDK."""
+
+import re
+
+from harness import audit_log
+from harness.agents import ACCOUNT_PAGE, ENDPOINT, open_page, rpc, start_node
+from harness.browser import Browser, redirect_parameters
+from harness.matrix import Client
+from harness.node import free_port
+
+from .test_oauth import App
+
+ENCRYPTION = {"type": "m.room.encryption", "content": {"algorithm": "m.megolm.v1.aes-sha2"}}
+
+
+def start(context):
+    node = start_node(context)
+    return node, Client.register(node.port, "anna"), App([node.port], "PIGEON")
+
+
+def consent_page(node, app, client, scope="chat:read chat:propose"):
+    return open_page(app.address(scope=scope, resource=node.url + ENDPOINT), client)
+
+
+def select(browser, *choices, **fields):
+    """Submits the consent page with only the checkboxes `choices` selected."""
+    return browser.fill(**dict.fromkeys(choices, "on"), **fields)
+
+
+def code_of(response):
+    assert response.status == 303, response.body
+    return redirect_parameters(response.headers["location"])["code"]
+
+
+def test_grant_contains_only_choices_that_the_page_offered(context):
+    node, anna, app = start(context)
+    room, encrypted = anna.create_room(name="<b>Launch"), anna.create_room(initial_state=[ENCRYPTION])
+    foreign = Client.register(node.port, "ben").create_room(preset="public_chat")
+    browser = consent_page(node, app, anna)
+    page = browser.page.body.decode()
+    assert re.findall(r'type="checkbox" name="([^"]+)">', page) == ["chat:read", "chat:propose", room]
+    assert "<b>" not in page
+    for choices in ([room], ["chat:read"], [room, "chat:write"], [encrypted, foreign, "chat:read"]):
+        assert select(consent_page(node, app, anna), *choices).status == 400, choices
+    for days in (0, 91, "x"):
+        assert select(consent_page(node, app, anna), room, "chat:read", days=days).status == 400, days
+
+    tokens = app.exchange(code_of(select(browser, room, encrypted, foreign, "chat:read", "chat:write", days=2)))
+
+    assert tokens.keys() == {"access_token", "token_type", "expires_in", "scope"}
+    assert tokens["scope"] == "chat:read" and 86_400 < tokens["expires_in"] <= 2 * 86_400
+    result = rpc(node.port, tokens["access_token"], "tools/call", {"name": "list_rooms"}).json()["result"]
+    assert [one["room_id"] for one in result["structuredContent"]["rooms"]] == [room]
+    audit_log.line(node, "agent.grant", outcome="succeeded")
+
+
+def test_consent_and_code_work_once_and_only_for_the_mcp_endpoint(context):
+    node, anna, app = start(context)
+    room, resource = anna.create_room(), node.url + ENDPOINT
+    mixed = "chat:read urn:matrix:client:api:* urn:matrix:client:device:PIGEON"
+    for changes in (
+        {"scope": "chat:read"},
+        {"scope": "chat:read", "resource": "https://evil.test" + ENDPOINT},
+        {"scope": mixed, "resource": resource},
+    ):
+        assert Browser([node.port]).open(app.address(**changes)).status == 400, changes
+    browser = consent_page(node, app, anna)
+    page = browser.page
+    code = code_of(select(browser, room, "chat:read"))
+    browser.page = page
+    assert select(browser, room, "chat:propose").status == 400
+
+    fields = {"grant_type": "authorization_code", "code": code, "client_id": app.id, "redirect_uri": app.redirect}
+    fields |= {"code_verifier": app.verifier, "resource": "https://evil.test"}
+    assert app.post("token_endpoint", fields, 400)["error"] == "invalid_target"
+    token = app.post("token_endpoint", fields | {"resource": resource})["access_token"]
+    assert app.exchange(code, 400)["error"] == "invalid_grant"
+    assert rpc(node.port, token).status == 200
+    assert "PIGEON" not in str(anna.get("/_matrix/client/v3/devices"))
+
+
+def test_user_disconnects_only_their_own_agent_in_my_account(context):
+    node, anna, app = start(context)
+    room = anna.create_room()
+    first, second = (
+        app.exchange(code_of(select(consent_page(node, app, anna), room, "chat:read")))["access_token"]
+        for _ in range(2)
+    )
+    browser = open_page(node.url + ACCOUNT_PAGE, anna)
+    grant, _ = re.findall(r'name="grant" value="(\w+)"', browser.page.body.decode())
+    open_page(node.url + ACCOUNT_PAGE, Client.register(node.port, "mallory")).send(do="revokeAgent", grant=grant)
+    assert rpc(node.port, first).status == 200
+
+    response = browser.send(do="revokeAgent", grant=grant)
+
+    assert response.status == 200 and grant not in response.body.decode()
+    assert (rpc(node.port, first).status, rpc(node.port, second).status) == (401, 200)
+    audit_log.line(node, "agent.revoke", outcome="succeeded")
+
+
+def test_only_a_loopback_client_registers_without_a_website_and_only_with_mcp(context):
+    _, _, app = start(context)
+    local = {"redirect_uris": ["http://localhost:4711/callback"]}
+    assert "client_uri" not in app.post("registration_endpoint", local, 201)
+    app.post("registration_endpoint", {"redirect_uris": [*local["redirect_uris"], "https://evil.test/"]}, 400)
+
+    port = free_port()
+    node = context.node("off", settings={"server": {"public_base_url": f"http://127.0.0.1:{port}"}}, port=port).start()
+    app = App([port], "PIGEON")
+    app.post("registration_endpoint", local, 400)
+    response = Browser([port]).open(app.address(scope="chat:read", resource=node.url + ENDPOINT))
+    assert response.status == 400 and b"mcp.enabled" in response.body

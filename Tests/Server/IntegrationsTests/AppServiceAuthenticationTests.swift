@@ -1,0 +1,120 @@
+import GatewayCore
+import GatewayTestSupport
+import Homeserver
+import Integrations
+import MatrixModel
+import Primitives
+import Testing
+
+/// Tests as which users an application service can act, and when its tokens stop working.
+@Suite("Authentication of application services")
+struct AppServiceAuthenticationTests {
+    private static let token = "the-token-of-the-bridge"
+    private static let type = #""type":"m.login.application_service""#
+
+    private func file(users regex: String = "@irc_") -> JSONValue {
+        [
+            "id": "irc", "url": nil, "as_token": .string(Self.token), "hs_token": "other",
+            "sender_localpart": "bridge", "unknown_key": 1,
+            "namespaces": [
+                "users": [["regex": .string(regex), "exclusive": true]],
+                "aliases": [["regex": "#irc_", "exclusive": true]],
+            ],
+        ]
+    }
+
+    private func withBridge(
+        _ body: (TestServer, Integration, _ bridge: TestUser) async throws -> Void
+    ) async throws {
+        try await TestServer.run { server in
+            let registration = try AppServiceRegistration(file: file())
+            let service = try await server.gateway.addAppService(
+                registration,
+                name: "irc",
+                owner: "unix:root"
+            )
+            let bridge = TestUser(server: server, id: service.row.account.raw, token: Self.token)
+            try await body(server, service, bridge)
+        }
+    }
+
+    @Test("A namespace is anchored at the start only, and an invalid expression is rejected")
+    func namespaces() throws {
+        let registration = try AppServiceRegistration(file: file(users: "irc_|@x_"))
+        #expect(registration.users.matches(ByteString("@x_anna:t")))
+        #expect(!registration.users.matches(ByteString("@irc_anna:t")))
+        #expect(registration.json["as_token"] == nil)
+        #expect(throws: MatrixError.self) { try AppServiceRegistration(file: file(users: "(")) }
+    }
+
+    @Test("A service acts only as its sender and as registered users of its namespace")
+    func identities() async throws {
+        try await withBridge { server, _, bridge in
+            let anna = try await server.user("anna")
+            let ghost = "@irc_a:\(TestServer.name)"
+            let whoAmI = "/account/whoami?user_id="
+            #expect(try await bridge.get("/account/whoami")["user_id"] == .string(bridge.id))
+            #expect(try await bridge.ask("GET", whoAmI + ghost).status == 403)
+            let registration = #"{\#(Self.type),"username":"irc_a","inhibit_login":true}"#
+            try await bridge.post("/register?user_id=\(ghost)", registration)
+            let identity = try await bridge.get(whoAmI + ghost)
+            #expect(identity["user_id"] == .string(ghost) && identity["device_id"] == nil)
+            let withDevice = try await bridge.ask("GET", whoAmI + ghost + "&device_id=X")
+            #expect(withDevice.errorCode == "M_UNKNOWN_DEVICE")
+            #expect(try await bridge.ask("GET", whoAmI + anna.id).status == 403)
+            let login = try await bridge.ask("POST", "/login", #"{\#(Self.type),"user":"anna"}"#)
+            #expect(login.errorCode == "M_EXCLUSIVE")
+            let guess = #"{"type":"m.login.password","user":"anna","password":"secret-anna"}"#
+            #expect(try await bridge.ask("POST", "/login", guess).status == 403)
+        }
+    }
+
+    @Test("Only the service can create users and aliases in its exclusive namespaces")
+    func exclusiveness() async throws {
+        try await withBridge { server, _, bridge in
+            let anna = try await server.user("anna")
+            let registration = #"{"username":"irc_b","password":"secret-irc"}"#
+            #expect(
+                try await anna.ask("POST", "/register", registration).errorCode == "M_EXCLUSIVE"
+            )
+            let creation = CreateAccount(
+                userID: UserID(trusted: "@irc_b:\(TestServer.name)"),
+                passwordHash: "",
+                isAdministrator: false,
+                device: nil
+            )
+            let error = await #expect(throws: MatrixError.self) {
+                try await server.gateway.perform(
+                    .createAccount(creation),
+                    in: PartitionID(1)
+                )
+            }
+            #expect(error?.code == .exclusive)
+            let room = #"{"room_alias_name":"irc_x"}"#
+            #expect(try await anna.ask("POST", "/createRoom", room).errorCode == "M_EXCLUSIVE")
+            try await bridge.post("/createRoom", room)
+        }
+    }
+
+    @Test("A pause and a removal also end the sessions that the service has logged in")
+    func pause() async throws {
+        try await withBridge { server, service, bridge in
+            let reply = try await bridge.post("/register", #"{\#(Self.type),"username":"irc_a"}"#)
+            let token = try #require(reply["access_token"]?.string)
+            let stripped = String(token.dropFirst("appservice_".count + IntegrationID.textCount))
+            func statuses() async throws -> [Int] {
+                var found: [Int] = []
+                for token in [Self.token, token, stripped] {
+                    let user = TestUser(server: server, id: "", token: token)
+                    found.append(try await user.ask("GET", "/sync").status)
+                }
+                return found
+            }
+            #expect(try await statuses() == [200, 200, 401])
+            try await server.gateway.updateIntegration(service.id) { row, _ in row.isPaused = true }
+            #expect(try await statuses() == [403, 403, 401])
+            try await server.gateway.removeIntegration(service.id)
+            #expect(try await statuses() == [401, 401, 401])
+        }
+    }
+}
