@@ -17,7 +17,7 @@ extension Call {
     }
 
     /// Returns the user ID for a new account, with the localpart converted to lower case.
-    package func newUser(_ localpart: String) throws(MatrixError) -> UserID {
+    package func newUser(_ localpart: String) async throws(MatrixError) -> UserID {
         try admit(.user)
         let server = ServerName(trusted: settings.serverName)
         guard let user = UserID(new: localpart.lowercased(), on: server) else {
@@ -26,7 +26,7 @@ extension Call {
                 "A username may contain only the characters a-z, 0-9 and . _ = - / +"
             )
         }
-        try gateway.checkNotReserved(user)
+        try await gateway.checkNotReserved(user)
         return user
     }
 }

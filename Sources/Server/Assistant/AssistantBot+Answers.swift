@@ -47,7 +47,7 @@ extension AssistantBot {
             try room.membership(of: userID) == .join,
             try room.membership(of: question.asker) == .join,
             try room.power()?.permits(userID, sending: "m.room.message", isState: false) == true,
-            try room.stateEventID("m.room.encryption") == nil
+            try !room.isEncrypted()
         else { return false }
         return try await servedAccount(question.asker) != nil
     }

@@ -85,7 +85,7 @@ struct AssistantBot: Sendable {
 
     private func explainEncryption(in roomID: RoomID) async throws {
         let room = try await gateway.reading.latest([roomID]).room(roomID)
-        guard try room?.stateEventID("m.room.encryption") != nil else { return }
+        guard try room?.isEncrypted() == true else { return }
         try await announce(
             "I cannot read this room because it is end-to-end encrypted. Start a direct chat with "
                 + "me to get a private room that I can read.",

@@ -1,3 +1,4 @@
+import Accounts
 import MatrixModel
 import Primitives
 import Queries
@@ -11,12 +12,12 @@ struct ReadTools {
     /// The tools in the format of the chat completions API.
     static let definitions: JSONValue = [
         definition("list_rooms", "List the user's rooms.", required: []),
-        definition("search_messages", "Find messages that contain all words.", required: ["query"]),
+        definition("search_messages", "Find messages that contain all words.", required: [.query]),
         definition(
             "read_messages",
             "Read the latest messages of a room or thread, newest first.",
-            required: ["room_id"],
-            optional: ["thread_id"]
+            required: [.room],
+            optional: [.thread]
         ),
     ]
 
@@ -25,21 +26,20 @@ struct ReadTools {
 
     /// Returns nil if the call is invalid or the user may not read the room.
     func run(_ call: ChatCompletion.ToolCall) async throws -> [PromptRecord]? {
-        let arguments = try? JSONValue(parsing: Array(call.arguments.utf8), limits: JSONLimits())
+        let arguments = ToolArguments(
+            try? JSONValue(parsing: Array(call.arguments.utf8), limits: JSONLimits())
+        )
         let view = try await reading.latestOfAll(.confirmedIfReachable)
         do {
             switch call.name {
             case "list_rooms": return try rooms(in: view)
             case "search_messages":
-                guard let query = arguments?["query"]?.string else { return nil }
-                return try await search(for: query, in: view)
+                return try await search(for: arguments.required(.query) { $0 }, in: view)
             case "read_messages":
-                guard let roomID = arguments?["room_id"]?.string.flatMap({ RoomID($0) }) else {
-                    return nil
-                }
                 let messages = try view.conversation(
-                    in: roomID,
-                    thread: arguments?["thread_id"]?.string.flatMap { EventID($0) },
+                    in: arguments.required(.room) { RoomID($0) },
+                    // Models often fill an optional argument with a placeholder.
+                    thread: try? arguments.optional(.thread) { EventID($0) },
                     limit: Self.messagesMax,
                     by: requester
                 )
@@ -67,14 +67,10 @@ struct ReadTools {
     private static func definition(
         _ name: String,
         _ description: String,
-        required: [String],
-        optional: [String] = []
+        required: [ToolArguments.Name],
+        optional: [ToolArguments.Name] = []
     ) -> JSONValue {
-        let properties = (required + optional).map { JSONValue.Member($0, ["type": "string"]) }
-        let parameters: JSONValue = [
-            "type": "object", "properties": .object(properties),
-            "required": .array(required.map { .string($0) }),
-        ]
+        let parameters = ToolArguments.schema(required: required, optional: optional)
         let function: JSONValue = [
             "name": .string(name), "description": .string(description), "parameters": parameters,
         ]

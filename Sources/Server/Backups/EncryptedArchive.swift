@@ -128,7 +128,7 @@ enum ArchiveFormat {
         let nonce = Entropy.bytes(Cipher.nonceCount)
         var secret = content.exposedBytes
         defer { Cipher.wipe(&secret) }
-        return nonce + Cipher.sealGCM(key: servers, nonce: nonce, aad: prefix, secret)
+        return Cipher.sealWithNonce(key: servers, nonce: nonce, aad: prefix, secret)
     }
 
     static func open(
@@ -136,13 +136,7 @@ enum ArchiveFormat {
         with servers: SecretKey,
         in prefix: [UInt8]
     ) throws -> SecretKey {
-        let nonce = Array(sealed.prefix(Cipher.nonceCount))
-        var secret = try Cipher.openGCM(
-            key: servers,
-            nonce: nonce,
-            aad: prefix,
-            sealed.dropFirst(Cipher.nonceCount)
-        )
+        var secret = try Cipher.openWithNonce(key: servers, aad: prefix, sealed)
         defer { Cipher.wipe(&secret) }
         return SecretKey(secret)
     }

@@ -25,7 +25,7 @@ struct AgentTools {
         Tool.allCases.filter { tool in
             switch tool {
             case .listRooms: true
-            case .readMessages, .readThread, .searchMessages, .findPeople:
+            case .readMessages, .readThread, .searchMessages, .findUsers:
                 grant.scopes.contains(.read)
             case .sendMessage: grant.scopes.contains(.propose) || grant.scopes.contains(.write)
             }
@@ -62,7 +62,7 @@ struct AgentTools {
         case .readThread:
             return try await read(thread: arguments.required(.thread) { EventID($0) }, arguments)
         case .searchMessages: return try await search(arguments)
-        case .findPeople: return try await findPeople(arguments)
+        case .findUsers: return try await findUsers(arguments)
         case .sendMessage: return try await send(arguments)
         }
     }
@@ -73,7 +73,7 @@ struct AgentTools {
             var entry: JSONValue = ["room_id": .string(roomID.raw)]
             entry["name"] = view.name(of: roomID, by: grant.requester).map(JSONValue.string)
             entry["encrypted"] = .bool(
-                try view.room(roomID)?.stateEventID("m.room.encryption") != nil
+                try view.room(roomID)?.isEncrypted() == true
             )
             return entry
         }
@@ -103,22 +103,22 @@ struct AgentTools {
         let query = try query(in: arguments)
         let (view, rooms) = try await joinedRooms(only: arguments.optional(.room) { RoomID($0) })
         let readable = try rooms.filter {
-            try view.room($0)?.stateEventID("m.room.encryption") == nil
+            try view.room($0)?.isEncrypted() != true
         }
         return Self.result(
             of: try await view.messages(matching: query, in: readable, by: grant.requester)
         )
     }
 
-    private func findPeople(_ arguments: ToolArguments) async throws -> JSONValue {
+    private func findUsers(_ arguments: ToolArguments) async throws -> JSONValue {
         let query = try query(in: arguments)
         let (view, rooms) = try await joinedRooms()
-        let people = try view.members(named: query, of: rooms).map { userID, displayName in
-            var person: JSONValue = ["user_id": .string(userID.raw)]
-            person["display_name"] = displayName.map(JSONValue.string)
-            return person
+        let users = try view.members(named: query, of: rooms).map { userID, displayName in
+            var user: JSONValue = ["user_id": .string(userID.raw)]
+            user["display_name"] = displayName.map(JSONValue.string)
+            return user
         }
-        return ["people": .array(people)]
+        return ["users": .array(users)]
     }
 
     private func send(_ arguments: ToolArguments) async throws -> JSONValue {
@@ -156,7 +156,7 @@ struct AgentTools {
             guard !joined.isEmpty else {
                 throw MatrixError.forbidden("The user is not a member of the room.")
             }
-            guard try view.room(only)?.stateEventID("m.room.encryption") == nil else {
+            guard try view.room(only)?.isEncrypted() != true else {
                 throw MatrixError.agentInEncryptedRoom
             }
         }

@@ -52,23 +52,18 @@ package struct IncomingWebhooks: Sendable {
         let call = Call(anonymous: request, gateway)
         try call.admit(nil)
         let mac = AccessToken.mac(call.path("secret"), key: gateway.node.tokenKey)
-        func matches(_ candidate: Integration) -> Bool {
-            candidate.row.kind == .incomingWebhook
-                && Cipher.constantTimeEquals(candidate.row.tokenMAC, mac)
-        }
-        let found: Integration?
-        // A known secret is not a guess, so guesses from the same network do not block it.
-        if let known = gateway.integrations.all.first(where: matches) {
-            try call.admit(.bot, of: known.row.account)
-            try gateway.limit(.message, known.row.account)
-            found = try await gateway.confirmedIntegration(known.id)
-        } else {
-            try gateway.limit(.unknownToken, network)
-            // Another node may have just created the secret.
-            found = try await gateway.latestIntegrations().first(where: matches)
-            if let found { try call.admit(.bot, of: found.row.account) }
-        }
-        guard let found, matches(found) else { throw Self.unknownWebhook }
+        guard
+            let known = try await gateway.integration(
+                .incomingWebhook,
+                withTokenMAC: mac,
+                from: network
+            )
+        else { throw Self.unknownWebhook }
+        try call.admit(.bot, of: known.row.account)
+        try gateway.limit(.message, known.row.account)
+        guard let found = try await gateway.confirmedIntegration(known.id),
+            Cipher.constantTimeEquals(found.row.tokenMAC, mac)
+        else { throw Self.unknownWebhook }
         guard found.isActive else { throw MatrixError.integrationInactive }
         return found
     }

@@ -98,7 +98,7 @@ package struct OutgoingWebhooks: Subscriber {
     /// Posts a notice in an encrypted room, at most once a day.
     private func warnIfEncrypted(_ room: RoomID, as webhook: Integration) async throws {
         let view = try await gateway.reading.latest([room])
-        guard try view.room(room)?.stateEventID("m.room.encryption") != nil else { return }
+        guard try view.room(room)?.isEncrypted() == true else { return }
         do {
             try await gateway.send(
                 Self.encryptionNotice,

@@ -160,7 +160,7 @@ package struct WebhookAdministration: Sendable {
                         + "Run `warbler room list` to find its ID."
                 )
             }
-            guard try room.stateEventID("m.room.encryption") == nil else {
+            guard try !room.isEncrypted() else {
                 throw MatrixError.invalidParam(
                     "The room \(name) is end-to-end encrypted, and webhooks do not work in such "
                         + "rooms. Use a room without encryption."

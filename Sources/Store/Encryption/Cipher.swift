@@ -157,6 +157,27 @@ package enum Cipher {
         key.withUnsafeBytes { seal(key: $0, nonce: nonce, aad: aad, plaintext, after: []) }
     }
 
+    /// Like `sealGCM`, but the result begins with the nonce.
+    package static func sealWithNonce(
+        key: SecretKey,
+        nonce: [UInt8],
+        aad: [UInt8],
+        _ plaintext: [UInt8]
+    ) -> [UInt8] {
+        nonce + sealGCM(key: key, nonce: nonce, aad: aad, plaintext)
+    }
+
+    /// Decrypts a result of `sealWithNonce`.
+    package static func openWithNonce(
+        key: SecretKey,
+        aad: [UInt8],
+        _ sealed: ArraySlice<UInt8>
+    ) throws(SealError) -> [UInt8] {
+        guard sealed.count >= nonceCount else { throw .malformed("the ciphertext has no nonce") }
+        let nonce = Array(sealed.prefix(nonceCount))
+        return try openGCM(key: key, nonce: nonce, aad: aad, sealed.dropFirst(nonceCount))
+    }
+
     package static func openGCM(
         key: [UInt8],
         nonce: [UInt8],

@@ -33,24 +33,23 @@ package struct RootSlot: Sendable, Equatable {
     ) {
         let fingerprint = root.fingerprint
         let sealed = ringKey.withExposedBytes {
-            Cipher.sealGCM(
+            Cipher.sealWithNonce(
                 key: RootSlot.wrapKey(root, ringID),
                 nonce: nonce,
                 aad: RootSlot.associatedData(fingerprint, ringID),
                 $0
             )
         }
-        self.init(kind: kind, fingerprint: fingerprint, wrapped: nonce + sealed)
+        self.init(kind: kind, fingerprint: fingerprint, wrapped: sealed)
     }
 
     /// Returns the ring key, or nil if `root` does not belong to this slot.
     func open(with root: SecretKey, ringID: [UInt8]) -> SecretKey? {
         guard kind != .recovery, wrapped.count == RootSlot.wrappedCount else { return nil }
-        let opened = try? Cipher.openGCM(
+        let opened = try? Cipher.openWithNonce(
             key: RootSlot.wrapKey(root, ringID),
-            nonce: Array(wrapped.prefix(Cipher.nonceCount)),
             aad: RootSlot.associatedData(fingerprint, ringID),
-            wrapped.dropFirst(Cipher.nonceCount)
+            wrapped[...]
         )
         guard var bytes = opened else { return nil }
         defer { Cipher.wipe(&bytes) }

@@ -89,7 +89,7 @@ def _master_key(user):
     return {"master_key": {"user_id": user, "usage": ["master"], "keys": {f"ed25519:{key}": key}}}
 
 
-def test_service_manages_the_devices_of_its_own_users_but_not_those_of_people(context):
+def test_service_manages_the_devices_of_its_own_users_but_not_those_of_ordinary_users(context):
     node = context.node(settings=FEW).start()
     anna = Client.register(node.port, "anna")
     service = registration("irc")

@@ -1,6 +1,7 @@
 """An application service gains no access beyond its namespaces, and users cannot take over its accounts."""
 
 import json
+import signal
 import time
 from concurrent.futures import ThreadPoolExecutor
 from urllib.parse import quote
@@ -9,9 +10,13 @@ import pytest
 
 from harness import audit_log
 from harness.appservices import add_file, add_service, as_user, registration, write_registration
+from harness.cluster import Cluster
 from harness.eventually import eventually
 from harness.matrix import Client, Refused
 from harness.node import SERVER_NAME
+
+from .test_backups import _leader
+from .test_snapshots import FEW
 
 V3 = "/_matrix/client/v3"
 
@@ -83,12 +88,33 @@ def test_user_cannot_use_the_namespaces_or_privileges_of_a_service(context):
         assert _refused(Client.login, node.port, name)[0] in (401, 403), name
 
 
+@pytest.mark.timeout(120)
+def test_node_that_has_not_applied_a_registration_still_reserves_its_namespaces(context):
+    cluster = Cluster(context, 3, FEW)
+    leader = _leader(cluster)
+    late = next(node for node in cluster.running() if node is not leader)
+    anna = Client.register(late.port, "anna")
+    late.process.send_signal(signal.SIGSTOP)
+    with ThreadPoolExecutor() as pool:
+        try:
+            add_service(context, leader, registration("irc"))
+            attempts = [
+                pool.submit(_refused, Client.register, late.port, "irc_dan"),
+                pool.submit(_refused, lambda: anna.create_room(room_alias_name="irc_lobby")),
+            ]
+        finally:
+            late.process.send_signal(signal.SIGCONT)
+        assert [attempt.result(60) for attempt in attempts] == [(400, "M_EXCLUSIVE")] * 2
+
+
 def test_registration_cannot_take_over_accounts_or_another_service(context):
     node, anna, service = _start(context)
     for taking in (
         registration("wide", users="@an.*"),
         registration("sender", sender_localpart="anna"),
         registration("token", as_token=service["as_token"]),
+        registration("twin", users="@irc_.*"),
+        registration("alias", aliases="#irc_.*"),
         registration("invalid", users="@(?<=a)b"),
     ):
         assert add_file(node, write_registration(context, taking), check=False).returncode != 0, taking["id"]

@@ -151,7 +151,10 @@ def test_bridged_user_cannot_log_in_after_a_password_reset(context):
 @pytest.mark.ci
 def test_bot_cannot_log_in_after_a_password_reset(context):
     node = context.node(settings=FEW).start()
-    _, _, hook = _hook_in_new_room(node)
+    anna, _, hook = _hook_in_new_room(node)
+    service = registration("puppet", namespaces={"users": [{"regex": "@anna:", "exclusive": False}]})
+    add_service(context, node, service)
+    as_user(node, service, anna.user).get("/_matrix/client/v3/account/whoami")
     node.cli("user", "reset-password", "alerts", input="a long password\n")
     node.cli("user", "unlock", "alerts", check=False)
 
@@ -218,6 +221,7 @@ def test_changes_and_writes_are_audited_without_secrets_or_text(context):
     line(node, "integration.create-bot", subject=hook["account"])
     # The count of a minute is written 15 seconds after the minute has ended.
     eventually(lambda: lines(node, "integration.send", subject=hook["account"]), "the message is counted", 100, interval=1)
+    line(node, "appservice.act", subject=anna.user)
     everything = json.dumps(audit(node, "list", "--count", 10_000)) + node.log_text()
     assert "planted text" not in everything and hook["path"].rpartition("/")[2] not in everything
     node.stop()

@@ -15,7 +15,7 @@ from harness.node import free_port
 
 from .test_snapshots import FEW
 
-READ_TOOLS = {"list_rooms", "read_messages", "read_thread", "search_messages", "find_people"}
+READ_TOOLS = {"list_rooms", "read_messages", "read_thread", "search_messages", "find_users"}
 
 
 def agent_messages(client, room):
@@ -79,7 +79,7 @@ def test_sdk_completes_oauth_and_uses_every_tool_with_each_request_on_another_no
     for _ in nodes:
         # Each node builds its own search index in the background.
         eventually(lambda: agent.texts("search_messages", query="friday") == ["On Friday."], "the search finds it")
-    assert [person["user_id"] for person in agent.call("find_people", query="ben")["people"]] == [ben.user]
+    assert [person["user_id"] for person in agent.call("find_users", query="ben")["users"]] == [ben.user]
     sent = agent.call("send_message", room_id=room, text="At noon.", thread_id=root)
     assert agent.texts("read_thread", room_id=room, thread_id=root, limit=1) == ["At noon."]
     assert [event["event_id"] for event in agent_messages(ben, room)] == [sent["event_id"]]

@@ -62,7 +62,7 @@ def test_agent_reads_only_what_both_the_grant_and_the_user_allow(context):
     eventually(lambda: agent.texts("search_messages", query="secret"), "the search finds the injection")
 
     results = [attempt(agent, "list_rooms", user_id=ben.user), attempt(agent, "search_messages", query="secret")]
-    results += [attempt(agent, "find_people", query=query) for query in ("secret", "colleague", "@")]
+    results += [attempt(agent, "find_users", query=query) for query in ("secret", "colleague", "@")]
     for room in (granted, private, foreign, left, later, [private], None):
         results.append(attempt(agent, "read_messages", room_id=room, user_id=ben.user))
         results.append(attempt(agent, "search_messages", room_id=room, query="secret"))

@@ -4,15 +4,18 @@ import json
 
 import pytest
 
-from harness import webhooks
+from harness import agents, webhooks
+from harness.appservices import add_service, as_user, registration, write_registration
 from harness.assistant import Assistant
+from harness.browser import Browser
 from harness.cluster import Cluster
 from harness.history import page_to_start
 from harness.language_model import ScriptedModel
 from harness.matrix import Client
-from harness.node import Release
+from harness.node import Release, free_port
 from harness.traffic import Traffic
 
+from .test_oauth import App
 from .test_older_formats import _contents
 from .test_rolling_upgrade import _wait_for_upgrade
 
@@ -32,15 +35,16 @@ def _replace(cluster, node, release):
         cluster.wait_until(lambda seen: [one.get("version") for one in seen["nodes"]] == expected, observer)
 
 
-def _check_integrations_are_refused(node, room, model):
+def _check_integrations_are_refused(context, node, room, model):
     def state():
         return [one["user_id"] for one in _json(node, "user", "list")["users"]], _json(node, "integration", "list")
 
-    before = state()
+    before, file = state(), write_registration(context, registration("irc"))
     for words in (
         ("webhook", "add", "alerts", "--room", room),
         ("webhook", "add", "archive", "--room", room, "--url", model.url),
         ("assistant", "add", "helper", "--url", model.url, "--model", "small"),
+        ("appservice", "add", str(file), "--yes"),
         ("agent", "stop", "--all"),
     ):
         done = node.cli(*words, check=False)
@@ -61,6 +65,29 @@ def _check_integrations_work(context, nodes, anna, room, model):
     assistant.invite(anna, room)
     assert assistant.ask(anna, room, "my question")["body"] == "Answer to my question"
 
+    service = registration("irc")
+    add_service(context, b, service)
+    as_user(c, service).register_user("irc_carol").join(room)
+
+
+def test_agent_cannot_be_connected_until_the_upgrade_is_finalized(context):
+    port = free_port()
+    settings = agents.mcp_settings(port)
+    # The previous release does not know the setting `mcp`.
+    node = context.node(settings={"server": settings["server"]}, port=port, release=Release.PREVIOUS).start()
+    anna = Client.register(node.port, "anna")
+    room = anna.create_room()
+    node.settings = settings
+    node.write_config()
+    node.restart_as(Release.CURRENT)
+    address = App([port], "PIGEON").address(scope="chat:read", resource=node.url + agents.ENDPOINT)
+    refusal = Browser([port]).open(address)
+    assert refusal.status == 400 and b"warbler cluster finalize" in refusal.body, refusal.body
+
+    node.cli("cluster", "finalize", "--without-backup")
+    agent = agents.Agent(context, node, anna, [room], "chat:read")
+    assert [one["room_id"] for one in agent.call("list_rooms")["rooms"]] == [room]
+
 
 @pytest.mark.ci
 def test_single_node_of_the_previous_release_accepts_integrations_after_finalization(context):
@@ -69,7 +96,7 @@ def test_single_node_of_the_previous_release_accepts_integrations_after_finaliza
     anna = Client.register(node.port, "anna")
     room = anna.create_room(preset="public_chat")
     node.restart_as(Release.CURRENT)
-    _check_integrations_are_refused(node, room, model)
+    _check_integrations_are_refused(context, node, room, model)
     node.cli("cluster", "finalize", "--without-backup")
     _check_integrations_work(context, [node] * 3, anna.clone(), room, model)
 
@@ -88,7 +115,7 @@ def test_integrations_are_refused_until_the_upgrade_from_the_previous_release_is
         _replace(cluster, node, Release.CURRENT)
         # The release keeps the row layout, so Raft snapshots continue.
         _wait_for_upgrade(cluster, state=state, feature_level=1, rollback_possible=True, snapshots_paused=False)
-        _check_integrations_are_refused(node, room, model)
+        _check_integrations_are_refused(context, node, room, model)
 
     for node in reversed(nodes):
         _replace(cluster, node, Release.PREVIOUS)

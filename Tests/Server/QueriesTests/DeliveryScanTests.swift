@@ -75,10 +75,30 @@ struct DeliveryScanTests {
         #expect(!progress.scan.hasWork)
     }
 
+    @Test(
+        "An ordinary account gives a service no access through an exclusive namespace",
+        arguments: [true, false]
+    )
+    func ordinaryAccount(isExclusive: Bool) async throws {
+        let namespaces = DeliveryNamespaces(
+            users: { [anna] in $0 == anna },
+            exclusiveUsers: { _ in isExclusive },
+            rooms: { _ in false },
+            aliases: nil,
+            includesEphemeralEvents: false
+        )
+        world.send(room, anna, "secret")
+        var progress = try await load(
+            DeliveryWatch(bot: bot, namespaces: namespaces, world.service)
+        )
+        #expect(texts(try step(&progress)).contains("secret") == !isExclusive)
+    }
+
     @Test("An application service receives a room's events only while one of its users is joined")
     func namespaces() async throws {
         let namespaces = DeliveryNamespaces(
             users: { $0.raw.hasPrefix("@irc_") },
+            exclusiveUsers: { _ in false },
             rooms: { _ in false },
             aliases: nil,
             includesEphemeralEvents: false

@@ -4,21 +4,8 @@ package import MatrixModel
 package import Primitives
 package import Projections
 
-/// The ID of a grant: 16 random bytes in hexadecimal. The ID is not a secret.
-package struct AgentGrantID: ByteStringRepresentable {
-    package let raw: String
-
-    package init(random: [UInt8]) { raw = hexadecimal(random) }
-
-    /// Parses an ID. Returns nil if the text is not a valid ID.
-    package init?(_ text: String) {
-        guard text.utf8.count == 32, text.utf8.allSatisfy("0123456789abcdef".utf8.contains)
-        else { return nil }
-        raw = text
-    }
-
-    package init(trusted text: String) { raw = text }
-}
+/// The ID of a grant.
+package typealias AgentGrantID = RandomID<AgentGrantsRow>
 
 /// The grants that one user has given to AI agents, oldest first. The list can contain grants that
 /// have ended.

@@ -17,7 +17,7 @@ package struct AccountLocks: OptionSet, Sendable, Hashable {
     package static let byOIDC = AccountLocks(rawValue: 8)
     /// The account is the bot of an integration. This lock is permanent.
     package static let integration = AccountLocks(rawValue: 0x10)
-    /// The account belongs to an application service, and no person can log in to it. This is
+    /// The account belongs to an application service, and no user can log in to it. This is
     /// permanent, but is not a lock: `AccountRow.locks` never contains it.
     package static let bridged = AccountLocks(rawValue: 0x20)
 }

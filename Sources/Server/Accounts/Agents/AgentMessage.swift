@@ -21,7 +21,7 @@ package struct AgentMessage: Sendable, Equatable {
         self.text = text
     }
 
-    /// Returns the event content, which marks the message as an agent's and mentions nobody.
+    /// Returns the event content, which marks the message as an agent's and mentions no user.
     package func content(agentName: String) -> JSONValue {
         var content: JSONValue = [
             "msgtype": "m.text", "body": .string(text), "m.mentions": [:],
@@ -102,7 +102,7 @@ extension Gateway {
             try room.membership(of: userID) == .join
         else { throw MatrixError.forbidden("The user is not a member of the room.") }
         guard !account.isSuspended else { throw MatrixError.suspended }
-        guard try room.stateEventID("m.room.encryption") == nil else {
+        guard try !room.isEncrypted() else {
             throw MatrixError.agentInEncryptedRoom
         }
         // An invented thread ID could carry data that the approval page does not show.

@@ -77,9 +77,21 @@ extension AdminCommands {
         name: String
     ) throws(AdminFailure) -> AppServiceResponse {
         try waiting { [gateway] in
-            let existing = try await gateway.latestIntegrations().map(\.row)
+            let existing = try await gateway.latestIntegrations()
             try gateway.requireIntegrations()
-            if let error = SetIntegration.rejection(ofAdding: name, to: existing) { throw error }
+            if let error = SetIntegration.rejection(ofAdding: name, to: existing.map(\.row)) {
+                throw error
+            }
+            for other in existing {
+                guard let service = other.appService,
+                    service.users.sharesExclusivePattern(with: registration.users)
+                        || service.aliases.sharesExclusivePattern(with: registration.aliases)
+                else { continue }
+                throw MatrixError.exclusive(
+                    "The service \(other.row.name) has already reserved an exclusive namespace of "
+                        + "the registration. Choose another prefix in the bridge's configuration."
+                )
+            }
             let view = try await gateway.reading.latestOfShared()
             let user = try view.anyUser { registration.users.isExclusive($0) }
             let alias = try view.anyAlias { registration.aliases.isExclusive($0) }

@@ -20,9 +20,9 @@ extension AppServiceRegistration {
         do { try self.init(file: root?.json ?? .null) } catch { throw .badArgument(error.message) }
     }
 
-    /// Whether the service can act as people, or receives the events of rooms that did not invite
-    /// it. An exclusive namespace of users or aliases permits neither, because it matches nothing
-    /// when the service is added, and only the service can create names in it.
+    /// Whether the service can act as ordinary users, or receives the events of rooms that did not
+    /// invite it. An exclusive namespace of users or aliases permits neither, because it matches
+    /// nothing when the service is added, and only the service can create names in it.
     var isBroad: Bool {
         !rooms.entries.isEmpty || (users.entries + aliases.entries).contains { !$0.isExclusive }
     }
@@ -53,7 +53,8 @@ extension AppServiceRegistration {
         rights += users.entries.map {
             $0.isExclusive
                 ? "Creates and acts as the users that match \($0.regex), and reads their rooms"
-                : "Acts as every user that matches \($0.regex), including people, and reads their rooms"
+                : "Acts as every user that matches \($0.regex), including ordinary users, and "
+                    + "reads their rooms"
         }
         rights += aliases.entries.map {
             $0.isExclusive

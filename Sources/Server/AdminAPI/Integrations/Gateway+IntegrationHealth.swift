@@ -72,7 +72,7 @@ extension Gateway {
         else { return "The bot account is locked, suspended or deactivated." }
         for roomID in rooms {
             let room = try view.room(roomID)
-            if try room?.stateEventID("m.room.encryption") != nil {
+            if try room?.isEncrypted() == true {
                 return "The room \(roomID) is end-to-end encrypted, so the webhook cannot use it."
             }
             let membership = try room?.membership(of: userID)

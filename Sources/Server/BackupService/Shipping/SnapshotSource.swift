@@ -52,14 +52,12 @@ package struct SnapshotSource: Sendable {
     package func seal(access: String) -> [UInt8] {
         guard !access.isEmpty else { return [] }
         let nonce = Entropy.bytes(Cipher.nonceCount)
-        return nonce + Cipher.sealGCM(key: accessKey, nonce: nonce, aad: [], Array(access.utf8))
+        return Cipher.sealWithNonce(key: accessKey, nonce: nonce, aad: [], Array(access.utf8))
     }
 
     package func access(of plan: BackupPlan) throws -> String {
         guard !plan.access.isEmpty else { return "" }
-        let nonce = Array(plan.access.prefix(Cipher.nonceCount))
-        let sealed = plan.access.dropFirst(Cipher.nonceCount)
-        let access = try Cipher.openGCM(key: accessKey, nonce: nonce, aad: [], sealed)
+        let access = try Cipher.openWithNonce(key: accessKey, aad: [], plan.access[...])
         return String(decoding: access, as: UTF8.self)
     }
 

@@ -33,7 +33,9 @@ extension Endpoint {
             var registration = try Registration(body, after: challenge.sessionData)
             // All random values derive from the session, so a retry gets the same result.
             let session = challenge.session ?? Base64.encode(call.gateway.node.random(16))
-            let user = try call.base.newUser(registration.name ?? call.generatedName(in: session))
+            let user = try await call.base.newUser(
+                registration.name ?? call.generatedName(in: session)
+            )
             let password = try body.text("password")
             if let password { try call.settings.checkNewPassword(password) }
             let account = try await call.gateway.account(user)

@@ -19,7 +19,7 @@ extension Endpoint {
         if case .closed = call.settings.registration {
             throw MatrixError.forbidden("Registration is disabled on this server")
         }
-        let user = try call.newUser(name)
+        let user = try await call.newUser(name)
         guard try await call.gateway.account(user) == nil else {
             throw MatrixError(.userInUse, "User ID already taken")
         }

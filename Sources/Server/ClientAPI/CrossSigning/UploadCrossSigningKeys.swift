@@ -17,7 +17,7 @@ extension Endpoint {
         "/keys/device_signing/upload",
         prefixes: APIPrefixes.releases + ["/_matrix/client/unstable"],
         work: .json { call, services in
-            // A person would keep these keys after the removal of the service.
+            // An ordinary user would keep these keys after the removal of the service.
             if call.authenticated?.mac.service != nil, try await !call.ownAccount().isBridged {
                 throw MatrixError.forbidden("An application service cannot set a person's keys")
             }

@@ -10,7 +10,8 @@ import Queries
 /// Device management for application services (MSC4190).
 ///
 /// These shortcuts apply only to the accounts that a service has created. A service whose namespace
-/// covers a person cannot use them to add a device or to replace that person's cross-signing keys.
+/// covers an ordinary user cannot use them to add a device or to replace that user's
+/// cross-signing keys.
 extension Call {
     /// Returns the caller's account if the caller is an application service that acts as one of its
     /// own users.

@@ -16,7 +16,7 @@ extension Endpoint {
         rate: .message
     ) { call in
         let alias = try call.localAlias()
-        try call.checkMayManage(alias)
+        try await call.checkMayManage(alias)
         guard let known = try await call.latest(alias).alias(alias) else {
             throw MatrixError.notFound("Room alias not found")
         }

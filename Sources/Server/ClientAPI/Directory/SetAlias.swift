@@ -10,7 +10,7 @@ import Queries
 extension Endpoint {
     static let setAlias = Endpoint(.put, "/directory/room/{roomAlias}", rate: .message) { call in
         let alias = try call.localAlias()
-        try call.checkMayManage(alias)
+        try await call.checkMayManage(alias)
         guard let roomID = RoomID(try call.body().requiredText("room_id")) else {
             throw MatrixError.invalidParam("room_id is not a valid room ID")
         }

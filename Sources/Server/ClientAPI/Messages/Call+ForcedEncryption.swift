@@ -11,7 +11,7 @@ extension Call {
             let room = try await latest(roomID).room(roomID),
             try room.membership(of: user) == .join
         else { return }
-        if try room.stateEventID("m.room.encryption") != nil {
+        if try room.isEncrypted() {
             throw MatrixError.forbidden(
                 "This server accepts only encrypted messages in an encrypted room (server.encrypt_new_rooms). Use a client with end-to-end encryption."
             )

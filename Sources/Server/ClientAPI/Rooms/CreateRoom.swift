@@ -73,7 +73,7 @@ extension Call {
         let minted = request.version.roomIDIsCreateHash ? nil : mintRoomID(in: partitions)
         let home = minted.map { partition(of: $0) } ?? partitions.randomElement() ?? .control
         if let alias = request.alias {
-            try checkMayManage(alias)
+            try await checkMayManage(alias)
             try await perform(
                 .reserveAlias(
                     ReserveAlias(

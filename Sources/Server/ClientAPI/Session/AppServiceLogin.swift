@@ -21,7 +21,7 @@ extension AccountCall {
             )
         }
         try checkNamespace(of: service, contains: user)
-        try gateway.checkNotReserved(user, by: service.id)
+        try await gateway.checkNotReserved(user, by: service.id)
         let device = try body.flag("inhibit_login") == true ? nil : try body.newDevice()
         let creation = CreateBridgedAccount(userID: user)
         _ = try await gateway.perform(.createBridgedAccount(creation), in: partition(of: user))
@@ -69,8 +69,8 @@ extension AccountCall {
         }
     }
 
-    /// Adds a device and returns its access token. A login to a person's account is audited, and
-    /// the person receives a server notice.
+    /// Adds a device and returns its access token. A login to an ordinary account is audited, and
+    /// its user receives a server notice.
     private func logIn(
         _ device: NewDevice,
         of user: UserID,

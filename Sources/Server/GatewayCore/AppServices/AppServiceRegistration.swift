@@ -111,7 +111,7 @@ extension Integration {
 
     /// Returns whether this is an application service that may act as an existing account.
     ///
-    /// An exclusive namespace needs no approval, so it never includes a person's account, even one
+    /// An exclusive namespace needs no approval, so it never includes an ordinary account, even one
     /// that was created while the service was being added.
     package func mayAct(as account: AccountView) -> Bool {
         guard covers(account.userID) else { return false }

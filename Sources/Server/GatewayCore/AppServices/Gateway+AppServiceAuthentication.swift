@@ -66,16 +66,10 @@ extension Gateway {
         assertsIdentity: Bool
     ) async throws -> Call.Authenticated? {
         let mac = AccessToken.mac(token, key: node.tokenKey)
-        func matches(_ candidate: Integration) -> Bool {
-            candidate.appService != nil && Cipher.constantTimeEquals(candidate.row.tokenMAC, mac)
-        }
-        var known = integrations.all.first(where: matches)
-        if known == nil {
-            try limit(.unknownToken, ByteString(request.remoteAddress.network.description))
-            // Another node may have just added the service.
-            known = try await latestIntegrations().first(where: matches)
-        }
-        guard let known else { return nil }
+        let network = ByteString(request.remoteAddress.network.description)
+        guard
+            let known = try await integration(.applicationService, withTokenMAC: mac, from: network)
+        else { return nil }
         let service = try await activeAppService(known.id)
         let session =
             assertsIdentity
@@ -169,18 +163,4 @@ extension Call {
     package func limit(_ kind: RateKind, cost: Double = 1) throws(MatrixError) {
         if !isExemptFromLimits { try gateway.limit(kind, user, cost: cost) }
     }
-}
-
-extension EndpointDescriptor {
-    /// Whether the endpoint needs no access token, but accepts the `as_token` of a service.
-    var isAppServiceLogin: Bool { method == .post && (path == "/login" || path == "/register") }
-
-    /// Whether services may call the endpoint. They must neither take over an account nor keep
-    /// access to it after a pause.
-    var isOpenToAppServices: Bool { !Self.pathsClosedToAppServices.contains(path) }
-
-    private static let pathsClosedToAppServices: Set = [
-        "/account/password", "/account/deactivate", "/login/get_token", "/logout/all",
-        "/pushers/set", "/dehydrated_device", "/user/{userId}/openid/request_token",
-    ]
 }

@@ -3,28 +3,42 @@ package import MatrixModel
 import Primitives
 
 /// Reserves the exclusive namespaces of application services. A paused service keeps them.
+///
+/// The checks use a read barrier, so a node that cannot reach the control partition's leader fails
+/// with status 503 instead of overlooking a new service.
 extension Gateway {
     /// Throws `M_EXCLUSIVE` if a service other than `creator` has reserved a user ID.
     package func checkNotReserved(
         _ user: UserID,
         by creator: IntegrationID? = nil
-    ) throws(MatrixError) {
-        let isReserved = integrations.all.contains {
-            $0.id != creator && $0.appService?.users.isExclusive(user) == true
-        }
-        guard isReserved, !user.isServerNoticesUser else { return }
+    ) async throws(MatrixError) {
+        guard !user.isServerNoticesUser,
+            try await services(otherThan: creator).contains(where: { $0.users.isExclusive(user) })
+        else { return }
         throw .exclusive(
             "This user ID is reserved for an application service. Choose another name."
         )
     }
 
-    /// Throws `M_EXCLUSIVE` if an action would create an ordinary account with a reserved user ID.
-    func checkNotReserved(accountOf action: Command.Action) throws(MatrixError) {
-        switch action {
-        case .createAccount(let new): try checkNotReserved(new.userID)
-        case .createExternalAccount(let new): try checkNotReserved(new.userID)
-        case .createBotAccount(let new): try checkNotReserved(new.userID)
-        default: break
+    fileprivate func services(
+        otherThan id: IntegrationID?
+    ) async throws(MatrixError) -> [AppServiceRegistration] {
+        do {
+            return try await latestIntegrations().filter { $0.id != id }.compactMap(\.appService)
+        } catch {
+            throw matrixError(of: error, "integrations")
+        }
+    }
+}
+
+extension Command.Action {
+    /// The account that the action creates, unless it belongs to an application service.
+    var newOrdinaryAccount: UserID? {
+        switch self {
+        case .createAccount(let new): new.userID
+        case .createExternalAccount(let new): new.userID
+        case .createBotAccount(let new): new.userID
+        default: nil
         }
     }
 }
@@ -32,15 +46,14 @@ extension Gateway {
 extension Call {
     /// Throws `M_EXCLUSIVE` if another service has reserved an alias, or if the caller is a service
     /// and the alias is outside its namespaces.
-    package func checkMayManage(_ alias: RoomAlias) throws(MatrixError) {
+    package func checkMayManage(_ alias: RoomAlias) async throws(MatrixError) {
         if appService?.appService?.aliases.matches(alias) == false {
             throw .exclusive("This alias is not in the application service's namespace")
         }
-        let isReserved = gateway.integrations.all.contains {
-            $0.id != authenticated?.mac.service
-                && $0.appService?.aliases.isExclusive(alias) == true
+        let others = try await gateway.services(otherThan: authenticated?.mac.service)
+        if others.contains(where: { $0.aliases.isExclusive(alias) }) {
+            throw .exclusive("This alias is reserved for an application service")
         }
-        if isReserved { throw .exclusive("This alias is reserved for an application service") }
     }
 }
 

@@ -25,6 +25,14 @@ package struct Namespaces: Sendable {
         entries.contains { $0.isExclusive && $0.expression.matchesStart(of: id.raw) }
     }
 
+    /// Returns whether both lists contain the same exclusive pattern.
+    package func sharesExclusivePattern(with other: Namespaces) -> Bool {
+        entries.contains { own in
+            own.isExclusive
+                && other.entries.contains { $0.isExclusive && $0.regex.sameBytes(as: own.regex) }
+        }
+    }
+
     /// Parses and compiles the list `namespaces.NAME` of a registration file.
     init(_ name: String, in file: JSONValue) throws(MatrixError) {
         let value = file["namespaces"]?[name] ?? .null

@@ -1,6 +1,7 @@
+import Encryption
 package import Homeserver
 package import MatrixModel
-import Primitives
+package import Primitives
 import Queries
 
 /// Reads and changes the integrations, which the control partition stores.
@@ -26,6 +27,25 @@ extension Gateway {
         } catch {
             throw matrixError(of: error, "integrations")
         }
+    }
+
+    /// Returns the integration that has a token, or nil. The result may be out of date, so the
+    /// caller must confirm it.
+    ///
+    /// - Parameter network: The network that is charged for an unknown token. A known token is not
+    ///   a guess, so guesses from the same network do not block it.
+    package func integration(
+        _ kind: IntegrationKind,
+        withTokenMAC mac: [UInt8],
+        from network: ByteString
+    ) async throws -> Integration? {
+        func matches(_ candidate: Integration) -> Bool {
+            candidate.row.kind == kind && Cipher.constantTimeEquals(candidate.row.tokenMAC, mac)
+        }
+        if let known = integrations.all.first(where: matches) { return known }
+        try limit(.unknownToken, network)
+        // Another node may have just created the token.
+        return try await latestIntegrations().first(where: matches)
     }
 
     /// Returns all integrations, sorted by name, including changes made through other nodes.

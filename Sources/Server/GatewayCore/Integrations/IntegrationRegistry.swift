@@ -87,14 +87,10 @@ package final class IntegrationRegistry: Sendable {
 
     private func integration(of row: IntegrationRow, in view: IntegrationView) throws -> Integration
     {
-        guard row.encryptedSettings.count >= Cipher.nonceCount else {
-            throw SealError.malformed("the settings of an integration are shorter than a nonce")
-        }
-        let plaintext = try Cipher.openGCM(
+        let plaintext = try Cipher.openWithNonce(
             key: key,
-            nonce: Array(row.encryptedSettings.prefix(Cipher.nonceCount)),
             aad: Array(row.id.utf8),
-            row.encryptedSettings.dropFirst(Cipher.nonceCount)
+            row.encryptedSettings[...]
         )
         let isStopped = try row.kind.isAgent && view.areAgentsStopped()
         let settings = try JSONValue(parsing: plaintext)
@@ -130,6 +126,6 @@ package final class IntegrationRegistry: Sendable {
             throw MatrixError(error)
         }
         let nonce = random(Cipher.nonceCount)
-        return nonce + Cipher.sealGCM(key: key, nonce: nonce, aad: Array(id.utf8), plaintext)
+        return Cipher.sealWithNonce(key: key, nonce: nonce, aad: Array(id.utf8), plaintext)
     }
 }

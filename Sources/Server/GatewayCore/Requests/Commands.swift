@@ -33,7 +33,7 @@ extension Gateway {
         in partition: PartitionID
     ) async throws(MatrixError) -> CommandResult {
         try command.action.checkSize()
-        try checkNotReserved(accountOf: command.action)
+        if let user = command.action.newOrdinaryAccount { try await checkNotReserved(user) }
         let command = try await audited(command, in: partition)
         let confined = command.action.isConfinedToPartition ? partition : nil
         return try await submitWithRetries(confinedTo: confined) { [node] in

@@ -48,6 +48,18 @@ package struct EndpointDescriptor: Sendable {
     /// Whether locked users may call the endpoint. They may only log out.
     var isOpenToLocked: Bool { path == "/logout" || path == "/logout/all" }
 
+    /// Whether the endpoint needs no access token, but accepts the `as_token` of a service.
+    var isAppServiceLogin: Bool { method == .post && (path == "/login" || path == "/register") }
+
+    /// Whether services may call the endpoint. They must neither take over an account nor keep
+    /// access to it after a pause.
+    var isOpenToAppServices: Bool { !Self.pathsClosedToAppServices.contains(path) }
+
+    private static let pathsClosedToAppServices: Set = [
+        "/account/password", "/account/deactivate", "/login/get_token", "/logout/all",
+        "/pushers/set", "/dehydrated_device", "/user/{userId}/openid/request_token",
+    ]
+
     /// Whether the endpoint is a long poll that responds when there are updates.
     var isSync: Bool { path.hasSuffix("/sync") }
 

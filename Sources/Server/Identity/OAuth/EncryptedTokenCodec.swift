@@ -28,19 +28,14 @@ package struct EncryptedTokenCodec: Sendable {
         var writer = ByteWriter(reserving: 8 + content.count)
         writer.u64(end.milliseconds)
         writer.raw(content)
-        let sealed = Cipher.sealGCM(key: key, nonce: nonce, aad: [], writer.bytes)
-        return Base64.encode(nonce + sealed, urlSafe: true)
+        let sealed = Cipher.sealWithNonce(key: key, nonce: nonce, aad: [], writer.bytes)
+        return Base64.encode(sealed, urlSafe: true)
     }
 
     /// Decrypts a token. Returns nil if it is invalid or has expired.
     package func open(_ text: some Collection<UInt8>, now: WallTime) -> Payload? {
-        guard let bytes = Base64.decode(text, urlSafe: true), bytes.count > Cipher.nonceCount,
-            let opened = try? Cipher.openGCM(
-                key: key,
-                nonce: Array(bytes.prefix(Cipher.nonceCount)),
-                aad: [],
-                bytes.dropFirst(Cipher.nonceCount)
-            )
+        guard let bytes = Base64.decode(text, urlSafe: true),
+            let opened = try? Cipher.openWithNonce(key: key, aad: [], bytes[...])
         else { return nil }
         var reader = ByteReader(opened)
         guard let end = try? WallTime(milliseconds: reader.u64()), end >= now else { return nil }

@@ -54,7 +54,7 @@ extension Gateway {
             start: view.logEnds
         )
         do {
-            try checkNotReserved(bot)
+            try await checkNotReserved(bot)
             let creation: Command.Action =
                 appService == nil
                 ? .createBotAccount(CreateBotAccount(userID: bot, displayName: displayName))

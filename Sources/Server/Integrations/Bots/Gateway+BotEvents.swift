@@ -63,7 +63,7 @@ extension Gateway {
         guard let room, try room.membership(of: bot.userID) == .join else {
             throw MatrixError.botNotInRoom
         }
-        guard try inEncryptedRoom || room.stateEventID("m.room.encryption") == nil else {
+        guard try inEncryptedRoom || !room.isEncrypted() else {
             throw MatrixError.roomIsEncrypted
         }
         // This check comes last, because the read barrier above can take seconds.

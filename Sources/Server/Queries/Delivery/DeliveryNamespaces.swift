@@ -6,21 +6,35 @@ import Projections
 
 /// The users, rooms and aliases whose events an application service receives.
 package struct DeliveryNamespaces: Sendable {
-    let containsUser: @Sendable (UserID) -> Bool
+    private let matchesUser: @Sendable (UserID) -> Bool
+    private let reservesUser: @Sendable (UserID) -> Bool
     let containsRoom: @Sendable (RoomID) -> Bool
     let containsAlias: (@Sendable (RoomAlias) -> Bool)?
     let includesEphemeralEvents: Bool
 
     /// - Parameter users: Must also accept the service's own account.
+    /// - Parameter exclusiveUsers: Accepts those of the users that are in an exclusive namespace.
     /// - Parameter aliases: Nil if the service has no alias namespace.
     package init(
         users: @escaping @Sendable (UserID) -> Bool,
+        exclusiveUsers: @escaping @Sendable (UserID) -> Bool,
         rooms: @escaping @Sendable (RoomID) -> Bool,
         aliases: (@Sendable (RoomAlias) -> Bool)?,
         includesEphemeralEvents: Bool
     ) {
-        (containsUser, containsRoom, containsAlias) = (users, rooms, aliases)
+        (matchesUser, reservesUser) = (users, exclusiveUsers)
+        (containsRoom, containsAlias) = (rooms, aliases)
         self.includesEphemeralEvents = includesEphemeralEvents
+    }
+
+    /// Returns whether the service receives the events of a user's rooms.
+    ///
+    /// An exclusive namespace needs no approval, so it never includes an ordinary account, even one
+    /// that was created while the service was being added. An account that has not reached this
+    /// node yet is included, because a bridge would otherwise lose the events of its new users.
+    func contains(_ user: UserID, in view: ReadView) throws -> Bool {
+        guard matchesUser(user) else { return false }
+        return try !reservesUser(user) || view.home(of: user).account(user)?.isBridged != false
     }
 }
 
@@ -43,13 +57,14 @@ struct NamespaceFilter: Sendable {
         let keys = rows.reader.keys
         if let state = try rows.reader[keys.stateLog(rows.room.number, position)],
             state.type == "m.room.member",
-            case let user = UserID(trusted: state.stateKey.raw), namespaces.containsUser(user)
+            case let user = UserID(trusted: state.stateKey.raw),
+            try namespaces.contains(user, in: view)
         {
             hasMember[rows.roomID] = try rows.isJoined(user, at: position) ? true : nil
             return true
         }
         // The sender of any other event is joined, or changes only their own membership.
-        hasMember[rows.roomID] = try hasMember(rows, at: position)
+        hasMember[rows.roomID] = try hasMember(rows, at: position, view)
         return try covers(rows, at: position, view)
     }
 
@@ -63,7 +78,7 @@ struct NamespaceFilter: Sendable {
         _ view: ReadView
     ) throws -> Bool {
         if try namespaces.containsRoom(rows.roomID)
-            || hasMember(rows, at: position, usesCache: isExamined)
+            || hasMember(rows, at: position, usesCache: isExamined, view)
         {
             return true
         }
@@ -77,14 +92,17 @@ struct NamespaceFilter: Sendable {
     private func hasMember(
         _ rows: RoomRows,
         at position: StreamPosition,
-        usesCache: Bool = true
+        usesCache: Bool = true,
+        _ view: ReadView
     ) throws -> Bool {
         if usesCache, let known = hasMember[rows.roomID] { return known }
         var isFound = false
         // State keys are never deleted, so the current state names every former member.
         let members = rows.reader.keys.currentState(rows.room.number, type: "m.room.member")
         try rows.reader.scan(members) { key, _ in
-            if let user = key.last().map({ UserID(trusted: $0) }), namespaces.containsUser(user) {
+            if let user = key.last().map({ UserID(trusted: $0) }),
+                try namespaces.contains(user, in: view)
+            {
                 isFound = try rows.isJoined(user, at: position)
             }
             return !isFound

@@ -59,7 +59,7 @@ struct EphemeralQueue: Sendable {
             receipts[room] = nil
             guard let rows = try coveredRows(of: room) else { continue }
             let visible = try rows.reader.receipts(in: rows.room, since: LogIndex(first.raw - 1))
-                .filter { $0.type == "m.read" || namespaces.containsUser($0.userID) }
+                .filter { try $0.type == "m.read" || namespaces.contains($0.userID, in: view) }
             for event in receiptEvents(
                 visible.suffix(Self.receiptsPerRoomMax).map(ReceiptText.init)
             ) {

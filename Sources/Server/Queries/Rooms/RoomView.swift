@@ -86,6 +86,11 @@ package struct RoomView: Sendable {
         try view.mappingErrors { try rows.state(type, stateKey, in: room)?.event.eventID }
     }
 
+    /// Returns whether the room uses end-to-end encryption.
+    package func isEncrypted() throws(MatrixError) -> Bool {
+        try stateEventID("m.room.encryption") != nil
+    }
+
     /// Returns the room that the create event names as this room's predecessor.
     package func predecessor() throws(MatrixError) -> RoomID? {
         try content("m.room.create")?["predecessor"]?["room_id"]?.string.flatMap { RoomID($0) }

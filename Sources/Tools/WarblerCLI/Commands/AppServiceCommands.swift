@@ -24,8 +24,8 @@ struct AppServiceAdd: ParsableCommand {
             existing account or alias.
 
             After `warbler login`, a registration with a room namespace or a non-exclusive \
-            namespace needs two-person approval, because the service can then act as people or \
-            read rooms without an invitation.
+            namespace needs two-person approval, because the service can then act as ordinary \
+            users or read rooms without an invitation.
             """
     )
 
@@ -50,8 +50,8 @@ struct AppServiceAdd: ParsableCommand {
         Terminal.note("The application service will have these rights:\n\(rights)")
         if preview.broad {
             Terminal.note(
-                "Warning: it can act as people without their second factor, or read rooms without "
-                    + "an invitation.\n"
+                "Warning: it can act as ordinary users without their second factor, or read "
+                    + "rooms without an invitation.\n"
             )
         }
         try Terminal.confirm("Add it?", cancelled: "Cancelled. The service was not added.")

@@ -3,7 +3,7 @@ package import Primitives
 
 /// A command that creates the bot account of an integration.
 ///
-/// The account is locked in the same log entry, for a reason that no command removes. Nobody can
+/// The account is locked in the same log entry, for a reason that no command removes. No user can
 /// therefore log in as the bot and read the rooms to which the bot was invited.
 package struct CreateBotAccount: UserCommand {
     package var userID: UserID

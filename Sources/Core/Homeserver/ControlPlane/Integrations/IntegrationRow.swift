@@ -3,26 +3,8 @@ package import MatrixModel
 package import Primitives
 package import Projections
 
-/// The ID of an integration: 16 random bytes in hexadecimal. An ID is never reused.
-package struct IntegrationID: ByteStringRepresentable {
-    package static let randomCount = 16
-    package static let textCount = 2 * randomCount
-
-    package let raw: String
-
-    /// Creates an ID from `randomCount` fresh random bytes.
-    package init(random: [UInt8]) { raw = hexadecimal(random) }
-
-    /// Parses an ID. Returns nil if the text is not a valid ID.
-    package init?(_ text: String) {
-        guard text.utf8.count == Self.textCount,
-            text.utf8.allSatisfy("0123456789abcdef".utf8.contains)
-        else { return nil }
-        raw = text
-    }
-
-    package init(trusted text: String) { raw = text }
-}
+/// The ID of an integration. An ID is never reused.
+package typealias IntegrationID = RandomID<IntegrationRow>
 
 /// The kind of an integration, which determines the format of its settings.
 package enum IntegrationKind: UInt8, CaseIterable, Sendable {

@@ -126,7 +126,7 @@ extension AccountCall {
         let excluded = gateway.noticeRoomIDs(of: userID) + gateway.assistantRoomIDs(of: userID)
         for roomID in joined where !excluded.contains(roomID) {
             guard let room = try view.room(roomID),
-                try room.stateEventID("m.room.encryption") == nil
+                try !room.isEncrypted()
             else { continue }
             let name = view.name(of: roomID, by: requester) ?? ""
             rooms.append((roomID, String(name.unicodeScalars.prefix(100))))

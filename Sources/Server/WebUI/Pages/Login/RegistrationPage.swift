@@ -63,7 +63,7 @@ extension AccountCall {
                 throw MatrixError(.unauthorized, "Invalid registration token")
             }
         }
-        let user = try base.newUser(fields["user"] ?? "")
+        let user = try await base.newUser(fields["user"] ?? "")
         let password = fields["password"] ?? ""
         try settings.checkNewPassword(password)
         let network = ByteString(request.remoteAddress.network.description)
