@@ -59,7 +59,7 @@ package struct CommandHandlers: Sendable {
         add(\.tokenList) { try $0.server.listTokens(by: $0.caller) }
         add(\.tokenRevoke) { try $0.server.revokeToken($1, by: $0.caller) }
         add(\.assistantAdd) { .completed(try $0.server.addAssistant($1, by: $0.caller)) }
-        add(\.assistantSet) { try $0.server.setAssistant($1) }
+        add(\.assistantSet) { .completed(try $0.server.setAssistant($1)) }
         add(\.integrationList) { try $0.server.listIntegrations() }
         add(\.integrationShow) { try $0.server.showIntegration($1) }
         add(\.integrationPause) { try $0.server.pauseIntegration($1, true) }

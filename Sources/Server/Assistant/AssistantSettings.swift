@@ -69,7 +69,10 @@ package struct AssistantSettings: Equatable, Sendable {
             guard isValid else { throw .invalidParam(message) }
         }
         _ = try endpoint()
-        try require((1...256).contains(model.utf8.count), "The model must have 1 to 256 bytes.")
+        try require(
+            (1...256).contains(model.utf8.count),
+            "The model name must have 1 to 256 bytes."
+        )
         try require(
             key.utf8.count <= 4_096 && key.utf8.allSatisfy { (0x21...0x7E).contains($0) },
             "The API key must be one line of at most 4,096 ASCII characters without spaces."

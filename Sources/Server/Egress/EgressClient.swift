@@ -262,7 +262,8 @@ package final class EgressClient: Sendable {
         connection.whenFailure { [self] error in
             if routes.count > 1 { return connect(by: routes.dropFirst(), attempt, tls, on: loop) }
             let prefix = route.proxyTarget == nil ? "" : "cannot connect to the proxy: "
-            attempt.call.end(.failure(.unreachable("\(prefix)\(error)")))
+            let reason = (error as? IOError).map { String(cString: strerror($0.errnoCode)) }
+            attempt.call.end(.failure(.unreachable(prefix + (reason ?? "\(error)"))))
         }
         connection.whenSuccess { channel in
             guard route.isSecure, route.proxyTarget != nil else {

@@ -9,7 +9,7 @@ package struct IncomingWebhookSettings: Sendable {
 
     /// What the webhook can do, for administrators.
     package var rights: [String] {
-        ["post to \(room)"] + (allowsRoomMention ? ["mention everyone in the room"] : [])
+        ["Posts to \(room)"] + (allowsRoomMention ? ["Mentions everyone in the room"] : [])
     }
 
     var json: JSONValue {
@@ -32,7 +32,7 @@ package struct OutgoingWebhookSettings: Sendable {
     var secrets: SigningSecrets
 
     /// What the webhook can do, for administrators. The URL's path may be a secret and is omitted.
-    package var rights: [String] { rooms.map { "send the messages of \($0) to \(url.origin)" } }
+    package var rights: [String] { rooms.map { "Sends the messages of \($0) to \(url.origin)" } }
 
     var json: JSONValue {
         var json: JSONValue = [

@@ -11,6 +11,7 @@ package struct AdminCommand<Request: Codable, Response: Codable>: Sendable, Rule
         _ audit: CommandRule.Audit,
         about subjects: [CommandRule.Subject] = [],
         audited: [String] = [],
+        concealed: [String] = [],
         approval: CommandRule.Approval = .never,
         opens: CommandRule.OpenedAccount? = nil,
         variant: CommandRule.Variant? = nil
@@ -20,6 +21,7 @@ package struct AdminCommand<Request: Codable, Response: Codable>: Sendable, Rule
             action: action,
             audit: audit,
             auditedArguments: audited,
+            concealedArguments: concealed,
             subjects: subjects,
             approval: approval,
             opens: opens,

@@ -78,10 +78,13 @@ package struct CommandCatalogue: Sendable {
 
     package let assistantAdd = AdminCommand<AssistantRequest, Approvable<AssistantResponse>>(
         "assistant.add", .manageIntegrations, .atomicWrite, about: [.argument("name")],
-        audited: ["url", "model", "daily_requests", "timeout_seconds"], approval: .always)
-    package let assistantSet = AdminCommand<AssistantRequest, AssistantResponse>(
+        audited: ["url", "model", "daily_requests", "timeout_seconds"],
+        concealed: ["key", "instructions"], approval: .always)
+    // At a hosted provider, the key and the model determine who receives the prompts.
+    package let assistantSet = AdminCommand<AssistantRequest, Approvable<AssistantResponse>>(
         "assistant.set", .manageIntegrations, .atomicWrite, about: [.argument("name")],
-        audited: ["model", "daily_requests", "timeout_seconds"])
+        audited: ["model", "daily_requests", "timeout_seconds"], concealed: ["key", "instructions"],
+        approval: .anyArgument(["model", "key", "instructions"]))
 
     package let integrationList = AdminCommand<NoArguments, IntegrationListResponse>(
         "integration.list", .readIntegrations, .read)

@@ -42,6 +42,8 @@ package struct CommandRule: Sendable {
         case never, always
         /// The Boolean argument with this name is true.
         case flag(String)
+        /// The request has at least one of these arguments.
+        case anyArgument([String])
         /// `approvals.required_for` lists the action, and the argument `flag`, if any, is true.
         case configured(Configuration.Approvals.Action, flag: String? = nil)
     }
@@ -61,6 +63,8 @@ package struct CommandRule: Sendable {
     package internal(set) var audit: Audit
     /// The arguments that the audit entry stores as `arg_NAME`. Never list a secret.
     package let auditedArguments: [String]
+    /// The arguments of which the audit entry and an approval request state only the presence.
+    let concealedArguments: [String]
     /// The possible subjects. The first one that a request identifies applies.
     let subjects: [Subject]
     let approval: Approval
@@ -96,6 +100,11 @@ package struct CommandRule: Sendable {
         return nil
     }
 
+    /// Returns the names of the concealed arguments that a request has.
+    package func concealedArguments(of request: AdminRequest) -> [String] {
+        concealedArguments.filter(request.has)
+    }
+
     /// Returns whether a remote caller needs two-person approval for a request.
     package func needsApproval(
         _ request: AdminRequest,
@@ -105,8 +114,13 @@ package struct CommandRule: Sendable {
         case .never: false
         case .always: true
         case .flag(let flag): request.flag(flag)
+        case .anyArgument(let names): names.contains(where: request.has)
         case .configured(let action, let flag):
             settings.requiredFor.contains(action) && (flag.map(request.flag) ?? true)
         }
     }
+}
+
+extension AdminRequest {
+    fileprivate func has(_ name: String) -> Bool { (arguments[name] ?? .null) != .null }
 }

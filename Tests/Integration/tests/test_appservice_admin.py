@@ -67,7 +67,8 @@ def test_remote_caller_needs_approval_for_exactly_one_broad_registration(context
         return api.post("appservice.add", arguments | {"registration": text} | changes)
 
     assert add(registration("irc"))[0] == 200
-    for namespaces in (EVERYONE, {"rooms": [{"regex": ".*", "exclusive": True}]}, {"aliases": [{"regex": "#.*", "exclusive": False}]}):
+    many = {"users": [{"regex": f"@user{number}:chat\\.example\\.org$", "exclusive": False} for number in range(32)]}
+    for namespaces in (EVERYONE, many, {"rooms": [{"regex": ".*", "exclusive": True}]}, {"aliases": [{"regex": "#.*", "exclusive": False}]}):
         assert add(registration("wide", namespaces=namespaces))[0] == 202
         assert add(registration("wide", namespaces=namespaces), broad=False)[0] == 400
     for request in second.json("approval", "list")["approvals"]:
@@ -109,3 +110,8 @@ def test_service_manages_the_devices_of_its_own_users_but_not_those_of_ordinary_
     assert refusal(puppet.put, f"{V3}/devices/BRIDGE", {}).status == 404
     assert refusal(puppet.call, "DELETE", f"{V3}/devices/{anna.device}", {}).status in (401, 403)
     assert refusal(puppet.post, f"{V3}/keys/device_signing/upload", _master_key(anna.user)).status in (401, 403)
+    assert refusal(puppet.post, f"{V3}/logout?device_id={anna.device}", {}).status == 403
+    login = {"type": "m.login.application_service", "identifier": {"type": "m.id.user", "user": anna.user}}
+    assert refusal(puppet.post, f"{V3}/login", login | {"device_id": anna.device}).status == 403
+    assert puppet.post(f"{V3}/login", login | {"device_id": "NEW"})["device_id"] == "NEW"
+    assert anna.get(f"{V3}/account/whoami")["device_id"] == anna.device

@@ -112,7 +112,7 @@ def test_grant_is_listed_and_revoked_by_an_administrator(context):
     assert audit_log.line(node, "agent.revoke", outcome="succeeded", subject=anna.user)["actor"].startswith("unix:")
 
 
-def test_remote_caller_needs_approval_to_add_an_assistant(context):
+def test_remote_caller_needs_approval_to_add_or_redirect_an_assistant(context):
     node = context.node(settings=FEW | {"server": PUBLIC}).start()
     first, second = (RemoteUser(context, node, name).create_with_role("owner").log_in() for name in ("olga", "otto"))
     arguments = {"name": "helper", "url": "https://model.example.org", "model": "small", "key": "the-secret-key"}
@@ -124,6 +124,17 @@ def test_remote_caller_needs_approval_to_add_an_assistant(context):
     assert _listed(node, "state") == {}
     first.ask("assistant.add", arguments)
     assert _listed(node, "state") == {"helper": "active"}
+
+    assert first.ask("assistant.set", {"name": "helper", "daily_requests": 5})[1]["result"]["daily_requests"] == 5
+    for name in ("key", "instructions", "model"):
+        pending = first.ask("assistant.set", {"name": "helper", name: "other"})[1]["result"]
+        assert pending["state"] == "pending" and ("other" in pending["action"]) == (name == "model"), pending
+    assert second.ask("approval.approve", {"id": pending["id"], "target": "helper"})[1]["ok"]
+    # The approval of a new model does not cover a new key.
+    change = {"name": "helper", "model": "other"}
+    assert first.ask("assistant.set", change | {"key": "other"})[1]["result"]["state"] == "pending"
+    assert first.ask("assistant.set", change)[1]["result"]["model"] == "other"
+    assert audit_log.line(node, "assistant.add", outcome="succeeded")["arg_key"] == "(concealed)"
 
 
 @pytest.mark.timeout(180)

@@ -225,3 +225,37 @@ def test_changes_and_writes_are_audited_without_secrets_or_text(context):
     everything = json.dumps(audit(node, "list", "--count", 10_000)) + node.log_text()
     assert "planted text" not in everything and hook["path"].rpartition("/")[2] not in everything
     node.stop()
+
+
+@pytest.mark.timeout(120)
+def test_restore_does_not_turn_a_user_into_the_bot_of_a_later_timeline(context):
+    def now():
+        # Restore points have a resolution of one second.
+        time.sleep(1.1 - time.time() % 1)
+        moment = time.strftime("%Y-%m-%d %H:%M:%S", time.gmtime())
+        time.sleep(1.1 - time.time() % 1)
+        return moment
+
+    def restored(name, moment):
+        new = context.node(name, settings=FEW)
+        result = restore(new, key, moment=moment)
+        assert result.returncode == 0, result.stderr
+        return new.start()
+
+    node, key = context.node("first", settings=FEW).start(), context.scratch / "recovery"
+    room = Client.register(node.port, "anna").create_room()
+    backup = ("backup", "start", str(context.scratch / "target"), "--recovery-file", str(key))
+    node.cli(*backup)
+    before = now()
+    Client.register(node.port, "alerts")
+    after = now()
+    _shipped(node)
+    node.stop()
+
+    node = restored("second", before)
+    node.cli("webhook", "add", "alerts", "--room", room)
+    node.cli(*backup)
+    _shipped(node)
+    node.stop()
+
+    Client.login(restored("third", after).port, "alerts")

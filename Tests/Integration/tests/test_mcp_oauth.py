@@ -2,12 +2,17 @@
 
 import re
 
+import pytest
+
 from harness import audit_log
-from harness.agents import ACCOUNT_PAGE, ENDPOINT, open_page, rpc, start_node
+from harness.agents import ACCOUNT_PAGE, ENDPOINT, PASSWORD, open_page, rpc, start_node
 from harness.browser import Browser, redirect_parameters
+from harness.console import ConsoleCluster
 from harness.matrix import Client
 from harness.node import free_port
+from harness.web import SERVER
 
+from .test_login_page import log_in
 from .test_oauth import App
 
 ENCRYPTION = {"type": "m.room.encryption", "content": {"algorithm": "m.megolm.v1.aes-sha2"}}
@@ -110,3 +115,55 @@ def test_only_a_loopback_client_registers_without_a_website_and_only_with_mcp(co
     app.post("registration_endpoint", local, 400)
     response = Browser([port]).open(app.address(scope="chat:read", resource=node.url + ENDPOINT))
     assert response.status == 400 and b"mcp.enabled" in response.body
+
+
+@pytest.mark.timeout(180)
+def test_agent_is_connected_approved_and_revoked_in_a_real_browser(context):
+    console = ConsoleCluster(context, 1, {"mcp": {"enabled": True}})
+    port = console.node.port
+    anna, app = Client.register(port, "anna"), App([port], "PIGEON", App.site)
+    room, _ = anna.create_room(name="Launch"), anna.create_room()
+
+    def look(window, name):
+        for width, dark in ((340, True), (1280, False)):
+            window.look(width, dark=dark)
+            console.look(window, f"agent-{name}-{width}")
+
+    def choose(window, words):
+        with window.arriving():
+            window.choose(words)
+
+    window = console.web.window()
+    window.open(app.address(scope="chat:read chat:propose chat:write", resource=SERVER + ENDPOINT))
+    log_in(window, "anna", PASSWORD)
+    look(window, "consent")
+    choose(window, "Allow")
+    assert "Select at least one permission" in window.text
+    look(window, "consent-incomplete")
+    for name in ("chat:read", "chat:propose", room):
+        window.click(f'[name="{name}"]')
+    window.choose("Allow")
+    token = app.exchange(redirect_parameters(window.sent_to(app.redirect))["code"])["access_token"]
+
+    text = "The launch is on Friday.\nhttps://example.org/" + "x" * 100 + "\u202e"
+    call = {"name": "send_message", "arguments": {"room_id": room, "text": text}}
+    window = console.web.window()
+    window.open(rpc(port, token, "tools/call", call).json()["result"]["structuredContent"]["approval_url"])
+    log_in(window, "anna", PASSWORD)
+    assert text.replace("\u202e", "[U+202E]") in window.text
+    look(window, "proposal")
+    choose(window, "Approve and send")
+    assert anna.get(anna.room_path(room, "messages?dir=b&limit=1"))["chunk"][0]["content"]["body"] == text
+    look(window, "proposal-sent")
+
+    window.open(SERVER + ACCOUNT_PAGE)
+    assert {"heading AI agents", "button Disconnect"} <= set(window.accessibility_tree())
+    look(window, "account")
+
+    window = console.window(console.sign_in("owner"), "integrations")
+    assert "Pigeon" in window.text
+    look(window, "console")
+    choose(window, "Revoke")
+    look(window, "console-revoke")
+    choose(window, "Revoke agent access")
+    assert rpc(port, token).status == 401

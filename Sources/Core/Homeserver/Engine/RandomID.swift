@@ -1,4 +1,4 @@
-package import Primitives
+import Primitives
 
 /// An ID of 16 random bytes in hexadecimal, which is not a secret. `Subject` only keeps the IDs of
 /// different things apart.

@@ -152,7 +152,7 @@ struct NoticeStrings: Sendable {
         case .doneOnMachine: "有人在服务器节点上本地执行了管理命令"
         case .approvalRequested: "有一项数据删除或其他敏感操作正在等待批准。如需查看该申请，请运行"
         case .integrationPaused: "一个集成因投递持续失败已被暂停"
-        case .agentProposal: "AI 代理以您的名义提议了一条消息。请在十分钟内审核"
+        case .agentProposal: "AI 智能体以您的名义提议了一条消息。请在十分钟内审核"
         case .passwordSet: "管理员重置了您的密码，并移除了您的双重验证方式"
         case .rescued: "管理员移除了您的双重验证方式，并创建了账户恢复链接"
         }

@@ -54,7 +54,7 @@ extension RoleAdministration {
         of subject: ByteString
     ) async throws -> PendingApproval {
         try MatrixError.checkKey(subject.raw, "The target of a request")
-        if case .command(let text, _, _) = purpose, text.utf8.count > 1_024 {
+        if case .command(let text, _, _) = purpose, text.utf8.count > 16 << 10 {
             throw MatrixError.tooLarge("The arguments of the command are too long.")
         }
         let new = gateway.newApprovalID()

@@ -25,6 +25,7 @@ struct CommandApproval: Sendable {
             }
             return "\(name)=\(value.json())"
         }
+        arguments += rule.concealedArguments(of: request).map { "\($0)=(concealed)" }
         if let named {
             switch named.kind {
             // The subject omits the options of a backup target, because they may contain secrets.

@@ -180,7 +180,16 @@ extension AdminCommands {
             rule.needsApproval(AdminRequest(command: name), under: configuration.approvals)
         {
             outcome = .withApproval
-            reason += " The setting `approvals.required_for` requires a second administrator."
+            var mandatoryOnly = configuration.approvals
+            mandatoryOnly.requiredFor = []
+            let isConfigured = !rule.needsApproval(
+                AdminRequest(command: name),
+                under: mandatoryOnly
+            )
+            reason +=
+                isConfigured
+                ? " The setting `approvals.required_for` requires a second administrator."
+                : " This command always requires a second administrator."
         }
         if outcome != .no, let address = request.from,
             let list = try list(keeping: holder.role, from: action, at: address)

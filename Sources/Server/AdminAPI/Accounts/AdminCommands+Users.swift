@@ -219,7 +219,7 @@ extension AdminCommands {
         let account = try waiting { [accounts] in try await accounts.lock(name, isLocked) }
         return UserLockResponse(
             userID: account.userID.raw,
-            locked: !account.locks.isEmpty,
+            locked: !account.locks.subtracting(.integration).isEmpty,
             lockedByProvider: account.locks.contains(.byLDAP) || account.locks.contains(.byOIDC)
         )
     }

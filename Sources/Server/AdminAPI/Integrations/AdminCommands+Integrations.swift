@@ -89,8 +89,9 @@ extension AdminCommands {
     ) throws(AdminFailure) -> AgentsResponse {
         guard request.all else {
             throw .badArgument(
-                "This command applies to all agents, so it requires --all. For a single agent, run "
-                    + "`warbler integration pause NAME` or `warbler integration resume NAME`."
+                "This command applies to all agents, so it requires --all. To pause one assistant, "
+                    + "run `warbler integration pause NAME`. To disconnect one agent, run "
+                    + "`warbler agent revoke USER ID`."
             )
         }
         try waiting { [gateway] in try await gateway.setAgentsStopped(isStopped) }

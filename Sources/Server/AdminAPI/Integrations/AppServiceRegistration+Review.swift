@@ -69,7 +69,7 @@ extension AppServiceRegistration {
                 receivesEphemeral ? ", with typing notifications and receipts," : ""
             rights.append("Receives the events of its rooms\(more) at \(origin)")
         }
-        if !isRateLimited { rights.append("Is exempt from rate limits as all of its users") }
+        if !isRateLimited { rights.append("Has no rate limits when it acts as one of its users") }
         return rights
     }
 }

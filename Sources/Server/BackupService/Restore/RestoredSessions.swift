@@ -14,6 +14,8 @@ struct RestoredSessions {
     private var devices: [UserID: Set<DeviceID>] = [:]
     /// The key ID of each account. A later timeline can have another account with the same name.
     private var accountKeys: [UserID: UInt64] = [:]
+    /// The accounts that belong to an integration at the restore point, and their permanent locks.
+    private var permanentLocks: [UserID: AccountLocks] = [:]
     /// The users who have had a remote CLI login.
     private var cliUsers: Set<UserID> = []
     /// The users who have had an OpenID token.
@@ -32,7 +34,9 @@ struct RestoredSessions {
         switch table {
         case .account:
             guard let user = key.last(as: UserID.self) else { return }
-            accountKeys[user] = try AccountRow(Array(value)).keyID
+            let account = try AccountRow(Array(value))
+            accountKeys[user] = account.keyID
+            permanentLocks[user] = account.restrictions.permanent
         case .device:
             // A dehydrated device has no token.
             guard let user = key.text(as: UserID.self), let id = key.last(as: DeviceID.self),
@@ -59,6 +63,7 @@ struct RestoredSessions {
     mutating func keep(_ fact: Fact) {
         switch fact {
         case .accountCreated(let one): accountKeys[one.userID] = one.keyID
+        case .accountLocked(let one): permanentLocks[one.userID] = one.locks.permanent
         case .deviceAdded(let one): devices[one.userID, default: []].insert(one.deviceID)
         case .devicesRemoved(let one): devices[one.userID]?.subtract(one.deviceIDs)
         case .deviceKeysUploaded(let one):
@@ -80,7 +85,10 @@ struct RestoredSessions {
         case .accountDeactivated(let one): revocations["a\(one.userID)"] = fact
         case .credentialsChanged(let one): revocations["c\(one.userID)"] = fact
         case .factorsSet(let one): revocations["f\(one.userID)"] = fact
-        case .accountLocked(let one): revocations["l\(one.userID)"] = fact
+        case .accountLocked(let one):
+            // In a later timeline, a bot can have the name of an ordinary user, or the reverse.
+            guard one.locks.permanent == permanentLocks[one.userID] else { return }
+            revocations["l\(one.userID)"] = fact
         case .codesSpent(let one): revocations["s\(one.userID)"] = fact
         case .loginTokenSpent(let one): revocations["t\(hexadecimal(one.tokenMAC))"] = fact
         case .tokensRefreshed(let one): revocations["r\(hexadecimal(one.tokenMAC))"] = fact
@@ -154,5 +162,12 @@ struct RestoredSessions {
             )
         }
         return revocations.sorted { $0.key < $1.key }.map(\.value) + voided
+    }
+}
+
+extension AccountLocks {
+    /// The locks that only the creation of an account sets, or nil if there are none.
+    fileprivate var permanent: AccountLocks? {
+        isDisjoint(with: [.integration, .bridged]) ? nil : intersection([.integration, .bridged])
     }
 }

@@ -82,6 +82,9 @@ extension AccountCall {
             throw MatrixError.forbidden("The application service has not registered this user")
         }
         guard account.locks.isEmpty else { throw MatrixError.locked }
+        guard try account.isBridged || account.device(device.id) == nil else {
+            throw MatrixError.deviceOfOrdinaryUser
+        }
         let (token, mac) = gateway.mintToken(for: service.id, as: user)
         let command = AddAppServiceDevice(
             AddDevice(userID: user, deviceID: device.id, tokenMAC: mac, displayName: device.name)

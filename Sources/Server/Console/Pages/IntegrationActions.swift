@@ -94,12 +94,12 @@ extension ConsoleAction {
         command: \.agentRevoke,
         isDestructive: true
     ) { c in
-        let user = try c.required("user")
+        let (user, id) = (try c.required("user"), try c.required("id"))
         return ActionForm(
             summary: c.t(
-                "This agent will lose its access to the rooms of \(user). The user can connect it again.",
-                "Dieser Agent verliert den Zugriff auf die Räume von \(user). Der Benutzer kann ihn erneut verbinden.",
-                "该智能体将无法再访问 \(user) 的房间。用户可以重新连接。"
+                "The agent with the grant \(id) will lose its access to the rooms of \(user). The user can connect it again.",
+                "Der Agent mit der Freigabe \(id) verliert den Zugriff auf die Räume von \(user). Der Benutzer kann ihn erneut verbinden.",
+                "持有授权 \(id) 的智能体将无法再访问 \(user) 的房间。用户可以重新连接。"
             )
         )
     } perform: { c in

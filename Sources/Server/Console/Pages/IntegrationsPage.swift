@@ -132,7 +132,8 @@ extension ConsoleContext {
         let page = self.page(of: grants)
         let rows = page.items.map { grant -> [HTML] in
             [
-                titled("<bdi>\(grant.client)</bdi>"), titled(userLink(grant.user)),
+                titled("<bdi>\(grant.client)</bdi><br><code>\(grant.id)</code>"),
+                titled(userLink(grant.user)),
                 list(grant.scopes), "\(number(grant.rooms))", "\(time(grant.expiresAt))",
                 button(.revokeAgent, ["user": grant.user, "id": grant.id], label: revokeLabel),
             ]

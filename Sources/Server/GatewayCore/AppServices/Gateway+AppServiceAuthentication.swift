@@ -112,8 +112,11 @@ extension Gateway {
             else {
                 throw MatrixError.forbidden("The application service has not registered this user")
             }
-            if let device, try account.device(device) == nil {
-                throw MatrixError.unknownAssertedDevice
+            if let device {
+                guard account.isBridged else { throw MatrixError.deviceOfOrdinaryUser }
+                guard try account.device(device) != nil else {
+                    throw MatrixError.unknownAssertedDevice
+                }
             }
             if !account.isBridged {
                 let name = AuditDetail("integration", service.row.name)
@@ -142,6 +145,11 @@ extension DeviceID {
 }
 
 extension MatrixError {
+    /// A service could otherwise take over or delete a device without authentication.
+    package static let deviceOfOrdinaryUser = MatrixError.forbidden(
+        "An application service cannot use an existing device of an ordinary user. Omit device_id."
+    )
+
     fileprivate static let unknownAssertedDevice = MatrixError(
         .unknownDevice,
         "The user has no device with this ID",

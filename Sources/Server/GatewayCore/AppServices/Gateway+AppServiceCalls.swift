@@ -61,7 +61,8 @@ extension Gateway {
         } catch {
             throw MatrixError(
                 error == .timedOut ? .connectionTimeout : .connectionFailed,
-                "Cannot reach the application service: \(error). Check its URL, and that it runs."
+                "Cannot reach the application service: \(error). "
+                    + "Check that the service is running and that its URL is correct."
             )
         }
         guard response.status / 100 == 2 else {

@@ -43,6 +43,9 @@ extension AuditEvent {
         case nil: break
         }
         let rule = CommandRule.all[request.command]
+        for name in rule?.concealedArguments(of: request) ?? [] {
+            details.append(AuditDetail("arg_\(name)", "(concealed)"))
+        }
         for name in rule?.auditedArguments ?? Self.otherArguments[request.command] ?? [] {
             guard let text = argumentText(name) else { continue }
             let recorded =

@@ -44,6 +44,8 @@ package struct StyleSheet: Sendable {
         input[type=checkbox],input[type=radio]{width:1rem;height:1rem;min-height:0;\
         margin:0 .375rem 0 0;vertical-align:-.1875rem;accent-color:var(--main)}
         label:has(input){font-weight:400}
+        label:has(>input+span){display:flex;gap:.25rem;align-items:baseline}
+        label>input{flex:none}
         [aria-invalid=true]{border-color:var(--bad)}
         button,.button{display:inline-block;padding:.4375rem .875rem;font:inherit;font-weight:600;\
         text-align:center;text-decoration:none;color:#fff;background:var(--main);\

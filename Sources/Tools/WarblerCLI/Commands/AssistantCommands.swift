@@ -93,6 +93,9 @@ struct AssistantSet: ParsableCommand {
             An empty file removes the key or the instructions. The URL cannot be changed, because \
             a new URL would receive the stored key and the messages of rooms that already invited \
             the assistant. Add another assistant instead.
+
+            After `warbler login`, a change of the model, the key or the instructions needs \
+            two-person approval.
             """
     )
 

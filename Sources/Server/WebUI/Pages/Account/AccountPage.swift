@@ -384,12 +384,18 @@ extension AccountCall {
             for: .account(.everything)
         )
         login.user = owner.authenticatedUser
+        let grants = try gateway.agentGrants(of: owner.account)
+        let view = gateway.reading.localView()
+        let labels = Set(grants.flatMap(\.rooms)).map {
+            RoomLabel($0, for: owner.account.userID, in: view)
+        }
         return AccountPages(
             owner: owner,
             devices: try owner.account.devices().map { device in
                 (device, gateway.lastSeen[owner.authenticatedUser.userID, device.id])
             },
-            agentGrants: try gateway.agentGrants(of: owner.account),
+            agentGrants: grants,
+            agentRoomLabels: Dictionary(uniqueKeysWithValues: labels.map { ($0.id, $0) }),
             linkedAccounts: HTML(
                 joining: [
                     ldapSection(of: owner, in: language),

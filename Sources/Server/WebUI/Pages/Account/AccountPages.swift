@@ -14,6 +14,7 @@ struct AccountPages: Sendable {
     let owner: AccountOwner
     let devices: [(device: AccountView.Device, seen: LastSeen.Activity?)]
     let agentGrants: [AgentGrant]
+    let agentRoomLabels: [RoomID: RoomLabel]
     /// The section that lists the user's external identities.
     let linkedAccounts: HTML
     /// The action for which a client opened the page, which is given prominence.

@@ -120,7 +120,8 @@ struct AccountStrings: Sendable {
         passwordChangedAndRevoked:
             "Your password has been changed. Your devices have been signed out, and your app passwords have been revoked.",
         keepDevices: "Keep my devices signed in and keep my app passwords",
-        signOutEverywhereEffect: "Signing out of all devices also revokes your app passwords.",
+        signOutEverywhereEffect:
+            "Signing out of all devices also revokes your app passwords and disconnects your AI agents.",
         reset: "Reset encryption",
         whyReset:
             "Reset end-to-end encryption only if you have lost your recovery key and all your verified devices. You will not be able to read old messages whose keys are lost, and your contacts will need to verify you again.",
@@ -191,7 +192,7 @@ struct AccountStrings: Sendable {
             "Ihr Passwort wurde geändert. Ihre Geräte wurden abgemeldet und Ihre App-Passwörter widerrufen.",
         keepDevices: "Auf meinen Geräten angemeldet bleiben und App-Passwörter behalten",
         signOutEverywhereEffect:
-            "Wenn Sie sich von allen Geräten abmelden, werden auch Ihre App-Passwörter widerrufen.",
+            "Wenn Sie sich von allen Geräten abmelden, werden auch Ihre App-Passwörter widerrufen und Ihre KI-Agenten getrennt.",
         reset: "Verschlüsselung zurücksetzen",
         whyReset:
             "Setzen Sie die Ende-zu-Ende-Verschlüsselung nur zurück, wenn Sie Ihren Wiederherstellungsschlüssel und alle verifizierten Geräte verloren haben. Alte Nachrichten, deren Schlüssel verloren sind, bleiben unlesbar, und Ihre Kontakte müssen Sie erneut verifizieren.",
@@ -256,7 +257,7 @@ struct AccountStrings: Sendable {
         passwordChanged: "密码已更改，您的设备仍保持登录状态。",
         passwordChangedAndRevoked: "密码已更改。您的设备已退出登录，应用专用密码已撤销。",
         keepDevices: "保持设备的登录状态，并保留应用专用密码",
-        signOutEverywhereEffect: "在所有设备上退出登录时，应用专用密码也会被撤销。",
+        signOutEverywhereEffect: "在所有设备上退出登录时，应用专用密码也会被撤销，并断开您的 AI 智能体。",
         reset: "重置加密",
         whyReset: "仅在恢复密钥和所有已验证的设备均已丢失时，才应重置端到端加密。密钥已丢失的历史消息将无法读取，您的联系人也需要重新验证您的身份。",
         allowReset: "允许在 10 分钟内重置",

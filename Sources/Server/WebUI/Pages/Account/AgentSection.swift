@@ -12,11 +12,13 @@ extension AccountPages {
         let rows = agentGrants.map { grant -> HTML in
             let scopes = AgentScopes.known.filter { grant.scopes.contains($0.scope) }
                 .map { strings.label(of: $0.scope) }.joined(separator: " · ")
-            let rooms = grant.rooms.map(\.raw).joined(separator: " ")
+            let rooms = grant.rooms.compactMap { agentRoomLabels[$0] }.map { label -> HTML in
+                "<br>\(label.html)"
+            }
             let field: HTML = "<input type=\"hidden\" name=\"grant\" value=\"\(grant.id.raw)\">"
             return """
                 <li><div><strong>\(grant.clientName)</strong><br>
-                <span class="small">\(scopes)<br>\(strings.roomsHeading): <code>\(rooms)</code><br>
+                <span class="small">\(scopes)<br>\(strings.roomsHeading):\(HTML(joining: rooms))<br>
                 \(strings.expires.filled(with: Self.formatted(grant.expiresAt)))</span></div>
                 \(form(.revokeAgent, strings.disconnect, isQuiet: true, field))</li>
                 """
@@ -35,6 +37,7 @@ struct AgentStrings: Sendable {
     let write: String
     let roomsHeading: String
     let roomsNote: String
+    let noRooms: String
     let days: String
     let choose: String
     let daysWrong: String
@@ -61,6 +64,7 @@ struct AgentStrings: Sendable {
                 write: "Send messages in my name without approval",
                 roomsHeading: "Rooms",
                 roomsNote: "Agents cannot use end-to-end encrypted rooms.",
+                noRooms: "You are not a member of an unencrypted room that an agent can use.",
                 days: "Days until access expires",
                 choose: "Select at least one permission, and 1 to % rooms.",
                 daysWrong: "Enter a number of days from 1 to %.",
@@ -81,6 +85,7 @@ struct AgentStrings: Sendable {
                 write: "Nachrichten ohne Genehmigung in meinem Namen senden",
                 roomsHeading: "Räume",
                 roomsNote: "Agenten können keine Ende-zu-Ende-verschlüsselten Räume nutzen.",
+                noRooms: "Sie sind in keinem unverschlüsselten Raum, den ein Agent nutzen kann.",
                 days: "Tage bis zum Ablauf des Zugriffs",
                 choose: "Wählen Sie mindestens eine Berechtigung und 1 bis % Räume.",
                 daysWrong: "Geben Sie eine Anzahl von 1 bis % Tagen ein.",
@@ -92,22 +97,23 @@ struct AgentStrings: Sendable {
             )
         case .chinese:
             AgentStrings(
-                title: "连接 AI 代理",
-                warning: "仅当此连接是您刚刚亲自发起时才继续。代理的名称未经验证。代理的运营方会获得代理读取的所有内容。",
+                title: "连接 AI 智能体",
+                warning: "仅当此连接是您刚刚亲自发起时才继续。智能体的名称未经验证。智能体的运营方会获得智能体读取的所有内容。",
                 scopes: "权限",
                 read: "读取和搜索消息",
                 propose: "提议消息并由我批准",
                 write: "无需批准即以我的名义发送消息",
                 roomsHeading: "房间",
-                roomsNote: "代理无法使用端到端加密的房间。",
+                roomsNote: "智能体无法使用端到端加密的房间。",
+                noRooms: "您尚未加入可供智能体使用的未加密房间。",
                 days: "访问权限的有效天数",
                 choose: "请至少选择一项权限，并选择 1 到 % 个房间。",
                 daysWrong: "请输入 1 到 % 之间的天数。",
-                tooMany: "已连接的代理过多。请在“我的账户”中断开一个。",
-                heading: "AI 代理",
+                tooMany: "已连接的智能体过多。请在“我的账户”中断开一个。",
+                heading: "AI 智能体",
                 expires: "到期时间：%",
                 disconnect: "断开连接",
-                disconnected: "已断开该代理。"
+                disconnected: "已断开该智能体。"
             )
         }
     }

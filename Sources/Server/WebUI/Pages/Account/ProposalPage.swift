@@ -177,15 +177,15 @@ private struct ProposalStrings: Sendable {
             )
         case .chinese:
             ProposalStrings(
-                title: "来自 AI 代理的消息",
-                introduction: "代理“%”提议以您的名义向以下房间发送消息：",
+                title: "来自 AI 智能体的消息",
+                introduction: "智能体“%”提议以您的名义向以下房间发送消息：",
                 inThread: "该消息是消息列中的回复。",
-                warning: "请阅读全文，包括其中的链接。代理可能复制了其他房间的内容。",
+                warning: "请阅读全文，包括其中的链接。智能体可能复制了其他房间的内容。",
                 approve: "批准并发送",
                 reject: "拒绝",
                 sent: "消息已发送。",
                 rejected: "您已拒绝该消息。",
-                unavailable: "该提议已过期、已取消或属于其他账户。请让代理重新提议该消息。"
+                unavailable: "该提议已过期、已取消或属于其他账户。请让智能体重新提议该消息。"
             )
         }
     }

@@ -48,10 +48,7 @@ extension AccountCall {
                 """
         }
         let scopes = request.agentScopes.map { checkbox($0.name, "\(strings.label(of: $0.scope))") }
-        // Any room can have any name, so the ID is shown too.
-        let rooms = try await grantableRooms(of: user.userID).map {
-            checkbox($0.id.raw, "\($0.name)<br><code class=\"small\">\($0.id.raw)</code>")
-        }
+        let rooms = try await grantableRooms(of: user.userID).map { checkbox($0.id.raw, $0.html) }
         let alert: HTML? = problem.map { "<p id=\"problem\" role=\"alert\">\($0)</p>" }
         return form.page(
             strings.title,
@@ -67,7 +64,7 @@ extension AccountCall {
             <div role="group" aria-labelledby="scopes"><h2 id="scopes">\(strings.scopes)</h2>
             \(HTML(joining: scopes))</div>
             <div role="group" aria-labelledby="rooms"><h2 id="rooms">\(strings.roomsHeading)</h2>
-            <p class="small">\(strings.roomsNote)</p>
+            <p class="small">\(rooms.isEmpty ? strings.noRooms : strings.roomsNote)</p>
             \(HTML(joining: rooms))</div>
             <label for="days">\(strings.days)</label>
             <input id="days" name="days" type="number" min="1" max="\(String(Self.grantDaysMax))" \
@@ -107,7 +104,7 @@ extension AccountCall {
             let grant = AgentGrant(
                 id: AgentGrantID(random: codeID),
                 userID: user.userID,
-                clientName: name,
+                clientName: name.isEmpty ? "Unnamed agent" : name,
                 scopes: scopes,
                 rooms: rooms,
                 expiresAt: time.adding(milliseconds: days * 86_400_000)
@@ -117,22 +114,33 @@ extension AccountCall {
     }
 
     /// Returns the joined rooms that an agent can use, sorted by name.
-    private func grantableRooms(of userID: UserID) async throws -> [(id: RoomID, name: String)] {
+    private func grantableRooms(of userID: UserID) async throws -> [RoomLabel] {
         let joined = try await gateway.account(userID)?.roomsJoined() ?? []
         let view = try await gateway.reading.latest(joined)
-        let requester = Requester(userID: userID, deviceID: DeviceID(trusted: ""))
-        var rooms: [(id: RoomID, name: String)] = []
         // The answers in a private room with an assistant can quote all of the user's rooms.
         let excluded = gateway.noticeRoomIDs(of: userID) + gateway.assistantRoomIDs(of: userID)
-        for roomID in joined where !excluded.contains(roomID) {
-            guard let room = try view.room(roomID),
-                try !room.isEncrypted()
-            else { continue }
-            let name = view.name(of: roomID, by: requester) ?? ""
-            rooms.append((roomID, String(name.unicodeScalars.prefix(100))))
+        let rooms = try joined.filter {
+            try !excluded.contains($0) && view.room($0)?.isEncrypted() == false
         }
-        return rooms.sorted { ($0.name, $0.id.raw) < ($1.name, $1.id.raw) }
+        return rooms.map { RoomLabel($0, for: userID, in: view) }
+            .sorted { ($0.name, $0.id.raw) < ($1.name, $1.id.raw) }
     }
+}
+
+/// A room as the pages about AI agents show it.
+struct RoomLabel: Sendable {
+    let id: RoomID
+    /// The shortened name. It is empty if the room has no name that the user can read.
+    let name: String
+
+    init(_ id: RoomID, for userID: UserID, in view: ReadView) {
+        let requester = Requester(userID: userID, deviceID: DeviceID(trusted: ""))
+        self.id = id
+        name = String((view.name(of: id, by: requester) ?? "").unicodeScalars.prefix(100))
+    }
+
+    /// Any room can have any name, so the ID is shown too.
+    var html: HTML { "<bdi>\(name)</bdi> <code class=\"small\">\(id.raw)</code>" }
 }
 
 extension PageLogin {
