@@ -38,6 +38,8 @@ class Receiver:
         self.deliveries, self.refused = [], []
         #: The status of every response, unless `respond` is given.
         self.status = 200
+        #: Additional headers of every response.
+        self.headers = {}
         self.port = free_port()
         self.url = f"http://127.0.0.1:{self.port}{SECRET_PATH}"
         self._respond = respond or (lambda _: self.status)
@@ -64,7 +66,8 @@ class Receiver:
                     (receiver.deliveries if status == 200 else receiver.refused).append(delivery)
                     receiver._changed.notify_all()
                 self.send_response(status)
-                self.send_header("Content-Length", "0")
+                for name, value in {"Content-Length": "0", **receiver.headers}.items():
+                    self.send_header(name, value)
                 self.end_headers()
 
             def handle(self):

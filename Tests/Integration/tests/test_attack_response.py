@@ -457,8 +457,9 @@ def test_ldap_guesses_count_under_any_spelling_and_a_throttle_admits_the_right_p
         site = Site(context, None, sections={"ldap": directory.settings()})
         assert [site.log_in(name, PASSWORD, HOME) for name in ("ada", "bob")] == [200, 200]
         # The LDAP server ignores trailing spaces.
-        for spaces in range(1, 22):
-            assert site.log_in("ada" + " " * spaces, "wrong", "198.51.100.1") == 403
+        statuses = [site.log_in("ada" + " " * spaces, "wrong", "198.51.100.1") for spaces in range(1, 22)]
+        # The 18th failure raises the detection, and its throttle can take effect before the last guess.
+        assert statuses[:18] == [403] * 18 and set(statuses[18:]) <= {403, 429}, statuses
         site.detected("password_guessing", "ada", network="198.51.100.1")
 
         # These guesses leave the throttle's allowance unused.

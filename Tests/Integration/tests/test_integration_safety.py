@@ -151,10 +151,7 @@ def test_bridged_user_cannot_log_in_after_a_password_reset(context):
 @pytest.mark.ci
 def test_bot_cannot_log_in_after_a_password_reset(context):
     node = context.node(settings=FEW).start()
-    anna, _, hook = _hook_in_new_room(node)
-    service = registration("puppet", namespaces={"users": [{"regex": "@anna:", "exclusive": False}]})
-    add_service(context, node, service)
-    as_user(node, service, anna.user).get("/_matrix/client/v3/account/whoami")
+    _, _, hook = _hook_in_new_room(node)
     node.cli("user", "reset-password", "alerts", input="a long password\n")
     node.cli("user", "unlock", "alerts", check=False)
 
@@ -203,7 +200,10 @@ def test_point_in_time_restore_does_not_undo_a_removal_pause_rotation_or_stop(co
 @pytest.mark.timeout(180)
 def test_changes_and_writes_are_audited_without_secrets_or_text(context):
     node = context.node(settings=FEW).start()
-    _, _, hook = _hook_in_new_room(node)
+    anna, _, hook = _hook_in_new_room(node)
+    service = registration("puppet", namespaces={"users": [{"regex": "@anna:", "exclusive": False}]})
+    add_service(context, node, service)
+    as_user(node, service, anna.user).get("/_matrix/client/v3/account/whoami")
     assert _status(node, hook, "planted text") == 200
     commands = [
         ("integration", "pause", "alerts"),

@@ -3,6 +3,7 @@
 import json
 import subprocess
 import sys
+import time
 from pathlib import Path
 from urllib.parse import quote, urlencode
 
@@ -256,6 +257,22 @@ def test_refused_event_is_named_and_its_redaction_unblocks_the_webhook(context):
     anna.put(anna.room_path(room, f"redact/{quote(large)}/1"), {})
     receiver.wait_until(lambda deliveries: len(deliveries) == 3)
     assert receiver.bodies() == [None, "small", None]
+
+
+def test_next_attempt_waits_for_retry_after(context):
+    node, anna, room = _start(context)
+    attempts = []
+
+    def respond(_):
+        attempts.append(time.monotonic())
+        return 429 if len(attempts) == 1 else 200
+
+    receiver = Receiver(context, respond)
+    receiver.headers = {"Retry-After": "2"}
+    add_outgoing(node, "archive", receiver, anna, room)
+    anna.send(room, "1", "hello")
+    receiver.wait_until(lambda deliveries: deliveries)
+    assert attempts[1] - attempts[0] >= 2
 
 
 def test_suspended_bot_forwards_nothing(context):
