@@ -177,7 +177,8 @@ def _upgrade_with_a_rolling_restart(release):
 
 
 def _kill_all_pods(release):
-    release.kubectl("delete", "pods", "--all", "--grace-period=1")
+    # kubectl can wait forever if the StatefulSet recreates a pod under the same name.
+    release.kubectl("delete", "pods", "--all", "--grace-period=1", "--wait=false")
     release.await_pods(3)
 
 
