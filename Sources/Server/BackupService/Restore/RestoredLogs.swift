@@ -281,6 +281,7 @@ struct RestoredLogs {
     /// or from a later timeline whose restore is being undone.
     mutating func noteLater(_ entries: some Sequence<LogEntry>, of partition: PartitionID) throws {
         for entry in entries {
+            sessions[partition, default: RestoredSessions()].beginLaterEntry(at: entry.index)
             for fact in try entry.facts {
                 switch fact {
                 case .ipRulesChanged: ipRules.add(fact, isKept: false)

@@ -14,6 +14,10 @@ struct RestoredSessions {
     private var devices: [UserID: Set<DeviceID>] = [:]
     /// The key ID of each account. A later timeline can have another account with the same name.
     private var accountKeys: [UserID: UInt64] = [:]
+    /// The names that belong to another account in the timeline that is being read.
+    private var reusedNames: Set<UserID> = []
+    /// The index of the later entry that would continue the log that is being read.
+    private var nextIndex = LogIndex.zero
     /// The accounts that belong to an integration at the restore point, and their permanent locks.
     private var permanentLocks: [UserID: AccountLocks] = [:]
     /// The users who have had a remote CLI login.
@@ -79,17 +83,28 @@ struct RestoredSessions {
         keyOwners[user, default: [:]][id] = .init(id, last: last ?? known)
     }
 
+    /// Starts to process the entry at `index`, which is from after the restore point.
+    mutating func beginLaterEntry(at index: LogIndex) {
+        // The log of another timeline begins, in which the original accounts may exist again.
+        if index != nextIndex { reusedNames = [] }
+        nextIndex = index.next
+    }
+
     /// Processes a fact from after the restore point.
     mutating func noteLater(_ fact: Fact) {
         switch fact {
-        case .accountDeactivated(let one): revocations["a\(one.userID)"] = fact
-        case .credentialsChanged(let one): revocations["c\(one.userID)"] = fact
-        case .factorsSet(let one): revocations["f\(one.userID)"] = fact
+        case .accountCreated(let one):
+            if let keyID = accountKeys[one.userID], keyID != one.keyID {
+                reusedNames.insert(one.userID)
+            }
+        case .accountDeactivated(let one): carryOver(fact, "a", to: one.userID)
+        case .credentialsChanged(let one): carryOver(fact, "c", to: one.userID)
+        case .factorsSet(let one): carryOver(fact, "f", to: one.userID)
         case .accountLocked(let one):
-            // In a later timeline, a bot can have the name of an ordinary user, or the reverse.
+            // The creation of a bot with this name may be among the truncated entries.
             guard one.locks.permanent == permanentLocks[one.userID] else { return }
-            revocations["l\(one.userID)"] = fact
-        case .codesSpent(let one): revocations["s\(one.userID)"] = fact
+            carryOver(fact, "l", to: one.userID)
+        case .codesSpent(let one): carryOver(fact, "s", to: one.userID)
         case .loginTokenSpent(let one): revocations["t\(hexadecimal(one.tokenMAC))"] = fact
         case .tokensRefreshed(let one): revocations["r\(hexadecimal(one.tokenMAC))"] = fact
         case .cliLoginsSet(let one): endCLILogins(of: one.userID)
@@ -104,6 +119,12 @@ struct RestoredSessions {
             revocations["d\(one.userID) \(one.deviceID)"] = .deviceAdded(one)
         default: break
         }
+    }
+
+    /// Keeps a later change of an account, unless it concerns another account with the same name.
+    private mutating func carryOver(_ fact: Fact, _ kind: String, to user: UserID) {
+        guard accountKeys[user] != nil, !reusedNames.contains(user) else { return }
+        revocations["\(kind)\(user)"] = fact
     }
 
     /// Processes a row of a later Raft snapshot, which reflects the changes in missing entries.
@@ -121,6 +142,7 @@ struct RestoredSessions {
         }
         let account = try AccountRow(Array(value))
         guard account.keyID == accountKeys[user] else { return accountKeys[user] = nil }
+        reusedNames.remove(user)
         guard !account.isDeactivated else {
             return noteLater(.accountDeactivated(AccountDeactivated(userID: user, erased: false)))
         }
