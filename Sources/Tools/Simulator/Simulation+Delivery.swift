@@ -20,22 +20,22 @@ struct DeliveryCursorHistory {
     mutating func observe(_ entry: ApplyInput) throws(Violation) {
         for case .deliveryCursorSet(let fact) in entry.facts {
             let count = committed[fact.userID]?.count ?? 0
-            guard fact.cursor.revision == UInt64(count) + 1 else {
+            guard fact.row.revision == UInt64(count) + 1 else {
                 throw Violation(
                     Self.invariant,
-                    "entry \(entry.index) sets revision \(fact.cursor.revision) after \(count)"
+                    "entry \(entry.index) sets revision \(fact.row.revision) after \(count)"
                 )
             }
-            committed[fact.userID, default: []].append(fact.cursor)
+            committed[fact.userID, default: []].append(fact.row)
         }
     }
 
     func checkAcknowledged() throws(Violation) {
         for change in acknowledged.change({ $0 })
-        where committed[change.userID]?.contains(change.cursor) != true {
+        where committed[change.userID]?.contains(change.row) != true {
             throw Violation(
                 Self.invariant,
-                "\(change.cursor.transactionID) was acknowledged, but is not in the log"
+                "\(change.row.transactionID) was acknowledged, but is not in the log"
             )
         }
     }

@@ -21,7 +21,7 @@ enum GoldenDelivery {
 
     static let facts = [
         GoldenFact(
-            fact: .deliveryCursorSet(DeliveryCursorSet(userID: "@a:t", cursor: cursor)),
+            fact: .deliveryCursorSet(DeliveryCursorSet(userID: "@a:t", row: cursor)),
             hex: hex
         )
     ]

@@ -54,7 +54,7 @@ struct DeliveryScanTests {
     private func store(_ progress: DeliveryProgress) {
         var cursor = progress.cursor
         cursor.positions = progress.scan.positions
-        let fact = DeliveryCursorSet(userID: bot, cursor: cursor)
+        let fact = DeliveryCursorSet(userID: bot, row: cursor)
         world.apply([.deliveryCursorSet(fact)], in: world.map.partition(of: bot))
     }
 
@@ -201,7 +201,7 @@ struct DeliveryScanTests {
         var cursor = DeliveryCursor()
         cursor.positions = [.init(partition: partition, position: .after(LogIndex(900)))]
         cursor.pending = [.init(roomID: room, position: StreamPosition(LogIndex(900), 0))]
-        let fact = DeliveryCursorSet(userID: bot, cursor: cursor)
+        let fact = DeliveryCursorSet(userID: bot, row: cursor)
         world.apply([.deliveryCursorSet(fact)], in: world.map.partition(of: bot))
         let restored = ClusterRestored(
             timeline: 2,

@@ -82,7 +82,7 @@ package struct AgentGrantsRow: Row {
 }
 
 /// A fact that replaces the grants of a user.
-package struct AgentGrantsSet: FactPayload {
+package struct AgentGrantsSet: UserRowFact {
     package static var kind: UInt8 { 174 }
     package var userID: UserID
     package var row: AgentGrantsRow
@@ -94,16 +94,6 @@ package struct AgentGrantsSet: FactPayload {
 
     package var requiredLevel: FeatureLevel { .integrations }
     package var encryptedItems: [[UInt8]] { row.grants.map(\.ciphertext) }
-
-    package func encode(into writer: inout ByteWriter) {
-        writer.string(userID)
-        row.encode(into: &writer)
-    }
-
-    package init(from reader: inout ByteReader) throws(DecodeError) {
-        userID = try reader.string()
-        row = try AgentGrantsRow(from: &reader)
-    }
 
     package func apply(into rows: inout Projector, at position: FactPosition) throws {
         guard !row.grants.isEmpty else { return rows.delete(rows.keys.agentGrants(userID)) }

@@ -34,7 +34,7 @@ package struct AssistantUsageRow: Row {
 }
 
 /// A fact that replaces a user's assistant usage.
-package struct AssistantUsageSet: FactPayload {
+package struct AssistantUsageSet: UserRowFact {
     package static var kind: UInt8 { 165 }
     package var userID: UserID
     package var row: AssistantUsageRow
@@ -45,16 +45,6 @@ package struct AssistantUsageSet: FactPayload {
     }
 
     package var requiredLevel: FeatureLevel { .integrations }
-
-    package func encode(into writer: inout ByteWriter) {
-        writer.string(userID)
-        row.encode(into: &writer)
-    }
-
-    package init(from reader: inout ByteReader) throws(DecodeError) {
-        userID = try reader.string()
-        row = try AssistantUsageRow(from: &reader)
-    }
 
     package func apply(into rows: inout Projector, at position: FactPosition) throws {
         rows.put(rows.keys.assistantUsage(userID), row)

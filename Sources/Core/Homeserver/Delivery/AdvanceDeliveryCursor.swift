@@ -14,7 +14,7 @@ package struct AdvanceDeliveryCursor: CommandPayload {
     package var change: DeliveryCursorSet
 
     package init(userID: UserID, cursor: DeliveryCursor) {
-        change = DeliveryCursorSet(userID: userID, cursor: cursor)
+        change = DeliveryCursorSet(userID: userID, row: cursor)
     }
 
     package var requiredLevel: FeatureLevel { .integrations }
@@ -32,8 +32,8 @@ package struct AdvanceDeliveryCursor: CommandPayload {
             return .rejected(.notFound("The account of the integration is deactivated"))
         }
         let stored = try decider.rows.deliveryCursor(of: change.userID)
-        if stored == change.cursor { return .repeated(.done, after: .zero) }
-        guard change.cursor.revision == (stored?.revision ?? 0) + 1 else {
+        if stored == change.row { return .repeated(.done, after: .zero) }
+        guard change.row.revision == (stored?.revision ?? 0) + 1 else {
             return .rejected(.changedMeanwhile)
         }
         return .append([.deliveryCursorSet(change)], .done)
@@ -41,29 +41,19 @@ package struct AdvanceDeliveryCursor: CommandPayload {
 }
 
 /// A fact that stores the delivery cursor of a bot account. `AccountDeactivated` deletes it.
-package struct DeliveryCursorSet: FactPayload {
+package struct DeliveryCursorSet: UserRowFact {
     package static var kind: UInt8 { 163 }
     package var userID: UserID
-    package var cursor: DeliveryCursor
+    package var row: DeliveryCursor
 
-    package init(userID: UserID, cursor: DeliveryCursor) {
+    package init(userID: UserID, row: DeliveryCursor) {
         self.userID = userID
-        self.cursor = cursor
+        self.row = row
     }
 
     package var requiredLevel: FeatureLevel { .integrations }
 
-    package func encode(into writer: inout ByteWriter) {
-        writer.string(userID)
-        cursor.encode(into: &writer)
-    }
-
-    package init(from reader: inout ByteReader) throws(DecodeError) {
-        userID = try reader.string()
-        cursor = try DeliveryCursor(from: &reader)
-    }
-
     package func apply(into rows: inout Projector, at position: FactPosition) throws {
-        rows.put(rows.keys.deliveryCursor(userID), cursor)
+        rows.put(rows.keys.deliveryCursor(userID), row)
     }
 }

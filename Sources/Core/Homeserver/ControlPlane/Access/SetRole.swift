@@ -78,7 +78,7 @@ package struct SetRole: CommandPayload {
 }
 
 /// A fact that replaces the role row of an account.
-package struct RoleSet: FactPayload {
+package struct RoleSet: UserRowFact {
     package static var kind: UInt8 { 140 }
     package var userID: UserID
     package var row: RoleRow
@@ -86,16 +86,6 @@ package struct RoleSet: FactPayload {
     package init(userID: UserID, row: RoleRow) {
         self.userID = userID
         self.row = row
-    }
-
-    package func encode(into writer: inout ByteWriter) {
-        writer.string(userID)
-        row.encode(into: &writer)
-    }
-
-    package init(from reader: inout ByteReader) throws(DecodeError) {
-        userID = try reader.string()
-        row = try RoleRow(from: &reader)
     }
 
     package func apply(into rows: inout Projector, at position: FactPosition) throws {
