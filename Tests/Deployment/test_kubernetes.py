@@ -80,7 +80,15 @@ class Release:
         eventually(lambda: len(self.pods()), f"{count} pods exist", until=lambda found: found == count, interval=1)
 
     def lose_volume(self, pod):
-        self.kubectl("delete", f"pvc/data-{pod}", f"pod/{pod}", "--grace-period=1")
+        def uids(*names):
+            return set(self.kubectl("get", *names, "--ignore-not-found", "-o", "jsonpath={..metadata.uid}").split())
+
+        names = (f"pvc/data-{pod}", f"pod/{pod}")
+        before = uids(*names)
+        assert len(before) == 2, before
+        # kubectl can wait forever if the StatefulSet recreates an object under the same name.
+        self.kubectl("delete", *names, "--grace-period=1", "--wait=false")
+        eventually(lambda: uids(*names).isdisjoint(before), f"{pod} and its volume are deleted", 180, interval=1)
 
     def await_pods(self, count):
         """Waits for what Kubernetes waits for before it stops another pod."""
