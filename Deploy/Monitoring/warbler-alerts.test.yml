@@ -543,6 +543,24 @@ tests:
               runbook: Specs/Reference/Runbook.md#warblerfiledescriptorslow
       - {alertname: WarblerFileDescriptorsLow, eval_time: 39m}
 
+  - name: WarblerIntegrationFailing ignores a short outage, and fires and resolves across a leader change
+    interval: 1m
+    input_series:
+      - series: warbler_delivery_failures_total{job="warbler", instance="a:9008"}
+        values: 0x4 3x24 4+1x9 13x39
+      - series: warbler_delivery_failures_total{job="warbler", instance="b:9008"}
+        values: 0x39 1+1x19 20x19
+    alert_rule_test:
+      - {alertname: WarblerIntegrationFailing, eval_time: 26m}
+      - alertname: WarblerIntegrationFailing
+        eval_time: 55m
+        exp_alerts:
+          - exp_labels: {severity: warning, job: warbler}
+            exp_annotations:
+              summary: Cluster warbler cannot deliver events to an integration.
+              runbook: Specs/Reference/Runbook.md#warblerintegrationfailing
+      - {alertname: WarblerIntegrationFailing, eval_time: 75m}
+
   - name: WarblerCertificateExpiring fires and resolves
     interval: 1m
     input_series:

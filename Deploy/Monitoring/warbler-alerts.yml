@@ -243,6 +243,15 @@ groups:
           summary: Node {{ $labels.instance }} is running out of file descriptors.
           runbook: Specs/Reference/Runbook.md#warblerfiledescriptorslow
 
+      # The counter moves to another node after a leader change, so the rule adds up all nodes.
+      - alert: WarblerIntegrationFailing
+        expr: sum by (job) (increase(warbler_delivery_failures_total[10m])) > 0
+        for: 20m
+        labels: {severity: warning}
+        annotations:
+          summary: Cluster {{ $labels.job }} cannot deliver events to an integration.
+          runbook: Specs/Reference/Runbook.md#warblerintegrationfailing
+
   - name: warbler-security
     rules:
       - alert: WarblerCertificateExpiring

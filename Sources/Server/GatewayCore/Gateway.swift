@@ -186,7 +186,7 @@ package final class Gateway: Sendable {
     private func requiresToken(_ endpoint: BoundEndpoint) -> Bool {
         switch endpoint.descriptor.caller {
         case .anyone, .anyoneOrUser: false
-        case .user: true
+        case .user, .userOnly: true
         case .directoryReader: !settings.isDirectoryOpen
         case .profileReader: !settings.areProfilesPublic
         }
@@ -291,7 +291,7 @@ package final class Gateway: Sendable {
             else {
                 return rejectAfterDelay(.addressNotAllowed, endpoint, call, responder)
             }
-            if known.mac.service != nil, !endpoint.descriptor.isOpenToAppServices {
+            if known.mac.service != nil, endpoint.descriptor.caller == .userOnly {
                 let error = MatrixError.forbidden("An application service cannot use this endpoint")
                 return responder.respond(response(to: error))
             }

@@ -43,6 +43,16 @@ package struct AppServiceResponse: Codable, Sendable {
     }
 }
 
+/// The arguments of `appservice.rotate`.
+package struct AppServiceRotateRequest: Codable, Sendable {
+    package let name: String
+    /// The text of the registration file with the new tokens, in YAML or JSON.
+    package let registration: String
+    package init(name: String, registration: String) {
+        (self.name, self.registration) = (name, registration)
+    }
+}
+
 /// The result of `appservice.ping`.
 package struct AppServicePingResponse: Codable, Sendable {
     package let name: String

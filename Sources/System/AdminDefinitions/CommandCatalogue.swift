@@ -84,7 +84,7 @@ package struct CommandCatalogue: Sendable {
     package let assistantSet = AdminCommand<AssistantRequest, Approvable<AssistantResponse>>(
         "assistant.set", .manageIntegrations, .atomicWrite, about: [.argument("name")],
         audited: ["model", "daily_requests", "timeout_seconds"], concealed: ["key", "instructions"],
-        approval: .anyArgument(["model", "key", "instructions"]))
+        approval: .mandatory { ["model", "key", "instructions"].contains(where: $0.has) })
 
     package let integrationList = AdminCommand<NoArguments, IntegrationListResponse>(
         "integration.list", .readIntegrations, .read)
@@ -100,7 +100,13 @@ package struct CommandCatalogue: Sendable {
         "appservice.preview", .manageIntegrations, .unaudited)
     package let appServiceAdd = AdminCommand<AppServiceAddRequest, Approvable<AppServiceResponse>>(
         "appservice.add", .manageIntegrations, .atomicWrite, about: [.argument("name")],
-        audited: ["broad", "reach"], approval: .flag("broad"))
+        audited: ["broad", "reach"], approval: .mandatory { $0.flag("broad") })
+    // The caller chooses the new tokens, and can therefore act as the service.
+    package let appServiceRotate = AdminCommand<
+        AppServiceRotateRequest, Approvable<IntegrationStateResponse>
+    >(
+        "appservice.rotate", .manageIntegrations, .atomicWrite, about: [.argument("name")],
+        approval: .always)
     package let appServicePing = AdminCommand<NameRequest, AppServicePingResponse>(
         "appservice.ping", .readIntegrations, .unaudited, about: [.argument("name")])
     package let agentStop = AdminCommand<AgentsRequest, AgentsResponse>(
@@ -168,7 +174,7 @@ package struct CommandCatalogue: Sendable {
     package let retentionSet = AdminCommand<RetentionRequest, Approvable<RetentionResponse>>(
         "retention.set", .manageRetention, .atomicWrite, about: [.fixed("retention")],
         audited: ["default_lifetime", "room_min", "room_max", "ignore_rooms", "shorten"],
-        approval: .flag("shorten"))
+        approval: .mandatory { $0.flag("shorten") })
     package let retentionResume = AdminCommand<NoArguments, RetentionResponse>(
         "retention.resume", .manageRetention, .atomicWrite, about: [.fixed("retention")])
 
@@ -238,7 +244,7 @@ package struct CommandCatalogue: Sendable {
         "backup.preview", .stopBackups, .unaudited)
     package let backupKeep = AdminCommand<BackupKeepRequest, Approvable<BackupKeepResponse>>(
         "backup.keep", .stopBackups, .atomicWrite, about: [.fixed("backup-window")],
-        audited: ["days", "shorten"], approval: .flag("shorten"))
+        audited: ["days", "shorten"], approval: .mandatory { $0.flag("shorten") })
     package let backupStart = AdminCommand<BackupStartRequest, BackupStartResponse>(
         "backup.start", .exportData, .write, about: [.backupTarget("target")])
     package let backupNoteDrill = AdminCommand<DrillResultRequest, DrillResponse>(

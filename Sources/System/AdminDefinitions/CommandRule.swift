@@ -39,13 +39,13 @@ package struct CommandRule: Sendable {
     /// The condition under which a remote caller needs two-person approval. The approval of
     /// erasures follows from their permission instead.
     enum Approval: Sendable {
-        case never, always
-        /// The Boolean argument with this name is true.
-        case flag(String)
-        /// The request has at least one of these arguments.
-        case anyArgument([String])
+        case never
+        /// The request satisfies the predicate. No setting disables this approval.
+        case mandatory(@Sendable (AdminRequest) -> Bool)
         /// `approvals.required_for` lists the action, and the argument `flag`, if any, is true.
         case configured(Configuration.Approvals.Action, flag: String? = nil)
+
+        static var always: Approval { .mandatory { _ in true } }
     }
 
     /// The kind of account that a command lets its caller log in to.
@@ -105,6 +105,11 @@ package struct CommandRule: Sendable {
         concealedArguments.filter(request.has)
     }
 
+    /// Whether the setting `approvals.required_for` determines the need for approval.
+    package var hasConfigurableApproval: Bool {
+        if case .configured = approval { true } else { false }
+    }
+
     /// Returns whether a remote caller needs two-person approval for a request.
     package func needsApproval(
         _ request: AdminRequest,
@@ -112,9 +117,7 @@ package struct CommandRule: Sendable {
     ) -> Bool {
         switch approval {
         case .never: false
-        case .always: true
-        case .flag(let flag): request.flag(flag)
-        case .anyArgument(let names): names.contains(where: request.has)
+        case .mandatory(let applies): applies(request)
         case .configured(let action, let flag):
             settings.requiredFor.contains(action) && (flag.map(request.flag) ?? true)
         }
@@ -122,5 +125,5 @@ package struct CommandRule: Sendable {
 }
 
 extension AdminRequest {
-    fileprivate func has(_ name: String) -> Bool { (arguments[name] ?? .null) != .null }
+    func has(_ name: String) -> Bool { (arguments[name] ?? .null) != .null }
 }

@@ -37,6 +37,13 @@ def add_service(context, node, service):
     return json.loads(add_file(node, write_registration(context, service)).stdout)
 
 
+def rotate_tokens(context, node, service, **options):
+    """Runs `warbler appservice rotate` for the service that is named after its `id`."""
+    path = write_registration(context, service)
+    path.chmod(0o600)
+    return node.cli("appservice", "rotate", service["id"], str(path), **options)
+
+
 class ServiceClient(Client):
     """A client that sends an `as_token`, and `user_id` if it has a user."""
 

@@ -49,7 +49,8 @@ PERMISSIONS = {
     "integrations.read":   ("✓ ✓ ✓ - ✓ -", "integration list, integration show, appservice ping"),
     "integrations.stop":   ("✓ ✓ ✓ - - -", "integration pause, agent stop, agent revoke"),
     "integrations.manage": ("✓ ✓ - - - -", "integration resume, integration remove, agent resume, "
-                                           "webhook add, webhook rotate, assistant add, assistant set, appservice preview, appservice add"),
+                                           "webhook add, webhook rotate, assistant add, assistant set, appservice preview, appservice add, "
+                                           "appservice rotate"),
     "holds.read":       ("✓ ✓ - - ✓ -", "hold list"),
     "holds.manage":     ("✓ ✓ - - - -", "hold place, hold lift, hold read"),
     "holds.export":     ("2 2 - - - -", "hold export"),

@@ -1,4 +1,4 @@
-"""Tests of `warbler appservice add`, and of device management by application services (MSC4190)."""
+"""Tests of `warbler appservice`, and of device management by application services (MSC4190)."""
 
 import base64
 import json
@@ -8,7 +8,9 @@ import pytest
 
 from harness import audit_log
 from harness.admin_api import AdminAPI
-from harness.appservices import add_file, add_service, as_user, registration, write_registration
+from harness.appservices import add_file, add_service, as_user, registration, rotate_tokens, write_registration
+from harness.cluster import Cluster
+from harness.eventually import eventually
 from harness.matrix import Client
 from harness.remote_cli import PUBLIC, RemoteUser
 
@@ -83,6 +85,42 @@ def test_remote_caller_needs_approval_for_exactly_one_broad_registration(context
     assert _names(node) == ["irc"]
     assert add(puppet)[0] == 200
     assert audit_log.line(node, "appservice.add", outcome="succeeded", subject="puppet")["approver"] == second.user
+    assert api.post("appservice.rotate", {"name": "irc", "registration": json.dumps(registration("irc"))})[0] == 202
+
+
+def test_rotation_ends_the_old_token_and_its_sessions_on_all_nodes_and_keeps_the_users(context):
+    nodes = list(Cluster(context, 3, FEW).nodes.values())
+    old = registration("irc")
+    add_service(context, nodes[0], old)
+    ghost = as_user(nodes[0], old).register_user("irc_carol")
+    login = {"type": "m.login.application_service", "identifier": {"type": "m.id.user", "user": ghost.user}}
+
+    def tokens(service):
+        return [service["as_token"], as_user(nodes[0], service).post(f"{V3}/login", login)["access_token"]]
+
+    def statuses(candidates):
+        clients = [Client(node.port, ghost.user, token) for node in nodes for token in candidates]
+        return {client.connection.request("GET", f"{V3}/account/whoami").status for client in clients}
+
+    stolen, new = tokens(old), registration("irc")
+    assert statuses(stolen) == {200}
+    for changes in ({"url": "https://attacker.example.org"}, {"namespaces": EVERYONE}, {"sender_localpart": "x"}):
+        assert "Change only these two" in rotate_tokens(context, nodes[1], new | changes, check=False).stderr
+    assert "current as_token" in rotate_tokens(context, nodes[1], old, check=False).stderr
+    other = registration("slack")
+    add_service(context, nodes[0], other)
+    assert "same id or as_token" in rotate_tokens(context, nodes[1], new | {"as_token": other["as_token"]}, check=False).stderr
+
+    rotate_tokens(context, nodes[1], new)
+    current = tokens(new)
+    assert statuses(current) == {200}
+    # A session of the old token cannot be relabelled as one of the new token.
+    label = len("appservice_") + 64
+    assert statuses([current[1][:label] + stolen[1][label:]]) == {401}
+    eventually(lambda: statuses(stolen) == {401}, "all nodes refuse the old tokens", 1)
+    assert audit_log.line(nodes[0], "appservice.rotate", outcome="succeeded")["subject"] == "irc"
+    texts = nodes[0].cli("audit", "list", "--json").stdout + nodes[1].log_text()
+    assert new["as_token"] not in texts and new["hs_token"] not in texts
 
 
 def _master_key(user):

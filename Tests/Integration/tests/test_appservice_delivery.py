@@ -11,7 +11,7 @@ from urllib.parse import quote, unquote
 
 import pytest
 
-from harness.appservices import add_service, as_user, registration
+from harness.appservices import add_service, as_user, registration, rotate_tokens
 from harness.cluster import Cluster
 from harness.eventually import eventually
 from harness.matrix import Client, Refused
@@ -117,6 +117,19 @@ def _start(context, node=None, rooms=1, **fields):
     for room in created:
         ghost.join(room)
     return node, anna, recorder, ghost, created
+
+
+@pytest.mark.ci
+def test_service_receives_its_backlog_with_the_new_token_after_a_rotation(context):
+    node, anna, recorder, _, (room,) = _start(context)
+    anna.send(room, "1", "before")
+    recorder.wait_for("before")
+    recorder.registration = registration("recorder", recorder.registration["url"])
+    anna.send(room, "2", "refused at first")
+    _wait_until_failing(node)
+    rotate_tokens(context, node, recorder.registration)
+    recorder.wait_for("refused at first")
+    assert recorder.bodies() == ["before", "refused at first"]
 
 
 @pytest.mark.ci

@@ -96,12 +96,27 @@ struct AppServiceAuthenticationTests {
         }
     }
 
+    @Test("A service cannot use the endpoints that control an account or outlast a pause")
+    func closedEndpoints() async throws {
+        try await withBridge { _, _, bridge in
+            for path in [
+                "/account/password", "/account/deactivate", "/logout/all", "/pushers/set",
+                "/user/\(bridge.id)/openid/request_token",
+            ] {
+                let response = try await bridge.ask("POST", path, "{}")
+                #expect(response.status == 403, "\(path)")
+            }
+        }
+    }
+
     @Test("A pause and a removal also end the sessions that the service has logged in")
     func pause() async throws {
         try await withBridge { server, service, bridge in
             let reply = try await bridge.post("/register", #"{\#(Self.type),"username":"irc_a"}"#)
             let token = try #require(reply["access_token"]?.string)
-            let stripped = String(token.dropFirst("appservice_".count + IntegrationID.textCount))
+            let stripped = String(
+                token.dropFirst("appservice_".count + AppServiceCredential.textCount)
+            )
             func statuses() async throws -> [Int] {
                 var found: [Int] = []
                 for token in [Self.token, token, stripped] {

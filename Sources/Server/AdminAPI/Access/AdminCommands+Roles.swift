@@ -180,14 +180,8 @@ extension AdminCommands {
             rule.needsApproval(AdminRequest(command: name), under: configuration.approvals)
         {
             outcome = .withApproval
-            var mandatoryOnly = configuration.approvals
-            mandatoryOnly.requiredFor = []
-            let isConfigured = !rule.needsApproval(
-                AdminRequest(command: name),
-                under: mandatoryOnly
-            )
             reason +=
-                isConfigured
+                rule.hasConfigurableApproval
                 ? " The setting `approvals.required_for` requires a second administrator."
                 : " This command always requires a second administrator."
         }

@@ -8,7 +8,7 @@ import MatrixModel
 import Primitives
 import Queries
 
-/// The commands that add and test application services.
+/// The commands that add, test and change the tokens of application services.
 extension AdminCommands {
     func previewAppService(
         _ request: AppServicePreviewRequest
@@ -52,12 +52,20 @@ extension AdminCommands {
         return response
     }
 
+    func rotateAppService(
+        _ request: AppServiceRotateRequest
+    ) throws(AdminFailure) -> IntegrationStateResponse {
+        let registration = try AppServiceRegistration(text: request.registration)
+        return try waiting { [gateway] in
+            let service = try await gateway.appService(named: request.name)
+            try await gateway.rotateTokens(of: service, to: registration)
+            return IntegrationStateResponse(name: request.name, state: service.state)
+        }
+    }
+
     func pingAppService(_ request: NameRequest) throws(AdminFailure) -> AppServicePingResponse {
         try waiting { [gateway] in
-            let service = try await gateway.latestIntegration(named: request.name)
-            guard service.appService != nil else {
-                throw MatrixError.invalidParam("\(request.name) is not an application service.")
-            }
+            let service = try await gateway.appService(named: request.name)
             let duration = try await gateway.ping(service)
             return AppServicePingResponse(name: request.name, durationMs: Int64(duration))
         }
@@ -104,5 +112,15 @@ extension AdminCommands {
             broad: registration.isBroad,
             reach: registration.reach
         )
+    }
+}
+
+extension Gateway {
+    fileprivate func appService(named name: String) async throws -> Integration {
+        let service = try await latestIntegration(named: name)
+        guard service.appService != nil else {
+            throw MatrixError.invalidParam("\(name) is not an application service.")
+        }
+        return service
     }
 }

@@ -13,6 +13,7 @@ extension Endpoint {
     static let changePassword = Endpoint(
         .post,
         "/account/password",
+        by: .userOnly,
         work: .account { call in
             let body = try call.body()
             guard try call.gateway.maySetOwnPassword(await call.ownAccount()) else {

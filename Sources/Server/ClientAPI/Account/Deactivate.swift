@@ -14,6 +14,7 @@ extension Endpoint {
     static let deactivate = Endpoint(
         .post,
         "/account/deactivate",
+        by: .userOnly,
         work: .account { call in
             let body = try call.optionalBody()
             let erase = try body.flag("erase") ?? false

@@ -16,7 +16,8 @@ extension Endpoint {
     static let setDehydratedDevice = Endpoint(
         .put,
         "/dehydrated_device",
-        prefixes: unstable
+        prefixes: unstable,
+        by: .userOnly
     ) { call in
         let body = try call.body()
         let id = DeviceID(try body.requiredText("device_id"))
@@ -48,7 +49,8 @@ extension Endpoint {
     static let getDehydratedDevice = Endpoint(
         .get,
         "/dehydrated_device",
-        prefixes: unstable
+        prefixes: unstable,
+        by: .userOnly
     ) { call in
         let (id, data) = try await call.dehydratedDevice()
         return Reply { writer in
@@ -60,7 +62,8 @@ extension Endpoint {
     static let deleteDehydratedDevice = Endpoint(
         .delete,
         "/dehydrated_device",
-        prefixes: unstable
+        prefixes: unstable,
+        by: .userOnly
     ) { call in
         let id = try await call.dehydratedDevice().id
         try await call.perform(
@@ -75,7 +78,8 @@ extension Endpoint {
     static let dehydratedMessages = Endpoint(
         .post,
         "/dehydrated_device/{deviceId}/events",
-        prefixes: unstable
+        prefixes: unstable,
+        by: .userOnly
     ) { call in
         let token = try call.optionalBody().text("next_batch")
         guard let since = token.map({ UInt64($0) }) ?? 0 else {

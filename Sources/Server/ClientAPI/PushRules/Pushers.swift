@@ -24,7 +24,7 @@ extension Endpoint {
 /// `POST /_matrix/client/v3/pushers/set`
 /// <https://spec.matrix.org/v1.19/client-server-api/#post_matrixclientv3pushersset>
 extension Endpoint {
-    static let setPusher = Endpoint(.post, "/pushers/set") { call in
+    static let setPusher = Endpoint(.post, "/pushers/set", by: .userOnly) { call in
         let body = try call.body()
         let app = try body.requiredText("app_id")
         let pushKey = try body.requiredText("pushkey")

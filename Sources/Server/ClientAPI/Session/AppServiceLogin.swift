@@ -85,7 +85,7 @@ extension AccountCall {
         guard try account.isBridged || account.device(device.id) == nil else {
             throw MatrixError.deviceOfOrdinaryUser
         }
-        let (token, mac) = gateway.mintToken(for: service.id, as: user)
+        let (token, mac) = gateway.mintToken(for: service, as: user)
         let command = AddAppServiceDevice(
             AddDevice(userID: user, deviceID: device.id, tokenMAC: mac, displayName: device.name)
         )

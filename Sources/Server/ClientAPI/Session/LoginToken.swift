@@ -13,6 +13,7 @@ extension Endpoint {
         .post,
         "/login/get_token",
         prefixes: APIPrefixes.first,
+        by: .userOnly,
         work: .account { call in
             let account = try await call.confirm(try call.optionalBody())
             return Reply([

@@ -6,7 +6,7 @@ import Identity
 /// `POST /_matrix/client/v3/logout/all`
 /// <https://spec.matrix.org/v1.15/client-server-api/#post_matrixclientv3logoutall>
 extension Endpoint {
-    static let logoutAll = Endpoint(.post, "/logout/all") { call in
+    static let logoutAll = Endpoint(.post, "/logout/all", by: .userOnly) { call in
         try await call.perform(
             .revokeCredentials(RevokeCredentials(userID: call.user)),
             in: call.session.partition

@@ -9,7 +9,11 @@ import Queries
 /// `POST /_matrix/client/v3/user/{userId}/openid/request_token`
 /// <https://spec.matrix.org/v1.19/client-server-api/#post_matrixclientv3useruseridopenidrequest_token>
 extension Endpoint {
-    static let requestOpenIDToken = Endpoint(.post, "/user/{userId}/openid/request_token") { call in
+    static let requestOpenIDToken = Endpoint(
+        .post,
+        "/user/{userId}/openid/request_token",
+        by: .userOnly
+    ) { call in
         let user = try call.ownUser()
         _ = try call.optionalBody()
         let node = call.gateway.node

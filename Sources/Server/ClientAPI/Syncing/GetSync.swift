@@ -56,8 +56,8 @@ extension Call {
             where authenticated?.mac.service != nil
                 || gateway.tokenFreshness.mayLackRevocation(partition):
                 gateway.run(template, responder) {
-                    if let service = authenticated?.appService {
-                        try await gateway.activeAppService(service.id)
+                    if authenticated?.appService != nil, let service = authenticated?.mac.service {
+                        try await gateway.activeAppService(service)
                     } else if let authenticated {
                         _ = try await gateway.confirmedSession(authenticated.mac)
                     }

@@ -1,7 +1,7 @@
 import AuditLog
 import Encryption
 import HTTPService
-package import Homeserver
+import Homeserver
 import Identity
 import Keyspace
 package import MatrixModel
@@ -19,10 +19,10 @@ extension Gateway {
     /// Returns an access token for a device that a service logs in, and the MAC to store.
     ///
     /// The token names the service. The MAC covers that name, so the service cannot remove it.
-    package func mintToken(for service: IntegrationID, as user: UserID) -> (String, [UInt8]) {
+    package func mintToken(for service: Integration, as user: UserID) -> (String, [UInt8]) {
         let secret = node.random(AccessToken.secretCount)
         let inner = AccessToken.mint(.access, node.map.partition(of: user), secret: secret)
-        let token = Self.loginTokenPrefix + service.raw + inner
+        let token = Self.loginTokenPrefix + AppServiceCredential(of: service).text + inner
         return (token, AccessToken.mac(token, key: node.tokenKey))
     }
 
@@ -30,19 +30,25 @@ extension Gateway {
     func mac(ofAppServiceLogin token: String) -> TokenMAC? {
         guard token.hasPrefix(Self.loginTokenPrefix) else { return nil }
         let rest = token.dropFirst(Self.loginTokenPrefix.count)
-        guard let service = IntegrationID(String(rest.prefix(IntegrationID.textCount))),
+        guard let service = AppServiceCredential(rest.prefix(AppServiceCredential.textCount)),
             let partition = AccessToken.partition(
-                of: String(rest.dropFirst(IntegrationID.textCount))
+                of: String(rest.dropFirst(AppServiceCredential.textCount))
             ), storesAccounts(partition)
         else { return nil }
         let mac = AccessToken.mac(token, key: node.tokenKey)
         return TokenMAC(bytes: mac, digest: Digest(mac), partition: partition, service: service)
     }
 
-    /// Returns a service as it was at most 500 ms ago. Throws unless the service is active.
+    /// Returns a service as it was at most 500 ms ago. Throws unless the service is active and the
+    /// credential is its current one.
     @discardableResult
-    package func activeAppService(_ id: IntegrationID) async throws -> Integration {
-        guard let service = try await confirmedIntegration(id) else {
+    package func activeAppService(_ credential: AppServiceCredential) async throws -> Integration {
+        var found = try await confirmedIntegration(credential.id)
+        if let local = found, AppServiceCredential(of: local) != credential {
+            // Another node may have just rotated the token.
+            found = try await latestIntegrations().first { $0.id == credential.id }
+        }
+        guard let service = found, AppServiceCredential(of: service) == credential else {
             throw MatrixError.unknownToken()
         }
         guard service.isActive else {
@@ -70,7 +76,8 @@ extension Gateway {
         guard
             let known = try await integration(.applicationService, withTokenMAC: mac, from: network)
         else { return nil }
-        let service = try await activeAppService(known.id)
+        let credential = AppServiceCredential(of: known)
+        let service = try await activeAppService(credential)
         let session =
             assertsIdentity
             ? try await assertedSession(in: request, of: service)
@@ -81,7 +88,7 @@ extension Gateway {
                 bytes: mac,
                 digest: Digest(mac),
                 partition: session.partition,
-                service: service.id
+                service: credential
             ),
             appService: service
         )

@@ -50,7 +50,7 @@ extension Call {
         if appService?.appService?.aliases.matches(alias) == false {
             throw .exclusive("This alias is not in the application service's namespace")
         }
-        let others = try await gateway.services(otherThan: authenticated?.mac.service)
+        let others = try await gateway.services(otherThan: authenticated?.mac.service?.id)
         if others.contains(where: { $0.aliases.isExclusive(alias) }) {
             throw .exclusive("This alias is reserved for an application service")
         }

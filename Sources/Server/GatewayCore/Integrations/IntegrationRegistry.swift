@@ -42,8 +42,8 @@ package final class IntegrationRegistry: Sendable {
     private let random: @Sendable (Int) -> [UInt8]
     /// Nil if the integrations must be loaded again.
     private let cached = Mutex<[Integration]?>(nil)
-    /// The compiled registrations. The settings of a service never change.
-    private let registrations = Mutex<[IntegrationID: AppServiceRegistration]>([:])
+    /// The compiled registrations, by their encrypted settings.
+    private let registrations = Mutex<[[UInt8]: AppServiceRegistration]>([:])
     private let observers = Mutex<[@Sendable () -> Void]>([])
 
     init(_ node: GatewayNode, _ reading: ReadService) {
@@ -107,9 +107,9 @@ package final class IntegrationRegistry: Sendable {
         _ settings: JSONValue
     ) throws -> AppServiceRegistration? {
         guard row.kind == .applicationService else { return nil }
-        if let known = registrations.withLock({ $0[row.id] }) { return known }
+        if let known = registrations.withLock({ $0[row.encryptedSettings] }) { return known }
         let registration = try AppServiceRegistration(stored: settings)
-        registrations.withLock { $0[row.id] = registration }
+        registrations.withLock { $0[row.encryptedSettings] = registration }
         return registration
     }
 

@@ -1,6 +1,6 @@
 package import Encryption
 import HTTPService
-package import Homeserver
+import Homeserver
 package import Identity
 import Keyspace
 package import MatrixModel
@@ -18,7 +18,7 @@ package struct TokenMAC: Sendable {
     /// The lease of an expiring token, or nil for a token that is not refreshed.
     var lease: Lease?
     /// The application service that owns the token or performed the login.
-    package var service: IntegrationID?
+    package var service: AppServiceCredential?
 
     struct Lease: Sendable {
         /// The refresh generation that issued the token.

@@ -11,6 +11,9 @@ package struct EndpointDescriptor: Sendable {
         case anyoneOrUser
         /// An access token is required.
         case user
+        /// An access token is required, and application services are refused. A service must
+        /// neither take over an account nor keep access to it after a pause.
+        case userOnly
         /// An access token is required unless the room directory is configured to be public.
         case directoryReader
         /// An access token is required unless profiles are configured to be public.
@@ -50,15 +53,6 @@ package struct EndpointDescriptor: Sendable {
 
     /// Whether the endpoint needs no access token, but accepts the `as_token` of a service.
     var isAppServiceLogin: Bool { method == .post && (path == "/login" || path == "/register") }
-
-    /// Whether services may call the endpoint. They must neither take over an account nor keep
-    /// access to it after a pause.
-    var isOpenToAppServices: Bool { !Self.pathsClosedToAppServices.contains(path) }
-
-    private static let pathsClosedToAppServices: Set = [
-        "/account/password", "/account/deactivate", "/login/get_token", "/logout/all",
-        "/pushers/set", "/dehydrated_device", "/user/{userId}/openid/request_token",
-    ]
 
     /// Whether the endpoint is a long poll that responds when there are updates.
     var isSync: Bool { path.hasSuffix("/sync") }

@@ -84,19 +84,7 @@ extension Gateway {
         name: String,
         owner: ByteString
     ) async throws -> Integration {
-        guard (try? mac(of: registration.asToken)) == nil else {
-            throw MatrixError.invalidParam(
-                "The as_token has the form of an access token. Generate a random token."
-            )
-        }
-        let tokenMAC = AccessToken.mac(registration.asToken, key: node.tokenKey)
-        for other in try await latestIntegrations()
-        where other.appService?.id == registration.id || other.row.tokenMAC == tokenMAC {
-            throw MatrixError.invalidParam(
-                "The application service \(other.row.name) has the same id or as_token. Remove "
-                    + "that service, or change the registration file."
-            )
-        }
+        let tokenMAC = try await unusedTokenMAC(of: registration)
         return try await addIntegration(
             .applicationService,
             id: newIntegrationID(),
@@ -107,6 +95,54 @@ extension Gateway {
             settings: registration.json,
             appService: registration
         )
+    }
+
+    /// Replaces `as_token` and `hs_token` of a service, which ends the sessions that it has created.
+    ///
+    /// - Throws: `M_INVALID_PARAM` if the registration differs from the stored one in anything else.
+    package func rotateTokens(
+        of service: Integration,
+        to registration: AppServiceRegistration
+    ) async throws {
+        var withStoredToken = registration.json
+        withStoredToken["hs_token"] = service.settings["hs_token"]
+        guard withStoredToken == service.appService?.json else {
+            throw MatrixError.invalidParam(
+                "The file differs from the registration of \(service.row.name) in more than "
+                    + "as_token and hs_token. Change only these two values."
+            )
+        }
+        let tokenMAC = try await unusedTokenMAC(of: registration, replacing: service.id)
+        guard tokenMAC != service.row.tokenMAC else {
+            throw MatrixError.invalidParam(
+                "The file contains the current as_token. Replace it with a new random token."
+            )
+        }
+        try await updateIntegration(service.id) { row, settings in
+            row.tokenMAC = tokenMAC
+            settings = registration.json
+        }
+    }
+
+    /// Returns the MAC of `as_token`. Throws if another service has the same token or `id`.
+    private func unusedTokenMAC(
+        of registration: AppServiceRegistration,
+        replacing replaced: IntegrationID? = nil
+    ) async throws -> [UInt8] {
+        guard (try? mac(of: registration.asToken)) == nil else {
+            throw MatrixError.invalidParam(
+                "The as_token has the form of an access token. Generate a random token."
+            )
+        }
+        let tokenMAC = AccessToken.mac(registration.asToken, key: node.tokenKey)
+        for other in try await latestIntegrations().filter({ $0.id != replaced })
+        where other.appService?.id == registration.id || other.row.tokenMAC == tokenMAC {
+            throw MatrixError.invalidParam(
+                "The application service \(other.row.name) has the same id or as_token. Remove "
+                    + "that service, or change the registration file."
+            )
+        }
+        return tokenMAC
     }
 
     /// Removes an integration and deactivates its bot account. The deactivation makes the bot leave

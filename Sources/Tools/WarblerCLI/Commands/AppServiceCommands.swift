@@ -6,12 +6,13 @@ import ArgumentParser
 struct AppServiceCommands: ParsableCommand {
     static let configuration = CommandConfiguration(
         commandName: "appservice",
-        abstract: "Add and test application services, such as bridges.",
+        abstract: "Add and test application services, such as bridges, and rotate their tokens.",
         discussion: """
             Use `warbler integration` to list, pause and remove them. See Specs/HowTo/AddBridge.md.
             """,
-        subcommands: [AppServiceAdd.self, AppServicePing.self]
+        subcommands: [AppServiceAdd.self, AppServiceRotate.self, AppServicePing.self]
     )
+    static let fileBytesMax = 80_000
 }
 
 struct AppServiceAdd: ParsableCommand {
@@ -36,7 +37,7 @@ struct AppServiceAdd: ParsableCommand {
     @OptionGroup var node: NodeOptions
 
     func run() throws {
-        let text = try textOfFile(file, byteLimit: 80_000)
+        let text = try textOfFile(file, byteLimit: AppServiceCommands.fileBytesMax)
         let preview = try node.call(\.appServicePreview, .init(registration: text, name: name))
         if !yes { try confirm(preview) }
         switch try node.call(\.appServiceAdd, .init(text, previewedAs: preview)) {
@@ -55,6 +56,33 @@ struct AppServiceAdd: ParsableCommand {
             )
         }
         try Terminal.confirm("Add it?", cancelled: "Cancelled. The service was not added.")
+    }
+}
+
+struct AppServiceRotate: ParsableCommand {
+    static let configuration = CommandConfiguration(
+        commandName: "rotate",
+        abstract: "Replace the tokens of an application service.",
+        discussion: """
+            The file may differ from the current registration only in `as_token` and `hs_token`. \
+            The previous `as_token`, and the sessions that the service has created by logging in, \
+            stop working within a second.
+
+            After `warbler login`, the command needs two-person approval, because the caller can \
+            then act as the service.
+            """
+    )
+
+    @Argument(help: "The name of the integration.") var name: String
+    @Argument(help: "The registration file with the new tokens.") var file: String
+    @OptionGroup var node: NodeOptions
+
+    func run() throws {
+        let text = try textOfFile(file, byteLimit: AppServiceCommands.fileBytesMax)
+        switch try node.call(\.appServiceRotate, .init(name: name, registration: text)) {
+        case .pending(let approval): node.show(approval)
+        case .completed(let response): node.show(response)
+        }
     }
 }
 

@@ -67,6 +67,8 @@ extension ConsoleContext {
         case "agent.resume": t("Resume agents", "Agenten fortsetzen", "恢复智能体")
         case "appservice.add":
             t("Add application service", "Anwendungsdienst hinzufügen", "添加应用服务")
+        case "appservice.rotate":
+            t("Rotate service tokens", "Dienst-Token wechseln", "轮换应用服务令牌")
         case "webhook.add": t("Add webhook", "Webhook hinzufügen", "添加 Webhook")
         case "webhook.rotate":
             t("Rotate webhook secret", "Webhook-Geheimnis wechseln", "轮换 Webhook 密钥")
