@@ -110,6 +110,12 @@ package struct BackupLoss: Sendable {
                     + "signed out, and their one-time keys are voided."
             )
         }
+        if partitions.contains(.control) {
+            lines.append(
+                "All integrations are paused, because later removals and new secrets may be lost. "
+                    + "Review them before you run `warbler integration resume`."
+            )
+        }
         guard let keys else { return lines }
         lines.append(
             keys.missingCount == 0

@@ -121,5 +121,11 @@ struct IntegrationTests {
         #expect(restored.facts == [removal, pause, stillPaused, rotation, stop])
         restored.undo(.agentsStopSet(AgentsStopSet(isStopped: false)))
         #expect(restored.facts == [removal, pause, stillPaused, rotation])
+
+        restored.pauseAll()
+        let paused = [
+            row("d", revision: 2, isPaused: true, secret: 1), row("unchanged", isPaused: true),
+        ]
+        #expect(Set(restored.facts) == Set([removal, pause, stillPaused] + paused.map(fact)))
     }
 }

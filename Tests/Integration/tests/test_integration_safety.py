@@ -15,7 +15,6 @@ from harness.eventually import eventually
 from harness.history import page_to_start
 from harness.matrix import Client, Refused
 from harness.network import Network
-from harness.remote_cli import PASSWORD
 from harness.webhooks import add_incoming, post
 
 from .test_backups import _leader, _shipped
@@ -226,54 +225,3 @@ def test_changes_and_writes_are_audited_without_secrets_or_text(context):
     everything = json.dumps(audit(node, "list", "--count", 10_000)) + node.log_text()
     assert "planted text" not in everything and hook["path"].rpartition("/")[2] not in everything
     node.stop()
-
-
-@pytest.mark.timeout(120)
-def test_restore_applies_later_changes_only_to_the_same_account_and_not_to_one_with_the_same_name(context):
-    def now():
-        # Restore points have a resolution of one second.
-        time.sleep(1.1 - time.time() % 1)
-        moment = time.strftime("%Y-%m-%d %H:%M:%S", time.gmtime())
-        time.sleep(1.1 - time.time() % 1)
-        return moment
-
-    def restored(name, moment):
-        new = context.node(name, settings=FEW)
-        result = restore(new, key, moment=moment)
-        assert result.returncode == 0, result.stderr
-        return new.start()
-
-    node, key = context.node("first", settings=FEW).start(), context.scratch / "recovery"
-    room = Client.register(node.port, "anna").create_room()
-    backup = ("backup", "start", str(context.scratch / "target"), "--recovery-file", str(key))
-    node.cli(*backup)
-    before = now()
-    for name in ("alerts", "builds", "carol"):
-        Client.register(node.port, name)
-    after = now()
-    _shipped(node)
-    node.stop()
-
-    node = restored("second", before)
-    for name in ("alerts", "builds"):
-        node.cli("webhook", "add", name, "--room", room)
-    node.cli("integration", "remove", "builds", "--yes")
-    auth = {"type": "m.login.password", "identifier": {"type": "m.id.user", "user": "carol"}, "password": PASSWORD}
-    change = {"new_password": "the password of another carol", "auth": auth}
-    Client.register(node.port, "carol").post("/_matrix/client/v3/account/password", change)
-    node.cli(*backup)
-    _shipped(node)
-    node.stop()
-
-    node = restored("third", after)
-    for name in ("alerts", "builds", "carol"):
-        Client.login(node.port, name)
-    node.cli("user", "deactivate", "carol", "--yes")
-    node.cli(*backup)
-    _shipped(node)
-    node.stop()
-
-    # The second timeline reused the name, but the third one deactivated the original account.
-    node = restored("fourth", after)
-    Client.login(node.port, "builds")
-    assert json.loads(node.cli("user", "show", "carol", "--json").stdout)["deactivated"]

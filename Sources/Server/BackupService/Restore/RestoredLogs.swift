@@ -342,6 +342,7 @@ struct RestoredLogs {
                 // A Raft snapshot can need a higher level than the control partition records.
                 if level > .first { facts.append(.featureLevelSet(FeatureLevelSet(level))) }
                 facts += roles.facts + ipRules.facts
+                if partitionsWithGaps.contains(.control) { integrations.pauseAll() }
                 if level >= .integrations { facts += integrations.facts }
                 facts += laterErasures.sorted { $0.key < $1.key }.map(\.value)
                 if pausesExpiry { facts.append(.expiryPauseSet(ExpiryPauseSet(isPaused: true))) }

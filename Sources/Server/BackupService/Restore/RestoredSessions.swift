@@ -1,3 +1,4 @@
+import Encryption
 import Homeserver
 import KeyFiles
 import Keyspace
@@ -123,7 +124,13 @@ struct RestoredSessions {
 
     /// Keeps a later change of an account, unless it concerns another account with the same name.
     private mutating func carryOver(_ fact: Fact, _ kind: String, to user: UserID) {
-        guard accountKeys[user] != nil, !reusedNames.contains(user) else { return }
+        guard let keyID = accountKeys[user] else { return }
+        // A ciphertext names the key of its account. That proof does not depend on the creation of
+        // the other account, which may be missing from the entries that are read.
+        let usedKey = fact.payload.encryptedItems.first.flatMap {
+            try? ItemSealer.keyID(of: $0[...])
+        }
+        guard usedKey.map({ $0 == KeyID(keyID) }) ?? !reusedNames.contains(user) else { return }
         revocations["\(kind)\(user)"] = fact
     }
 

@@ -27,6 +27,15 @@ package struct RestoredIntegrations: Sendable {
         }
     }
 
+    /// Pauses every integration, because it is unknown which ones were paused, removed or given new
+    /// secrets. Call it after `undo` has received all facts.
+    package mutating func pauseAll() {
+        for (id, row) in rows {
+            rows[id]?.isPaused = true
+            if later[id] == nil { later[id] = IntegrationSet(row) }
+        }
+    }
+
     /// The facts to append to the restored log of the control partition.
     package var facts: [Fact] {
         let changes = later.sorted { $0.key < $1.key }.map { id, change -> Fact in
