@@ -3,6 +3,7 @@
 import base64
 import json
 import os
+import socket
 
 import pytest
 
@@ -103,15 +104,21 @@ def test_rotation_ends_the_old_token_and_its_sessions_on_all_nodes_and_keeps_the
         return {client.connection.request("GET", f"{V3}/account/whoami").status for client in clients}
 
     stolen, new = tokens(old), registration("irc")
+    upload = context.cleanup.enter_context(socket.create_connection(("127.0.0.1", nodes[1].port), 10))
+    head = f"POST /_matrix/media/v3/upload HTTP/1.1\r\nHost: x\r\nAuthorization: Bearer {stolen[1]}\r\n"
+    upload.sendall(f"{head}Content-Length: 4\r\n\r\nab".encode())
     assert statuses(stolen) == {200}
     for changes in ({"url": "https://attacker.example.org"}, {"namespaces": EVERYONE}, {"sender_localpart": "x"}):
         assert "Change only these two" in rotate_tokens(context, nodes[1], new | changes, check=False).stderr
-    assert "current as_token" in rotate_tokens(context, nodes[1], old, check=False).stderr
+    for name in ("as_token", "hs_token"):
+        assert "a current token" in rotate_tokens(context, nodes[1], new | {name: old[name]}, check=False).stderr
     other = registration("slack")
     add_service(context, nodes[0], other)
     assert "same id or as_token" in rotate_tokens(context, nodes[1], new | {"as_token": other["as_token"]}, check=False).stderr
 
     rotate_tokens(context, nodes[1], new)
+    upload.sendall(b"cd")
+    assert upload.recv(100).startswith(b"HTTP/1.1 401")
     current = tokens(new)
     assert statuses(current) == {200}
     # A session of the old token cannot be relabelled as one of the new token.
@@ -148,6 +155,15 @@ def test_service_manages_the_devices_of_its_own_users_but_not_those_of_ordinary_
     assert refusal(puppet.put, f"{V3}/devices/BRIDGE", {}).status == 404
     assert refusal(puppet.call, "DELETE", f"{V3}/devices/{anna.device}", {}).status in (401, 403)
     assert refusal(puppet.post, f"{V3}/keys/device_signing/upload", _master_key(anna.user)).status in (401, 403)
+    backup = {"algorithm": "m.megolm_backup.v1.curve25519-aes-sha2", "auth_data": {}}
+    version = anna.post(f"{V3}/room_keys/version", backup)["version"]
+    ghost.post(f"{V3}/room_keys/version", backup)
+    for method, path in [
+        ("POST", "version"), ("PUT", f"version/{version}"), ("DELETE", f"version/{version}"),
+        ("DELETE", f"keys?version={version}"),
+    ]:  # fmt: skip
+        assert refusal(puppet.call, method, f"{V3}/room_keys/{path}", backup).status == 403
+    assert refusal(puppet.get, "/_matrix/client/unstable/org.matrix.msc4140/delayed_events").status == 403
     assert refusal(puppet.post, f"{V3}/logout?device_id={anna.device}", {}).status == 403
     login = {"type": "m.login.application_service", "identifier": {"type": "m.id.user", "user": anna.user}}
     assert refusal(puppet.post, f"{V3}/login", login | {"device_id": anna.device}).status == 403

@@ -15,7 +15,8 @@ extension Endpoint {
     static let getDelayedEvents = Endpoint(
         .get,
         "/delayed_events",
-        prefixes: delayedEventPrefixes
+        prefixes: delayedEventPrefixes,
+        by: .userOnly
     ) { call in
         let pending = try await call.delayedEvents()
         return Reply { reply in

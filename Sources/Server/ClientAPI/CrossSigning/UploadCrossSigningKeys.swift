@@ -17,10 +17,7 @@ extension Endpoint {
         "/keys/device_signing/upload",
         prefixes: APIPrefixes.releases + ["/_matrix/client/unstable"],
         work: .json { call, services in
-            // An ordinary user would keep these keys after the removal of the service.
-            if call.authenticated?.mac.service != nil, try await !call.ownAccount().isBridged {
-                throw MatrixError.forbidden("An application service cannot set a person's keys")
-            }
+            try await call.checkMayChangeKeys()
             let body = try call.body()
             let keys = CrossSigningKeys(
                 master: try call.crossSigningKey(body, "master_key", for: "master"),

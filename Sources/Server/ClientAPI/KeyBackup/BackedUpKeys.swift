@@ -135,6 +135,7 @@ extension Call {
     /// Stores or deletes keys and returns the backup's new count and ETag. Each log entry after the
     /// first counts as another request for rate limiting.
     fileprivate func backUp(_ keys: [BackUpKeys.Key]) async throws -> Reply {
+        try await checkMayChangeKeys()
         let version = try wantedVersion()
         for start in stride(from: 0, to: keys.count, by: BackUpKeys.keysMax) {
             if start > 0 { gateway.countAsRequest(by: user) }

@@ -36,6 +36,7 @@ extension Endpoint {
 
     static let deleteKeyBackup = Endpoint(.delete, "/room_keys/version/{version}") { call in
         let version = try call.version(call.path("version"))
+        try await call.checkMayChangeKeys()
         try await call.perform(
             .setKeyBackup(
                 SetKeyBackup(userID: call.user, version: version, algorithm: "", authData: [])
@@ -57,6 +58,7 @@ extension Call {
         _ version: UInt64,
         _ body: JSONView
     ) async throws -> String {
+        try await checkMayChangeKeys()
         let algorithm = try body.requiredText("algorithm")
         try MatrixError.checkKey(algorithm, "algorithm")
         let authData = Array(try body.requiredObject("auth_data").rawBytes)

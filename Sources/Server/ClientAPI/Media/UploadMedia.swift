@@ -121,6 +121,7 @@ extension Call {
             try writer.append(bytes)
         }
         let size = UInt64(writer.size)
+        try await reconfirmAppService()
         // Of several uploads to one ID, all but the first fail here and leave no data.
         if isAwaited { try await checkAwaited(id) }
         let blob = try writer.finish()

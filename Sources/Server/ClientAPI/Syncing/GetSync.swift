@@ -56,8 +56,8 @@ extension Call {
             where authenticated?.mac.service != nil
                 || gateway.tokenFreshness.mayLackRevocation(partition):
                 gateway.run(template, responder) {
-                    if authenticated?.appService != nil, let service = authenticated?.mac.service {
-                        try await gateway.activeAppService(service)
+                    if appService != nil {
+                        try await reconfirmAppService()
                     } else if let authenticated {
                         _ = try await gateway.confirmedSession(authenticated.mac)
                     }

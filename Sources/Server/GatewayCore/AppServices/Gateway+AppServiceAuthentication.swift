@@ -42,7 +42,7 @@ extension Gateway {
     /// Returns a service as it was at most 500 ms ago. Throws unless the service is active and the
     /// credential is its current one.
     @discardableResult
-    package func activeAppService(_ credential: AppServiceCredential) async throws -> Integration {
+    func activeAppService(_ credential: AppServiceCredential) async throws -> Integration {
         var found = try await confirmedIntegration(credential.id)
         if let local = found, AppServiceCredential(of: local) != credential {
             // Another node may have just rotated the token.
@@ -167,6 +167,21 @@ extension MatrixError {
 extension Call {
     /// The application service whose `as_token` authenticated the request.
     package var appService: Integration? { authenticated?.appService }
+
+    /// Throws if an application service acts as an ordinary user, who would keep the changed
+    /// encryption keys after the removal of the service.
+    package func checkMayChangeKeys() async throws {
+        guard authenticated?.mac.service != nil, try await !ownAccount().isBridged else { return }
+        throw MatrixError.forbidden(
+            "An application service cannot change the encryption keys of an ordinary user."
+        )
+    }
+
+    /// Throws if the token belongs to an application service and has stopped working since the
+    /// request began.
+    package func reconfirmAppService() async throws {
+        if let service = authenticated?.mac.service { try await gateway.activeAppService(service) }
+    }
 
     /// Whether an application service acts as its sender, or is registered without rate limits.
     package var isExemptFromLimits: Bool {

@@ -113,9 +113,11 @@ extension Gateway {
             )
         }
         let tokenMAC = try await unusedTokenMAC(of: registration, replacing: service.id)
-        guard tokenMAC != service.row.tokenMAC else {
+        guard tokenMAC != service.row.tokenMAC, registration.hsToken != service.appService?.hsToken
+        else {
             throw MatrixError.invalidParam(
-                "The file contains the current as_token. Replace it with a new random token."
+                "The file contains a current token. Replace both as_token and hs_token with new "
+                    + "random values."
             )
         }
         try await updateIntegration(service.id) { row, settings in
