@@ -5,7 +5,7 @@ import json
 import os
 import shutil
 from concurrent.futures import ThreadPoolExecutor
-from contextlib import ExitStack
+from contextlib import ExitStack, suppress
 
 import pytest
 
@@ -41,6 +41,19 @@ def _settled_size(directory):
 
     eventually(last_two, "the size has stopped changing", until=lambda two: two == [two[0]] * 2, interval=0.5)
     return sizes[-1]
+
+
+def _size_with_one_base_backup(target):
+    """Waits until the current base backups have expired, and returns the size of a target with only one of their
+    successors. The number of base backups in the window alternates, which changes the total size by a third."""
+    bases = target / "base"
+    current = list(bases.iterdir())
+    eventually(lambda: not any(path.exists() for path in current), "the base backups have expired", 120, interval=0.5)
+    sizes = []
+    for path in bases.iterdir():
+        with suppress(FileNotFoundError):
+            sizes.append(path.stat().st_size)
+    return max(sizes) + sum(directory_size(path) for path in target.iterdir() if path != bases)
 
 
 class Server:
@@ -154,8 +167,7 @@ def test_node_and_backup_sizes_level_off_over_ten_cycles(context):
         server.chat(count, server.rooms[1:])
         server.expire()
         nodes.append(_settled_size(server.node.data))
-        targets.append(directory_size(server.target))
+        targets.append(_size_with_one_base_backup(server.target))
     context.note(f"node: {nodes}; target: {targets}")
-    # The target's size varies with the age of its base backups, so the test compares the peaks.
     for sizes in (nodes, targets):
         assert max(sizes[6:]) <= 1.2 * max(sizes[2:6]), sizes
