@@ -24,7 +24,7 @@ pytest.register_assert_rewrite("harness")
 
 from harness.context import Context, child_pids  # noqa: E402
 from harness.node import release_ports  # noqa: E402
-from harness.wire import hosts  # noqa: E402
+from harness.wire import Transport, hosts, secure_ports  # noqa: E402
 
 #: The contexts that are open now, and those of them that were open when a test failed.
 _open, _failed = [], set()
@@ -108,6 +108,7 @@ def _open_context(config, seconds):
         _open.remove(context)
         if not _open:
             hosts.clear()
+            secure_ports.clear()
             release_ports()
         if not (context in _failed and os.environ.get("WARBLER_KEEP")):
             shutil.rmtree(context.scratch, ignore_errors=True)
@@ -118,6 +119,13 @@ def context(request):
     """The scratch directory, nodes and notes of one test."""
     with _open_context(request.config, _time_limit(request.node)) as context:
         yield context
+
+
+@pytest.fixture(params=Transport, ids=lambda transport: transport.name.lower())
+def transport(request, context):
+    """Runs a test once for each transport."""
+    context.transport = request.param
+    return request.param
 
 
 @pytest.fixture(scope="module")

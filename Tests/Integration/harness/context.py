@@ -9,6 +9,7 @@ from contextlib import ExitStack, suppress
 from pathlib import Path
 
 from .node import Node
+from .wire import Transport
 
 
 def child_pids(parent):
@@ -48,12 +49,16 @@ class Context:
         self.deadline = time.monotonic() + seconds
         self.notes = []
         self.nodes = []
+        #: The transport through which clients reach the nodes that are created from now on.
+        self.transport = Transport.PLAIN
         #: Closing this stack stops the nodes, and every thread and process that started after this point.
         self.cleanup = ExitStack()
         self.cleanup.callback(_stop_leftovers, set(threading.enumerate()), child_pids(os.getpid()))
 
     def node(self, name="node", **options):
         node = self.cleanup.enter_context(Node(self.scratch / name, **options))
+        if self.transport is not Transport.PLAIN:
+            node.add_tls_listener(self.transport)
         self.nodes.append(node)
         return node
 

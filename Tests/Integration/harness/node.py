@@ -14,7 +14,7 @@ import unittest
 from enum import Enum
 from pathlib import Path
 
-from .wire import Connection, hosts
+from .wire import Connection, hosts, secure_ports
 
 SERVER_NAME = "warbler.test"
 READY_SECONDS = 60
@@ -194,6 +194,18 @@ class Node:
         self.config = self.config_folder / name
         # JSON is YAML.
         self.config.write_text(json.dumps(values, indent=2) + "\n")
+
+    def add_tls_listener(self, transport):
+        """Adds a listener with a self-signed certificate. Every `Connection` to this node then uses `transport`."""
+        chain, key, port = self.config_folder / "tls.pem", self.config_folder / "tls.key", free_port()
+        subprocess.run(
+            ["openssl", "req", "-x509", "-newkey", "ec", "-pkeyopt", "ec_paramgen_curve:P-256", "-nodes", "-days", "90",
+             "-subj", "/CN=localhost", "-keyout", key, "-out", chain],
+            check=True, capture_output=True,
+        )  # fmt: skip
+        self.listen.append({**self.listen[0], "port": port, "tls_certificate_file": str(chain), "tls_key_file": str(key)})
+        secure_ports[self.port] = (transport, port)
+        self.write_config()
 
     def write_key(self, text):
         self.key.unlink(missing_ok=True)

@@ -134,6 +134,35 @@ struct HTTP2ServerTests {
         }
     }
 
+    @Test("Malformed heads and bodies of the wrong length get 400 and reach no route")
+    func malformed() async throws {
+        let certificate = try Certificate()
+        try await TestServer.with(tls: certificate.settings, { _ in }) { test in
+            let port = try #require(test.tlsPort)
+            let client = try await HTTP2Client(port: port, headerBlockValidation: false)
+            let marks = String(repeating: "\u{301}\u{316}", count: 100)
+            let valid = [(":method", "POST"), (":path", "/echo"), (":scheme", "https")]
+            let additions = [
+                (":path", "/echo"), (":status", "200"), (":", "a"), ("Upper", "a"), (marks, "a"),
+                ("te", "gzip"), ("te", marks), ("connection", "close"), ("a", "b\r\nc"),
+                ("content-length", marks), ("content-length", "1"), ("content-length", "3"),
+            ]
+            var heads = additions.map { valid + [$0] }
+            heads.append(Array(valid.dropLast()))
+            heads.append([("a", "b")] + valid)
+            heads.append([(":method", marks)] + Array(valid.dropFirst()))
+            for (index, head) in heads.enumerated() {
+                let id = HTTP2StreamID(1 + 2 * index)
+                client.write(.headers(.init(headers: HPACKHeaders(head))), id)
+                client.send([1, 2], id, isLast: true)
+                #expect(await client.response(id)?.status == "400", "\(head)")
+            }
+            client.request("POST", "/echo", 101, fields: [("content-length", "1")])
+            #expect(await client.response(101)?.status == "400")
+            client.close()
+        }
+    }
+
     @Test("A rejected upload gets its response, and then the stream is reset with NO_ERROR")
     func earlyRefusal() async throws {
         try await with { _, client in

@@ -133,11 +133,6 @@ final class RequestBodyReader {
         if case .stream(let incoming) = purpose { incoming.isFull } else { false }
     }
 
-    /// Ends a streamed body whose end was signalled without further data.
-    func end() {
-        if case .stream(let incoming) = purpose { incoming.add([], isLast: true) }
-    }
-
     func resume(_ context: LoopContext) {
         let stall = context.settings.bodyStallMilliseconds
         transferRate = MinimumTransferRate(grace: stall, stall: stall, context)

@@ -30,6 +30,8 @@ final class HTTP2Connection: WheelEntry {
         var isWaitingForSource = false
         /// The number of bytes that the client may send before it needs a window update.
         var window = Int.max
+        /// The length of the request body, if the client declared it.
+        var contentLength: Int?
 
         init(_ id: HTTP2StreamID, _ stage: Stage, _ context: LoopContext) {
             self.id = id
@@ -45,6 +47,7 @@ final class HTTP2Connection: WheelEntry {
     var channelContext: ChannelHandlerContext?
     var streams: [HTTP2StreamID: Stream] = [:]
     private var lastStreamID = HTTP2StreamID.rootStream
+    private let expansionLimit = HeaderExpansionLimit()
     var since: Int
     var isClosing = false
     var flushIsDue = false
@@ -76,6 +79,10 @@ final class HTTP2Connection: WheelEntry {
             ),
             HTTP2Setting(parameter: .initialWindowSize, value: settings.streamWindowBytes),
         ]
+        // The codec's validation compares unchecked strings, which takes quadratic time (see
+        // `CombiningMarks`). `HTTP2Head` and `checkLength` enforce the same rules on bytes.
+        connection.headerBlockValidation = .disabled
+        connection.contentLengthValidation = .disabled
         connection.maximumBufferedControlFrames = 1_000
         var stream = NIOHTTP2Handler.StreamConfiguration()
         let window = TimeAmount.milliseconds(Int64(settings.streamResetWindowMilliseconds))
@@ -88,24 +95,20 @@ final class HTTP2Connection: WheelEntry {
             connectionConfiguration: connection,
             streamConfiguration: stream
         )
-        try pipeline.addHandler(codec)
-        try pipeline.addHandler(HTTP2Connection(context: loop, peer: peer))
+        let handler = HTTP2Connection(context: loop, peer: peer)
+        try pipeline.addHandlers(handler.expansionLimit, codec, handler)
     }
 
     // MARK: Requests
 
     private func receive(_ headers: HTTP2Frame.FramePayload.Headers, _ id: HTTP2StreamID) {
-        if let stream = streams[id] {
+        guard expansionLimit.admit(headers.headers) else {
+            isClosing = true
+            return terminate()
+        }
+        guard streams[id] == nil else {
             // Trailers end the body. Their content is ignored.
-            guard headers.endStream else { return }
-            switch stream.stage {
-            case .body(let intake): endBody(intake, stream)
-            case .receiving(let exchange, let intake):
-                intake.end()
-                endBody(intake, stream, for: exchange)
-            case .responding, .writing: break
-            }
-            return
+            return receive(.init(data: .byteBuffer(ByteBuffer()), endStream: headers.endStream), id)
         }
         // Frames may still arrive for a stream that was rejected or has completed.
         guard id > lastStreamID, !isClosing else { return }
@@ -123,6 +126,7 @@ final class HTTP2Connection: WheelEntry {
         endsStream: Bool,
         _ id: HTTP2StreamID
     ) throws(HTTPFault) {
+        try checkLength(0, declared: parsed.contentLength, isComplete: endsStream)
         switch context.service.plan(parsed.request) {
         case .respond(let response, let request):
             bump(context.counters.responsesRefused)
@@ -137,7 +141,13 @@ final class HTTP2Connection: WheelEntry {
                 throw .bodyTooLarge(bytesMax: bytesMax)
             }
             guard !route.streamsBody else {
-                return try beginStream(request, to: route, bytesMax, id)
+                return try beginStream(
+                    request,
+                    to: route,
+                    length: parsed.contentLength,
+                    bytesMax,
+                    id
+                )
             }
             let intake = RequestBodyReader(
                 request,
@@ -151,6 +161,7 @@ final class HTTP2Connection: WheelEntry {
             // arrives.
             try intake.reserveHead(context)
             let stream = Stream(id, .body(intake), context)
+            stream.contentLength = parsed.contentLength
             streams[id] = stream
             armTimeout(stream)
         }
@@ -160,6 +171,7 @@ final class HTTP2Connection: WheelEntry {
     private func beginStream(
         _ planned: HTTPRequest,
         to route: HTTPRoute,
+        length: Int?,
         _ bytesMax: Int,
         _ id: HTTP2StreamID
     ) throws(HTTPFault) {
@@ -185,6 +197,7 @@ final class HTTP2Connection: WheelEntry {
             throw error
         }
         let stream = Stream(id, .receiving(exchange, intake), context)
+        stream.contentLength = length
         streams[id] = stream
         armTimeout(stream)
         request.incoming = incoming
@@ -200,9 +213,12 @@ final class HTTP2Connection: WheelEntry {
         case .receiving(let handled, let found): (intake, exchange) = (found, handled)
         case .responding, .writing: return
         }
-        let fits = intake.received + buffer.readableBytes <= intake.bytesMax
+        let received = intake.received + buffer.readableBytes
         do throws(HTTPFault) {
-            guard fits else { throw .bodyTooLarge(bytesMax: intake.bytesMax) }
+            try checkLength(received, declared: stream.contentLength, isComplete: data.endStream)
+            guard received <= intake.bytesMax else {
+                throw .bodyTooLarge(bytesMax: intake.bytesMax)
+            }
             var index = 0
             _ = try intake.take(
                 Array(buffer.readableBytesView),
@@ -218,6 +234,12 @@ final class HTTP2Connection: WheelEntry {
         }
         guard data.endStream else { return }
         if let exchange { endBody(intake, stream, for: exchange) } else { endBody(intake, stream) }
+    }
+
+    /// Checks the bytes of a body so far against its `Content-Length` (RFC 9113 §8.1.1).
+    private func checkLength(_ received: Int, declared: Int?, isComplete: Bool) throws(HTTPFault) {
+        guard let declared, isComplete ? received != declared : received > declared else { return }
+        throw .malformed("the body does not have the length in the Content-Length header")
     }
 
     private func endBody(_ intake: RequestBodyReader, _ stream: Stream, for exchange: Exchange) {

@@ -6,8 +6,10 @@ struct HTTP2Head {
     let request: HTTPRequest
     let contentLength: Int?
 
-    /// Checks size limits, field characters and forbidden fields. The codec has already validated
-    /// the pseudo-header fields and their order (RFC 9113 §8.3).
+    /// Checks size limits, field characters, forbidden fields and the pseudo-header fields (RFC 9113
+    /// §8.2 and §8.3), in linear time.
+    ///
+    /// The strings are unvalidated, so they must be compared as bytes. See `CombiningMarks`.
     static func parse(
         _ headers: HPACKHeaders,
         from peer: IPAddress,
@@ -15,8 +17,10 @@ struct HTTP2Head {
     ) throws(HTTPFault) -> HTTP2Head {
         var builder = Builder()
         for (name, value, _) in headers { try builder.add(name, value, settings) }
-        guard let method = builder.method, let path = builder.path else {
-            throw .malformed("missing :method or :path pseudo-header")
+        guard let method = builder.method, let path = builder.path,
+            builder.pseudoHeaders.contains(":scheme")
+        else {
+            throw .malformed("missing :method, :scheme or :path pseudo-header")
         }
         let (pathRange, queryRange) = try TargetParser.split(builder.head, path)
         let request = HTTPRequest(
@@ -37,6 +41,8 @@ struct HTTP2Head {
         var method: HTTPMethod?
         var path: Range<Int>?
         var contentLength: Int?
+        var pseudoHeaders: [String] = []
+        private var hasRegularField = false
         private var headerBytes = 0
 
         mutating func add(
@@ -44,14 +50,40 @@ struct HTTP2Head {
             _ value: String,
             _ settings: HTTPSettings
         ) throws(HTTPFault) {
+            let isPseudoHeader = name.utf8.first == 0x3a
+            let token = name.utf8.dropFirst(isPseudoHeader ? 1 : 0)
+            guard !token.isEmpty, token.allSatisfy({ isTokenByte($0) && lowercased($0) == $0 })
+            else { throw .malformed("invalid header name") }
+            // The name is ASCII, so comparing it as a string is now safe.
+            if isPseudoHeader { return try addPseudoHeader(name, value, settings) }
+            hasRegularField = true
             switch name {
-            case ":method": method = HTTPMethod(Array(value.utf8))
-            case ":path": try addPath(value, settings)
-            case ":authority": try addField("host", value, settings)
-            case _ where name.utf8.first == 0x3a: break
             case "connection", "keep-alive", "proxy-connection", "transfer-encoding", "upgrade":
                 throw .malformed("connection-specific headers are not allowed in HTTP/2")
+            case "te" where !value.utf8.elementsEqual("trailers".utf8):
+                throw .malformed("the TE header must have the value trailers in HTTP/2")
             default: try addField(name, value, settings)
+            }
+        }
+
+        private mutating func addPseudoHeader(
+            _ name: String,
+            _ value: String,
+            _ settings: HTTPSettings
+        ) throws(HTTPFault) {
+            guard !hasRegularField, !pseudoHeaders.contains(name) else {
+                throw .malformed("a pseudo-header is repeated or follows a regular header")
+            }
+            pseudoHeaders.append(name)
+            switch name {
+            case ":method", ":scheme":
+                guard !value.isEmpty, value.utf8.allSatisfy(isTokenByte) else {
+                    throw .malformed("invalid :method or :scheme pseudo-header")
+                }
+                if name == ":method" { method = HTTPMethod(value.utf8) }
+            case ":path": try addPath(value, settings)
+            case ":authority": try addField("host", value, settings)
+            default: throw .malformed("unknown pseudo-header")
             }
         }
 
@@ -75,9 +107,6 @@ struct HTTP2Head {
             headerBytes += name.utf8.count + value.utf8.count + 4
             guard headerBytes <= settings.headerBytesMax, fields.count < settings.headerCountMax
             else { throw .headersTooLarge }
-            guard !name.isEmpty, name.utf8.allSatisfy(isTokenByte) else {
-                throw .malformed("invalid header name")
-            }
             guard value.utf8.allSatisfy({ $0 >= 0x20 && $0 != 0x7f || $0 == 0x09 }) else {
                 throw .malformed("a header value contains a control character")
             }
