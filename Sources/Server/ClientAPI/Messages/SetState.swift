@@ -89,6 +89,8 @@ extension Call {
                 try await inheritPersonalSettings(in: room, roomID)
             }
         case "m.room.encryption": try settings.newRoomEncryption.checkAlgorithm(in: view)
+        case "m.room.join_rules" where stateKey.isEmpty:
+            try await checkEncryption(under: JoinRules(view), in: roomID)
         case "m.room.tombstone":
             guard view["replacement_room"]?.string.flatMap({ RoomID($0) }) != roomID else {
                 throw MatrixError.badJSON("replacement_room must not be the room itself")

@@ -212,6 +212,9 @@ struct EventContentTests {
             try await alice.get("/rooms/\(room)/state/m.room.encryption")
             let open = try await alice.createRoom(#"{"preset":"public_chat"}"#)
             try await alice.say("plain", in: open)
+            try await alice.ask("PUT", "/rooms/\(open)/state/m.room.join_rules", closed).expect(403)
+            let megolm = #"{"algorithm":"m.megolm.v1.aes-sha2"}"#
+            try await alice.put("/rooms/\(open)/state/m.room.encryption", megolm)
             try await alice.put("/rooms/\(open)/state/m.room.join_rules", closed)
             let upgraded = try await alice.post("/rooms/\(open)/upgrade", #"{"new_version":"12"}"#)
             let new = try #require(upgraded["replacement_room"]?.string)
