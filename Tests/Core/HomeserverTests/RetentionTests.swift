@@ -250,6 +250,28 @@ struct RetentionTests {
         }
     }
 
+    @Test("A redaction covers stored and in-flight edits, and prevents further edits")
+    func redactedEdits() throws {
+        var leader = try leader()
+        func edit(_ target: EventID) -> Command.Action {
+            event(relation: Relation(kind: Relation.replacement, eventID: target))
+        }
+        let original = try send(event(), &leader)
+        var edits = [try send(edit(original), &leader)]
+        edits.append(try send(edit(edits[0]), &leader))
+        edits.append(try eventID(leader.decide(edit(original))))
+        var targets: [EventID] = []
+        if case .append(let facts, _) = try leader.decide(
+            event("m.room.redaction", redacts: original)
+        ) {
+            for case .eventAppended(let fact) in facts {
+                targets.append(try #require(fact.event.redacts))
+            }
+        }
+        #expect(targets.sorted() == ([original] + edits).sorted())
+        #expect(try leader.run(edit(original)).rejection?.status == 400)
+    }
+
     @Test("A redaction removes the copy in an invitation", arguments: [false, true])
     func invitation(isInFlight: Bool) throws {
         var leader = try leader()

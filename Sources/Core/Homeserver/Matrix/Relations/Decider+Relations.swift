@@ -41,6 +41,14 @@ extension Decider {
             }
             let message = "Cannot start a thread from an event that has a relation"
             return .rejected(MatrixError(.unknown, message, status: 400))
+        case Relation.replacement:
+            // An edit that arrives after the redaction would publish the text again.
+            guard let target = try findEvent(relation.eventID, in: head.roomID),
+                target.sender == sender,
+                target.isRedacted
+                    || inFlightEvents.values.contains(where: { $0.redacts == relation.eventID })
+            else { return nil }
+            return .rejected(MatrixError(.unknown, "Cannot edit a redacted event", status: 400))
         case Relation.annotation:
             guard
                 let annotation = Annotation(

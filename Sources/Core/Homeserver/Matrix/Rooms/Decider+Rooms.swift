@@ -80,6 +80,9 @@ struct InFlightEvent: Sendable {
     var slot: StateSlot?
     var index: LogIndex
     var isRelated: Bool
+    /// The event that this event edits.
+    var replaces: EventID?
+    var isRedacted: Bool
     var redacts: EventID?
     /// The event's annotation. It is set only for events that are in flight.
     var annotation: Annotation?
@@ -90,6 +93,9 @@ struct InFlightEvent: Sendable {
         slot = event.stateKey.map { StateSlot(event.type.raw, $0.raw) }
         self.index = index
         isRelated = event.relation != nil
+        let isEdit = event.stateKey == nil && event.relation?.kind == Relation.replacement
+        replaces = isEdit ? event.relation?.eventID : nil
+        isRedacted = event.redactedBy != nil
         redacts = event.redacts
     }
 }

@@ -105,9 +105,12 @@ package struct SendEvent: CommandPayload {
         )
         switch try decider.append(draft, by: author, to: &head, context) {
         case .failure(let refusal): return refusal.decision(in: head)
-        case .success(let facts):
+        case .success(var facts):
             guard !returnsRoomID, let eventID = head.lastEventID else {
                 return .append(facts, .room(roomID))
+            }
+            if let target = draft.redacts {
+                facts += try decider.redactEdits(of: target, by: author, in: &head, context)
             }
             return .append(facts, .event(eventID))
         }
