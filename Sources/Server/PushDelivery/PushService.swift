@@ -498,7 +498,8 @@ package final class PushService: @unchecked Sendable {
             notification,
             badge: badge,
             setAt: pusher.setAt,
-            details: settings.includesContent ? notification.map { view.details(of: $0) } : nil
+            details: settings.includesContent && pusher.maySendContent
+                ? notification.map { view.details(of: $0) } : nil
         )
         let (configuration, serial) = (pusher.configuration, pusher.serial)
         sent.add(1, ordering: .relaxed)

@@ -91,6 +91,10 @@ struct Pusher {
         return nil
     }
 
+    /// Whether the next request may contain text that a sender chose. After repeated failures it
+    /// has only IDs, so that a message on which the gateway fails cannot block the queue.
+    var maySendContent: Bool { failures < 2 }
+
     /// Whether the app may show a count that this server sent.
     var mayShowBadge: Bool { isBusy || (badge.map { $0 > 0 } ?? !queued.isEmpty) }
 
