@@ -357,7 +357,8 @@ extension ChangeFeed {
                 guard let id = subscriptionIDs[userID] else { break }
                 notify(subscription: id, &woken)
             case .partitionReplaced: forgetChanges(of: partition, upTo: applied, &woken)
-            case .ipRules, .pendingIPRuleChange, .integrations, .delayedEvent: break
+            case .ipRules, .pendingIPRuleChange, .integrations, .deliveryCursor, .delayedEvent:
+                break
             case .messagesDropped(let count): messagesDropped += count
             case .outbox, .keyBlock, .keysDestroyed, .media, .role, .initialOwner, .profile: break
             }

@@ -141,6 +141,8 @@ package struct AlertEngine: Sendable {
         case .nodeDown, .quorumLost: holdMilliseconds * (isFromStart ? Self.longHoldFactor : 1)
         case .backupMissing, .backupStale: holdMilliseconds * Self.longHoldFactor
         case .diskFilling, .clockSkew, .certificateExpiring: holdMilliseconds
+        // Integrations are checked once per hold time, and one failed check is not enough.
+        case .integrationFailing: holdMilliseconds * 2
         case .upgradeUnfinished: holdMilliseconds * Self.upgradeHoldFactor
         case .drillFailed, .auditDivergence, .detection, .test: 0
         }

@@ -80,6 +80,7 @@ extension AlertKind {
         case .clockSkew: "Clock skew"
         case .auditDivergence: "Audit log divergence"
         case .upgradeUnfinished: "Upgrade unfinished"
+        case .integrationFailing: "Integration failing"
         case .detection: "Suspicious activity"
         case .test: "Test alert"
         }
@@ -109,6 +110,9 @@ extension AlertKind {
                 + "`warbler cluster status`."
         case .upgradeUnfinished:
             "Follow the advice of `warbler cluster status` to finish the upgrade, or roll it back."
+        case .integrationFailing:
+            "Run `warbler integration show NAME`, and correct the cause. If events were set aside, "
+                + "run `warbler integration resend NAME` or `warbler integration discard NAME`."
         case .detection: "Run `warbler detection list` to review the evidence."
         case .test: "No action is needed. The alert resolves by itself."
         }

@@ -64,6 +64,9 @@ package struct CommandHandlers: Sendable {
         add(\.integrationShow) { try $0.server.showIntegration($1) }
         add(\.integrationPause) { try $0.server.pauseIntegration($1, true) }
         add(\.integrationResume) { try $0.server.pauseIntegration($1, false) }
+        add(\.integrationSkip) { try $0.server.repairDelivery($1, .skip) }
+        add(\.integrationResend) { try $0.server.repairDelivery($1, .resend) }
+        add(\.integrationDiscard) { try $0.server.repairDelivery($1, .discard) }
         add(\.integrationRemove) { try $0.server.removeIntegration($1) }
         add(\.webhookAdd) { try $0.server.addWebhook($1, by: $0.caller) }
         add(\.webhookRotate) { try $0.server.rotateWebhook($1) }

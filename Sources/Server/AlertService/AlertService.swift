@@ -17,14 +17,19 @@ import Synchronization
 
 /// The service that runs a node's `AlertEngine`.
 ///
-/// Evaluation, the backup check, the ledger file and each channel have their own timers, so that a
+/// Evaluation, each slow check, the ledger file and each channel have their own timers, so that a
 /// slow one delays no other. The service starts before the node serves, because a node that
 /// restarts without a quorum must still use the webhook.
 package final class AlertService: Sendable {
+    /// A check that can block for several seconds. Only the notifying node runs it.
+    package enum SlowCheck: Sendable, CaseIterable {
+        case backups, integrations
+    }
+
     /// The parts of the node that exist once it has started.
     struct Started: Sendable {
         let gateway: Gateway
-        let checkBackups: @Sendable () throws -> AlertObservation
+        let check: @Sendable (SlowCheck) throws -> AlertObservation
     }
 
     let configuration: Configuration
@@ -33,8 +38,8 @@ package final class AlertService: Sendable {
     /// The state of the cluster at the last evaluation. Nil before the first one.
     let cluster = Mutex<ClusterSnapshot?>(nil)
     let started = Mutex<Started?>(nil)
-    /// The result of the last backup check, which only the notifying node runs.
-    let backups = Mutex<(found: AlertObservation, time: MonotonicTime)?>(nil)
+    /// The last result of each slow check.
+    let checked = Mutex<[SlowCheck: (found: AlertObservation, time: MonotonicTime)]>([:])
     private let webhook: AlertWebhook?
     private let logger: Logger
     private let saved = Mutex(AlertLedger())
@@ -73,21 +78,21 @@ package final class AlertService: Sendable {
             }
         }
         everySecond("wbl-alerts") { [self] in evaluate(view, health) }
-        everySecond("wbl-alert-backup") { [self] in checkBackups() }
+        for check in SlowCheck.allCases {
+            everySecond("wbl-alert-\(check)") { [self] in run(check) }
+        }
         everySecond("wbl-alert-file") { [self] in save() }
         for channel in channels {
             everySecond("wbl-alert-\(channel)") { [self] in deliver(to: channel, view) }
         }
     }
 
-    /// Enables the room and the alerts about backups and detections.
-    ///
-    /// - Parameter checkBackups: Checks all backup targets. It may block for several seconds.
+    /// Enables the room and the alerts about backups, integrations and detections.
     package func attach(
         _ gateway: Gateway,
-        checkBackups: @escaping @Sendable () throws -> AlertObservation
+        check: @escaping @Sendable (SlowCheck) throws -> AlertObservation
     ) {
-        started.withLock { $0 = Started(gateway: gateway, checkBackups: checkBackups) }
+        started.withLock { $0 = Started(gateway: gateway, check: check) }
     }
 
     /// Stops all timers and stores the ledger.
@@ -143,15 +148,15 @@ package final class AlertService: Sendable {
         view.links.send(view.links.reachable.map { ($0.node, .alerts(gossip)) })
     }
 
-    private func checkBackups() {
+    private func run(_ check: SlowCheck) {
         guard engine.withLock({ $0.isNotifier }), cluster.withLock({ $0?.hasQuorum }) == true,
             let node = started.withLock({ $0 })
-        else { return backups.withLock { $0 = nil } }
+        else { return checked.withLock { $0[check] = nil } }
         let interval = UInt64(configuration.testing.alertHoldSeconds) * 1_000
-        let due = backups.withLock { $0?.time.adding(milliseconds: interval) } ?? .zero
+        let due = checked.withLock { $0[check]?.time.adding(milliseconds: interval) } ?? .zero
         guard MonotonicTime.now >= due else { return }
-        let found = (try? node.checkBackups()) ?? AlertObservation()
-        backups.withLock { $0 = (found, .now) }
+        let found = (try? node.check(check)) ?? AlertObservation()
+        checked.withLock { $0[check] = (found, .now) }
     }
 
     private func save() {

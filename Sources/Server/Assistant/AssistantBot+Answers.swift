@@ -15,20 +15,25 @@ extension AssistantBot {
     private static let toolRoundsMax = 4
 
     /// Sends the one reply to a question, unless it was sent at an earlier delivery.
-    func reply(to question: Question) async throws {
+    ///
+    /// - Returns: Whether the model has answered.
+    func reply(to question: Question) async throws -> Bool {
         let (roomID, id) = (question.roomID, commandID("reply", question.eventID))
-        guard try await needsReply(question, id) else { return }
+        guard try await needsReply(question, id) else { return false }
         let timeout = UInt64(settings.timeoutSeconds) * 1_000
         let typingEnd = WallTime.now.adding(milliseconds: timeout)
         try gateway.reading.setTyping(userID, in: roomID, until: typingEnd)
         defer { try? gateway.reading.setTyping(userID, in: roomID, until: nil) }
         var content: JSONValue
+        var outcome = Result<Bool, DeliveryFailure>.success(false)
         do {
             try await charge(question)
             content = try await answer(to: question, timeoutMilliseconds: timeout)
+            outcome = .success(true)
         } catch let failure as ModelFailure {
             gateway.reportError(failure, "assistant")
             content = Self.notice(failure.notice)
+            outcome = .failure(DeliveryFailure(.reported, reason: failure.description))
         } catch let error as MatrixError where error.code == .userLimitExceeded {
             content = Self.notice(
                 "You have reached your daily limit of \(settings.dailyRequests) questions. It "
@@ -37,7 +42,12 @@ extension AssistantBot {
         }
         try await requireServed(question.asker)
         content["m.relates_to"] = question.replyRelation
-        try await gateway.send(content, to: roomID, as: integration, id: id)
+        let replyID = try await gateway.send(content, to: roomID, as: integration, id: id)
+        // A concurrent redaction may have been handled before the reply existed.
+        if try await quotesRedactedMessage(content, in: roomID) {
+            try await redact(replyID, in: roomID)
+        }
+        return try outcome.get()
     }
 
     private func needsReply(_ question: Question, _ id: CommandID) async throws -> Bool {
@@ -128,7 +138,12 @@ extension AssistantBot {
         guard !CombiningMarks.exceedLimit(in: Array(body.utf8)[...]) else {
             throw ModelFailure.unavailable(reason: "its answer has too many combining marks")
         }
-        return Self.notice(body, html: html)
+        var content = Self.notice(body, html: html)
+        content[Self.sourcesKey] = sources(of: text, question, prompt.history)
+        guard try await !quotesRedactedMessage(content, in: question.roomID) else {
+            return Self.notice("A message was deleted while I was answering. Ask again.")
+        }
+        return content
     }
 
     /// Calls the model until it returns a text. Only a private room has tools.

@@ -15,30 +15,35 @@ struct AssistantBot: Sendable {
 
     var userID: UserID { integration.row.account }
 
-    /// Reacts to an event. Throws only if the event must be delivered again.
-    func handle(_ event: DeliveredEvent) async throws {
-        guard let trigger = Trigger(event, for: userID, gateway) else { return }
+    /// Reacts to an event, and returns whether the model has answered a question.
+    ///
+    /// - Throws: A `DeliveryFailure` after a failure of the model. After any other error, the event
+    ///   must be delivered again.
+    func handle(_ event: DeliveredEvent) async throws -> Bool {
+        guard let trigger = Trigger(event, for: userID, gateway) else { return false }
         try await requireActive()
         do {
             switch trigger {
             case .invitation(let isDirect):
-                guard try await gateway.join(event.roomID, as: integration) else { return }
+                guard try await gateway.join(event.roomID, as: integration) else { return false }
                 if isDirect {
                     try await moveToPrivateRoom(after: event)
                 } else {
                     try await explainEncryption(in: event.roomID)
                 }
             case .encryption: try await explainEncryption(in: event.roomID)
+            case .redaction(let target): try await redactAnswers(quoting: target, in: event.roomID)
             case .question(let question):
                 // The result of a reply's command expires, so an older question might get a second
                 // reply.
                 let age = gateway.time.milliseconds(since: event.timestamp)
-                if age < Command.clientLifetime { try await reply(to: question) }
+                if age < Command.clientLifetime { return try await reply(to: question) }
             }
         } catch let error as MatrixError where error.status < 500 && error != .integrationInactive {
             // The room refused the bot, which may have been removed or muted. A repetition would
-            // fail too, and would block all other rooms.
+            // fail too.
         }
+        return false
     }
 
     /// Throws if the assistant was stopped, or an administrator has restricted its account.

@@ -20,26 +20,26 @@ package struct AssistantService: Subscriber {
         self.client = client
     }
 
-    /// The events of a transaction are handled concurrently, so this also limits the model calls.
-    package var eventsPerTransaction: Int { 16 }
+    package var order: DeliveryOrder { .concurrent }
     package var pausesAfterMilliseconds: UInt64? { nil }
 
     package func wants(_ event: DeliveredEvent, for integration: Integration) -> Bool {
         Trigger(event, for: integration.row.account, gateway) != nil
     }
 
-    package func deliver(_ transaction: Transaction, for integration: Integration) async throws {
+    package func deliver(
+        _ transaction: Transaction,
+        for integration: Integration
+    ) async throws -> Bool {
         let bot = AssistantBot(
             gateway: gateway,
             client: client,
             integration: integration,
             settings: try AssistantSettings(integration.settings)
         )
-        // This group does not cancel its other tasks after an error, so no model call is wasted.
-        try await withThrowingTaskGroup(of: Void.self) { group in
-            for event in transaction.events { group.addTask { try await bot.handle(event) } }
-            try await group.waitForAll()
-        }
+        var hasAnswered = false
+        for event in transaction.events where try await bot.handle(event) { hasAnswered = true }
+        return hasAnswered
     }
 }
 
@@ -47,6 +47,7 @@ package struct AssistantService: Subscriber {
 enum Trigger {
     case invitation(isDirect: Bool)
     case encryption
+    case redaction(of: EventID)
     case question(Question)
 
     init?(_ event: DeliveredEvent, for bot: UserID, _ gateway: Gateway) {
@@ -56,6 +57,8 @@ enum Trigger {
             self = .invitation(isDirect: event.content["is_direct"] == true)
         } else if event.type == "m.room.encryption", event.stateKey == "" {
             self = .encryption
+        } else if let target = event.redacts {
+            self = .redaction(of: target)
         } else if event.sender != bot, let question = Question(event, for: bot, gateway) {
             self = .question(question)
         } else {

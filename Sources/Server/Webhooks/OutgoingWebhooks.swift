@@ -11,7 +11,7 @@ package import Queries
 ///
 /// - SeeAlso: <https://www.standardwebhooks.com>
 package struct OutgoingWebhooks: Subscriber {
-    package let eventsPerTransaction = 1
+    package let order = DeliveryOrder.sequential(eventsPerTransaction: 1)
     package let pausesAfterMilliseconds: UInt64? = 86_400_000
 
     private static let timeoutMilliseconds = 15_000
@@ -42,7 +42,8 @@ package struct OutgoingWebhooks: Subscriber {
                 && event.content["membership"]?.string == "invite"
     }
 
-    package func deliver(_ transaction: Transaction, for webhook: Integration) async throws {
+    package func deliver(_ transaction: Transaction, for webhook: Integration) async throws -> Bool
+    {
         for event in transaction.events {
             guard event.stateKey != nil else {
                 try await post(event, in: transaction, OutgoingWebhookSettings(webhook.settings))
@@ -53,6 +54,7 @@ package struct OutgoingWebhooks: Subscriber {
                 try await warnIfEncrypted(event.roomID, as: webhook)
             }
         }
+        return transaction.events.contains { $0.stateKey == nil }
     }
 
     private func post(
@@ -81,16 +83,12 @@ package struct OutgoingWebhooks: Subscriber {
         do throws(EgressFailure) {
             response = try await client.call(request)
         } catch {
-            throw DeliveryFailure(reason: error.description)
+            throw DeliveryFailure(.undelivered, reason: error.description)
         }
         guard (200..<300).contains(response.status) else {
-            // An event that the receiver never accepts blocks the webhook until it is redacted.
-            let cause = response.isPermanentRefusal ? " to the event \(event.eventID)" : ""
             throw DeliveryFailure(
-                reason: "the receiver responded with HTTP status \(response.status)\(cause)",
-                retryAfterSeconds: response.header("retry-after").flatMap { UInt16($0) }.map(
-                    Int.init
-                )
+                status: response.status,
+                retryAfter: response.header("retry-after")
             )
         }
     }

@@ -57,6 +57,7 @@ package enum Table: UInt8, Sendable, CaseIterable {
     case agentGrants = 0xE5
     case proposal = 0xE6
     case deliveryCursor = 0xE2
+    case setAsideEvent = 0xB5
     // Directory
     case alias = 0x30
     case aliasOfRoom = 0x31

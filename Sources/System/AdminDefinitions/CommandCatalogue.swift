@@ -94,6 +94,12 @@ package struct CommandCatalogue: Sendable {
         "integration.pause", .stopIntegrations, .atomicWrite, about: [.argument("name")])
     package let integrationResume = AdminCommand<NameRequest, IntegrationStateResponse>(
         "integration.resume", .manageIntegrations, .atomicWrite, about: [.argument("name")])
+    package let integrationSkip = AdminCommand<NameRequest, IntegrationResponse>(
+        "integration.skip", .manageIntegrations, .atomicWrite, about: [.argument("name")])
+    package let integrationResend = AdminCommand<NameRequest, IntegrationResponse>(
+        "integration.resend", .manageIntegrations, .atomicWrite, about: [.argument("name")])
+    package let integrationDiscard = AdminCommand<NameRequest, IntegrationResponse>(
+        "integration.discard", .manageIntegrations, .atomicWrite, about: [.argument("name")])
     package let integrationRemove = AdminCommand<NameRequest, IntegrationStateResponse>(
         "integration.remove", .manageIntegrations, .atomicWrite, about: [.argument("name")])
     package let appServicePreview = AdminCommand<AppServicePreviewRequest, AppServiceResponse>(

@@ -20,6 +20,11 @@ package struct IntegrationResponse: Codable, Sendable {
     package var failure: String?
     /// The last time at which events expired before they were delivered.
     package var missedAt: Int64?
+    /// The oldest 20 events whose delivery is being repeated, if there are any.
+    package var failingEvents: [FailedEventResponse]?
+    /// The number of events that are set aside, and the latest 20 of them, if there are any.
+    package var setAside: Int64?
+    package var setAsideEvents: [FailedEventResponse]?
     /// What the integration may read and do, in English.
     package let rights: [String]
     package init(
@@ -33,6 +38,17 @@ package struct IntegrationResponse: Codable, Sendable {
     ) {
         (self.name, self.kind, self.account, self.owner) = (name, kind, account, owner)
         (self.createdAt, self.state, self.rights) = (createdAt, state, rights)
+    }
+}
+
+/// An event that an integration has not accepted, without its content.
+package struct FailedEventResponse: Codable, Sendable {
+    package let room, event, sender: String
+    package let failedAt: Int64
+    package let failure: String
+    package init(room: String, event: String, sender: String, failedAt: Int64, failure: String) {
+        (self.room, self.event, self.sender) = (room, event, sender)
+        (self.failedAt, self.failure) = (failedAt, failure)
     }
 }
 

@@ -35,7 +35,7 @@ struct DeliveryCursorHistory {
         where committed[change.userID]?.contains(change.row) != true {
             throw Violation(
                 Self.invariant,
-                "\(change.row.transactionID) was acknowledged, but is not in the log"
+                "revision \(change.row.revision) was acknowledged, but is not in the log"
             )
         }
     }
@@ -59,8 +59,16 @@ extension Simulation {
             guard !view.withheld.contains(partition) else { continue }
             var cursor = try view.reader(partition).deliveryCursor(of: user) ?? DeliveryCursor()
             cursor.revision += 1
-            cursor.transactionID = "\(number)-\(now)"
-            let advance = AdvanceDeliveryCursor(userID: user, cursor: cursor)
+            let transaction = DeliveryCursor.PendingTransaction(
+                id: "\(number)-\(now)",
+                events: [.init(roomID: RoomID(trusted: "!r:t"), position: .zero)],
+                failure: .init(since: .zero, reason: "refused")
+            )
+            // The rows of the dead-letter queue are written and deleted, and replicas must agree.
+            if cursor.revision % 4 == 0 { cursor.setAside = cursor.setAside.suffix(0) }
+            let refused = cursor.setAside(transaction)
+            cursor.pending = [transaction]
+            let advance = AdvanceDeliveryCursor(userID: user, cursor: cursor, setAside: refused)
             let command = Command(
                 id: process.node.mintCommandID(),
                 resultLifetime: Command.generatedIDLifetime,

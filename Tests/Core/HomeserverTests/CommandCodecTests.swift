@@ -102,6 +102,7 @@ struct CommandCodecTests {
         case .fireDelayedEvent: "fireDelayedEvent"
         case .recordPushProgress: "recordPushProgress"
         case .advanceDeliveryCursor: "advanceDeliveryCursor"
+        case .repairDelivery: "repairDelivery"
         case .confirmed: "confirmed"
         case .reserveAlias: "reserveAlias"
         case .removeAlias: "removeAlias"

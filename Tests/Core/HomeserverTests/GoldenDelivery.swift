@@ -7,26 +7,40 @@ import TestLiterals
 enum GoldenDelivery {
     static var cursor: DeliveryCursor {
         var cursor = DeliveryCursor()
-        (cursor.revision, cursor.timeline, cursor.transactionID) = (300, 2, "0-7")
+        (cursor.revision, cursor.timeline, cursor.setAside, cursor.resendEnd) = (300, 2, 1..<4, 3)
         cursor.positions = [
             DeliveryPosition(partition: PartitionID(3), position: StreamPosition(9))
         ]
-        cursor.pending = [.init(roomID: "!r:t", position: StreamPosition(8))]
+        cursor.laggingRooms = [.init(roomID: "!r:t", position: StreamPosition(7))]
+        cursor.pending = [.init(id: "0-7", events: [setAside.location], failure: setAside.failure)]
         (cursor.failure, cursor.missedAt) = (.init(since: 5, reason: "x"), 6)
         return cursor
     }
     static let cursorHex =
-        "ac0202" + "01000309" + "03302d37" + "010421723a7408" + "01050178" + "0106"
-    private static let hex = "a301" + "0440613a74" + cursorHex
+        "ac0202" + "01000309" + "010421723a7407" + "0103302d37010421723a740801040179" + "01050178"
+        + "010403" + "0106"
+    static let setAside = SetAsideEvent(
+        .init(roomID: "!r:t", position: StreamPosition(8)),
+        timeline: 2,
+        failure: .init(since: 4, reason: "y")
+    )
+    static let setAsideHex = "0421723a7408" + "02" + "040179"
+    private static let hex = "a3010440613a74\(cursorHex)01\(setAsideHex)00"
 
     static let facts = [
         GoldenFact(
-            fact: .deliveryCursorSet(DeliveryCursorSet(userID: "@a:t", row: cursor)),
+            fact: .deliveryCursorSet(
+                DeliveryCursorSet(userID: "@a:t", row: cursor, setAside: [setAside])
+            ),
             hex: hex
         )
     ]
 
     static let commands = [
+        GoldenCommand(
+            action: .repairDelivery(RepairDelivery(userID: "@a:t", step: .resend)),
+            hex: "b501" + "0440613a74" + "01"
+        ),
         GoldenCommand(
             action: .sendBackdatedEvent(
                 SendBackdatedEvent(GoldenDelayedEvents.event.send, at: 300)
@@ -35,7 +49,9 @@ enum GoldenDelivery {
                 + "000000" + "ac02"
         ),
         GoldenCommand(
-            action: .advanceDeliveryCursor(AdvanceDeliveryCursor(userID: "@a:t", cursor: cursor)),
+            action: .advanceDeliveryCursor(
+                AdvanceDeliveryCursor(userID: "@a:t", cursor: cursor, setAside: [setAside])
+            ),
             hex: hex
         ),
     ]

@@ -112,7 +112,8 @@ struct GoldenRowTests {
     @Test("A delivery cursor matches its golden bytes")
     func deliveryCursor() throws {
         try check(GoldenDelivery.cursor, "01" + GoldenDelivery.cursorHex)
-        try check(DeliveryCursor(), "01" + "00000000000000")
+        try check(DeliveryCursor(), "01" + "00000000000000000000")
+        try check(GoldenDelivery.setAside, "01" + GoldenDelivery.setAsideHex)
     }
 
     @Test("Audit log rows match their golden bytes")

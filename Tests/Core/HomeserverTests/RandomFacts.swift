@@ -342,7 +342,11 @@ struct RandomFacts {
         case 13: return delayedEventFact(of: user)
         case 12 where below(3) == 0:
             return .deliveryCursorSet(
-                DeliveryCursorSet(userID: user, row: GoldenDelivery.cursor)
+                DeliveryCursorSet(
+                    userID: user,
+                    row: GoldenDelivery.cursor,
+                    setAside: [GoldenDelivery.setAside]
+                )
             )
         case 12: return pusherFact(of: user)
         case 9 where below(3) == 0:

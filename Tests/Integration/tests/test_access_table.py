@@ -49,6 +49,7 @@ PERMISSIONS = {
     "integrations.read":   ("✓ ✓ ✓ - ✓ -", "integration list, integration show, appservice ping"),
     "integrations.stop":   ("✓ ✓ ✓ - - -", "integration pause, agent stop, agent revoke"),
     "integrations.manage": ("✓ ✓ - - - -", "integration resume, integration remove, agent resume, "
+                                           "integration skip, integration resend, integration discard, "
                                            "webhook add, webhook rotate, assistant add, assistant set, appservice preview, appservice add, "
                                            "appservice rotate"),
     "holds.read":       ("✓ ✓ - - ✓ -", "hold list"),

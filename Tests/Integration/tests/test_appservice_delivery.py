@@ -33,6 +33,8 @@ class Recorder:
         #: The arrival time of each message, by its text.
         self.arrivals = {}
         self.status = 200
+        #: Returns the HTTP status for the body of a request.
+        self.status_for = lambda _: self.status
         #: Called after a new transaction is recorded, and to answer the path of any other request.
         self.on_transaction, self.answer = lambda: None, lambda _: {}
         self.changed = threading.Condition()
@@ -49,7 +51,7 @@ class Recorder:
                 if len(body := self.rfile.read(length)) < length:
                     raise ConnectionResetError
                 is_authorized = self.headers["Authorization"] == f"Bearer {recorder.registration['hs_token']}"
-                status, reply = recorder.status if is_authorized else 403, {}
+                status, reply = recorder.status_for(body) if is_authorized else 403, {}
                 if status == 200:
                     reply = recorder.receive(self.path.removeprefix("/_matrix/app/v1"), json.loads(body or "{}"))
                 text = json.dumps(reply or {}).encode()

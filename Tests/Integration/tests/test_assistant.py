@@ -165,7 +165,7 @@ def test_slow_model_is_reported_and_does_not_delay_chat(context):
 
 
 def test_failing_model_is_reported_once_per_question(context):
-    _, model, assistant, anna, _ = start_assistant(context)
+    node, model, assistant, anna, _ = start_assistant(context)
     room = assistant.shared_room(anna)
     failures = {
         "closed connection": None, "server error": (500, b"internal"), "wrong key": (401, b"{}"),
@@ -179,6 +179,7 @@ def test_failing_model_is_reported_once_per_question(context):
     assert len(model.requests) == len(failures) + 1
     model.stop()
     assert assistant.ask(anna, room, "dead")["body"] == UNAVAILABLE
+    eventually(lambda: "model is not available" in node.cli("integration", "show", "helper").stdout, "the health changes")
 
 
 def test_stop_and_pause_on_any_node_cancel_the_model_call_within_a_second(context):

@@ -146,7 +146,7 @@ def test_falling_behind_retention_is_reported(context):
 @pytest.mark.timeout(120)
 def test_webhook_that_fails_for_a_day_is_paused_and_loses_nothing(context):
     node, anna, room, receiver = _start(context)
-    receiver.status = 500
+    receiver.status = 503
     anna.send(room, "kept", "kept")
     _wait_until_failing(node)
     node.stop()

@@ -5,7 +5,7 @@ import subprocess
 import sys
 import time
 from pathlib import Path
-from urllib.parse import quote, urlencode
+from urllib.parse import urlencode
 
 import pytest
 
@@ -245,18 +245,6 @@ def test_every_attempt_verifies_through_failures_and_a_rotation(context):
     with pytest.raises(standardwebhooks.WebhookVerificationError):
         _verify(old, delivery)
     _assert_not_recorded(node, SECRET_PATH, "消息")
-
-
-def test_refused_event_is_named_and_its_redaction_unblocks_the_webhook(context):
-    node, anna, room = _start(context)
-    receiver = Receiver(context, lambda delivery: 413 if len(delivery.body) > 10_000 else 200)
-    add_outgoing(node, "archive", receiver, anna, room)
-    large = anna.send(room, "large", "a" * 20_000)
-    anna.send(room, "small", "small")
-    eventually(lambda: large in node.cli("integration", "show", "archive", "--json").stdout, "the failure names the event")
-    anna.put(anna.room_path(room, f"redact/{quote(large)}/1"), {})
-    receiver.wait_until(lambda deliveries: len(deliveries) == 3)
-    assert receiver.bodies() == [None, "small", None]
 
 
 def test_next_attempt_waits_for_retry_after(context):

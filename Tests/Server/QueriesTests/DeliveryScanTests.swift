@@ -54,6 +54,7 @@ struct DeliveryScanTests {
     private func store(_ progress: DeliveryProgress) {
         var cursor = progress.cursor
         cursor.positions = progress.scan.positions
+        cursor.laggingRooms = progress.scan.laggingRooms
         let fact = DeliveryCursorSet(userID: bot, row: cursor)
         world.apply([.deliveryCursorSet(fact)], in: world.map.partition(of: bot))
     }
@@ -73,6 +74,34 @@ struct DeliveryScanTests {
         let expected = ["invite", "join", "after join", "leave", "join", "after join", "ban"]
         #expect(texts(try step(&progress)) == expected)
         #expect(!progress.scan.hasWork)
+    }
+
+    @Test("A postponed room delays no other room and loses no event", arguments: [true, false])
+    func postponedRoom(isReloaded: Bool) async throws {
+        let candidates = (0..<1_000).map { RoomID(trusted: "!o\($0):t") }
+        let other = try #require(
+            candidates.first { world.map.partition(of: $0) == world.map.partition(of: room) }
+        )
+        world.room(other, by: anna)
+        for each in [room, other] { world.member(each, bot, "join") }
+        follow()
+        var progress = try await load()
+        _ = try step(&progress)
+        progress.scan.postpone([room])
+        for text in ["1", "2"] {
+            world.send(room, anna, text)
+            world.send(other, anna, "other")
+            #expect(texts(try step(&progress)) == ["other"])
+        }
+        #expect(!progress.scan.hasWork)
+        for text in ["1", "2"] {
+            store(progress)
+            if isReloaded { progress = try await load() }
+            progress.scan.postpone([])
+            #expect(texts(try step(&progress, limit: 1)) == [text])
+        }
+        #expect(try step(&progress).events.isEmpty)
+        #expect(progress.scan.laggingRooms.isEmpty)
     }
 
     @Test(
@@ -200,7 +229,12 @@ struct DeliveryScanTests {
         let partition = world.map.partition(of: room)
         var cursor = DeliveryCursor()
         cursor.positions = [.init(partition: partition, position: .after(LogIndex(900)))]
-        cursor.pending = [.init(roomID: room, position: StreamPosition(LogIndex(900), 0))]
+        cursor.pending = [
+            .init(
+                id: "t",
+                events: [.init(roomID: room, position: StreamPosition(LogIndex(900), 0))]
+            )
+        ]
         let fact = DeliveryCursorSet(userID: bot, row: cursor)
         world.apply([.deliveryCursorSet(fact)], in: world.map.partition(of: bot))
         let restored = ClusterRestored(

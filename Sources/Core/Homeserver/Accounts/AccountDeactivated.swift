@@ -39,6 +39,9 @@ package struct AccountDeactivated: FactPayload {
         rows.delete(rows.keys.baseline(userID))
         rows.delete(rows.keys.assistantUsage(userID))
         for slot in 0..<ProposalRow.slotCount { rows.delete(rows.keys.proposal(userID, slot)) }
+        if try rows[rows.keys.deliveryCursor(userID)] != nil {
+            rows.deleteBlind(rows.keys.setAsideEvents(userID))
+        }
         rows.delete(rows.keys.deliveryCursor(userID))
         rows.notify(.deactivated(userID: userID))
     }

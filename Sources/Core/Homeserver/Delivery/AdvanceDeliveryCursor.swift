@@ -13,8 +13,8 @@ package struct AdvanceDeliveryCursor: CommandPayload {
 
     package var change: DeliveryCursorSet
 
-    package init(userID: UserID, cursor: DeliveryCursor) {
-        change = DeliveryCursorSet(userID: userID, row: cursor)
+    package init(userID: UserID, cursor: DeliveryCursor, setAside: [SetAsideEvent] = []) {
+        change = DeliveryCursorSet(userID: userID, row: cursor, setAside: setAside)
     }
 
     package var requiredLevel: FeatureLevel { .integrations }
@@ -41,19 +41,56 @@ package struct AdvanceDeliveryCursor: CommandPayload {
 }
 
 /// A fact that stores the delivery cursor of a bot account. `AccountDeactivated` deletes it.
-package struct DeliveryCursorSet: UserRowFact {
+package struct DeliveryCursorSet: FactPayload {
     package static var kind: UInt8 { 163 }
     package var userID: UserID
     package var row: DeliveryCursor
+    /// The events that this revision sets aside. They have the last numbers of `row.setAside`.
+    package var setAside: [SetAsideEvent]
+    /// Whether `RepairDelivery` made the change, so that the delivering node must load the cursor.
+    package var isRepair = false
 
-    package init(userID: UserID, row: DeliveryCursor) {
+    package init(userID: UserID, row: DeliveryCursor, setAside: [SetAsideEvent] = []) {
         self.userID = userID
         self.row = row
+        self.setAside = setAside
     }
 
     package var requiredLevel: FeatureLevel { .integrations }
 
+    package func encode(into writer: inout ByteWriter) {
+        writer.string(userID)
+        row.encode(into: &writer)
+        writer.varint(setAside.count)
+        for event in setAside { event.encode(into: &writer) }
+        writer.bool(isRepair)
+    }
+
+    package init(from reader: inout ByteReader) throws(DecodeError) {
+        userID = try reader.string()
+        row = try DeliveryCursor(from: &reader)
+        setAside = try reader.list(limit: DeliveryCursor.pendingEventsMax) {
+            reader throws(DecodeError) in
+            try SetAsideEvent(from: &reader)
+        }
+        isRepair = try reader.bool()
+    }
+
     package func apply(into rows: inout Projector, at position: FactPosition) throws {
-        rows.put(rows.keys.deliveryCursor(userID), row)
+        let (keys, start) = (rows.keys, row.setAside.lowerBound)
+        // One range deletion at the end of a resend is cheaper than one for each event.
+        if start > 0, row.resending.isEmpty,
+            try rows[keys.deliveryCursor(userID)]?.setAside.lowerBound != start
+        {
+            rows.deleteBlind(
+                from: keys.setAsideEvent(userID, 0),
+                to: keys.setAsideEvent(userID, start)
+            )
+        }
+        rows.put(keys.deliveryCursor(userID), row)
+        for (number, event) in zip(row.setAside.reversed(), setAside.reversed()) {
+            rows.putBlind(keys.setAsideEvent(userID, number), event)
+        }
+        if isRepair { rows.notify(.deliveryCursor(userID: userID)) }
     }
 }

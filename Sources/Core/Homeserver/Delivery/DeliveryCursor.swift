@@ -7,9 +7,11 @@ package import Projections
 ///
 /// A cursor contains only positions, never the content of events.
 package struct DeliveryCursor: Row {
-    package static let pendingEventsMax = 100
+    /// The maximum number of events in all pending transactions.
+    package static let pendingEventsMax = 256
+    package static let laggingRoomsMax = 512
 
-    /// The location of an event of the pending transaction.
+    /// The location of an event.
     package struct PendingEvent: Hashable, Sendable {
         package var roomID: RoomID
         package var position: StreamPosition
@@ -17,6 +19,16 @@ package struct DeliveryCursor: Row {
         package init(roomID: RoomID, position: StreamPosition) {
             self.roomID = roomID
             self.position = position
+        }
+
+        func encode(into writer: inout ByteWriter) {
+            writer.string(roomID)
+            writer.varint(position.raw)
+        }
+
+        init(from reader: inout ByteReader) throws(DecodeError) {
+            roomID = try reader.string()
+            position = StreamPosition(try reader.varint())
         }
     }
 
@@ -29,6 +41,45 @@ package struct DeliveryCursor: Row {
             self.since = since
             self.reason = reason
         }
+
+        func encode(into writer: inout ByteWriter) {
+            writer.varint(since)
+            writer.string(reason)
+        }
+
+        init(from reader: inout ByteReader) throws(DecodeError) {
+            since = try reader.wallTime()
+            reason = try reader.string()
+        }
+    }
+
+    /// A transaction that the integration has not acknowledged.
+    package struct PendingTransaction: Hashable, Sendable {
+        package var id: ByteString
+        package var events: [PendingEvent]
+        package var failure: Failure?
+
+        package init(id: ByteString, events: [PendingEvent], failure: Failure? = nil) {
+            self.id = id
+            self.events = events
+            self.failure = failure
+        }
+
+        func encode(into writer: inout ByteWriter) {
+            writer.string(id)
+            writer.varint(events.count)
+            for event in events { event.encode(into: &writer) }
+            writer.bool(failure != nil)
+            failure?.encode(into: &writer)
+        }
+
+        init(from reader: inout ByteReader) throws(DecodeError) {
+            id = try reader.string()
+            events = try reader.list(limit: pendingEventsMax) { reader throws(DecodeError) in
+                try PendingEvent(from: &reader)
+            }
+            if try reader.bool() { failure = try Failure(from: &reader) }
+        }
     }
 
     /// The number of times that the cursor has been stored.
@@ -38,32 +89,53 @@ package struct DeliveryCursor: Row {
     /// The first position that has not been examined in each partition. A partition without an
     /// entry is still at the integration's start position.
     package var positions: [DeliveryPosition] = []
-    /// The ID of the latest transaction.
-    package var transactionID: ByteString = ""
-    /// The events of that transaction, until the integration acknowledges it.
-    package var pending: [PendingEvent] = []
+    /// The first unexamined position of each room that has fallen behind its partition, because it
+    /// had to wait for a pending transaction.
+    package var laggingRooms: [PendingEvent] = []
+    /// The pending transactions, oldest first.
+    package var pending: [PendingTransaction] = []
+    /// The failed attempts since the integration last accepted any transaction.
     package var failure: Failure?
+    /// The numbers of the events that are set aside.
+    package var setAside: Range<UInt64> = 0..<0
+    /// The number before which the events of `setAside` must be sent again.
+    package var resendEnd: UInt64 = 0
     /// The latest time at which events were skipped because they had expired or were unreadable.
     package var missedAt: WallTime?
 
     package init() {}
+
+    /// The number of events in all pending transactions.
+    package var pendingEventCount: Int { pending.reduce(0) { $0 + $1.events.count } }
+
+    /// The part of `setAside` that waits to be sent again.
+    package var resending: Range<UInt64> {
+        setAside.lowerBound..<max(setAside.lowerBound, resendEnd)
+    }
+
+    /// Ends a failing transaction, and returns the rows that must be stored with the cursor.
+    package mutating func setAside(_ transaction: PendingTransaction) -> [SetAsideEvent] {
+        guard let cause = transaction.failure else { return [] }
+        pending.removeAll { $0.id == transaction.id }
+        if pending.allSatisfy({ $0.failure == nil }) { failure = nil }
+        setAside = setAside.lowerBound..<setAside.upperBound + UInt64(transaction.events.count)
+        return transaction.events.map { SetAsideEvent($0, timeline: timeline, failure: cause) }
+    }
 
     package func encode(into writer: inout ByteWriter) {
         writer.varint(revision)
         writer.varint(timeline)
         writer.varint(positions.count)
         for position in positions { position.encode(into: &writer) }
-        writer.string(transactionID)
+        writer.varint(laggingRooms.count)
+        for room in laggingRooms { room.encode(into: &writer) }
         writer.varint(pending.count)
-        for event in pending {
-            writer.string(event.roomID)
-            writer.varint(event.position.raw)
-        }
+        for transaction in pending { transaction.encode(into: &writer) }
         writer.bool(failure != nil)
-        if let failure {
-            writer.varint(failure.since)
-            writer.string(failure.reason)
-        }
+        failure?.encode(into: &writer)
+        writer.varint(setAside.lowerBound)
+        writer.varint(setAside.upperBound)
+        writer.varint(resendEnd)
         writer.bool(missedAt != nil)
         if let missedAt { writer.varint(missedAt) }
     }
@@ -74,13 +146,17 @@ package struct DeliveryCursor: Row {
         positions = try reader.list(limit: PartitionMap.countMax) { reader throws(DecodeError) in
             try DeliveryPosition(from: &reader)
         }
-        transactionID = try reader.string()
+        laggingRooms = try reader.list(limit: Self.laggingRoomsMax) { reader throws(DecodeError) in
+            try PendingEvent(from: &reader)
+        }
         pending = try reader.list(limit: Self.pendingEventsMax) { reader throws(DecodeError) in
-            PendingEvent(roomID: try reader.string(), position: StreamPosition(try reader.varint()))
+            try PendingTransaction(from: &reader)
         }
-        if try reader.bool() {
-            failure = Failure(since: try reader.wallTime(), reason: try reader.string())
-        }
+        if try reader.bool() { failure = try Failure(from: &reader) }
+        let (start, end) = (try reader.varint(), try reader.varint())
+        resendEnd = try reader.varint()
+        guard max(start, resendEnd) <= end else { throw .invalid("invalid set-aside range") }
+        setAside = start..<end
         if try reader.bool() { missedAt = try reader.wallTime() }
     }
 }

@@ -38,6 +38,8 @@ package enum Change: Sendable, Hashable {
     case delayedEvent(DelayedEventID, DelayTiming?)
     /// An integration was added, changed or removed, or all agents were stopped or resumed.
     case integrations
+    /// An administrator has changed the delivery cursor of a bot account.
+    case deliveryCursor(userID: UserID)
     case keyBlock
     case keysDestroyed([UInt64])
     /// An uploaded file was stored, removed or quarantined.

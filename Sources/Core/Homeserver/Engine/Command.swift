@@ -91,6 +91,7 @@ package struct Command: Hashable, Sendable {
         case setPusher(SetPusher)
         case recordPushProgress(RecordPushProgress)
         indirect case advanceDeliveryCursor(AdvanceDeliveryCursor)
+        case repairDelivery(RepairDelivery)
         // Delayed events
         indirect case scheduleDelayedEvent(ScheduleDelayedEvent)
         case restartDelayedEvent(RestartDelayedEvent)
@@ -218,6 +219,7 @@ extension Command.Action {
         case .setPusher(let command): command
         case .recordPushProgress(let command): command
         case .advanceDeliveryCursor(let command): command
+        case .repairDelivery(let command): command
         case .scheduleDelayedEvent(let command): command
         case .restartDelayedEvent(let command): command
         case .finishDelayedEvent(let command): command
@@ -342,6 +344,7 @@ extension Command.Action {
         case QuarantineMedia.kind: self = .quarantineMedia(try .read(version, from: &reader))
         case SetPusher.kind: self = .setPusher(try .read(version, from: &reader))
         case RecordPushProgress.kind: self = .recordPushProgress(try .read(version, from: &reader))
+        case RepairDelivery.kind: self = .repairDelivery(try .read(version, from: &reader))
         case AdvanceDeliveryCursor.kind:
             self = .advanceDeliveryCursor(try .read(version, from: &reader))
         case ScheduleDelayedEvent.kind:

@@ -11,14 +11,41 @@ import NodeRuntime
 import Platform
 import Primitives
 
-/// The commands for silences, and the backup check of the built-in alerts.
+/// The commands for silences, and the slow checks of the built-in alerts.
 extension AdminCommands {
     /// The time after which a first backup that is still in progress counts as stale.
     private static var firstBackupMillisecondsMax: UInt64 { 86_400_000 }
 
     /// Gives the alerts access to the parts of the node that have now started.
     package func attach(to alerts: AlertService) {
-        alerts.attach(gateway) { try checkBackups() }
+        alerts.attach(gateway) { check in
+            switch check {
+            case .backups: try checkBackups()
+            case .integrations: try checkIntegrations()
+            }
+        }
+    }
+
+    /// The evidence omits the cause, because a cause can name rooms and hosts.
+    private func checkIntegrations() throws -> AlertObservation {
+        var found = AlertObservation(of: [.integrationFailing])
+        for integration in try waiting({ [gateway] in try await gateway.describeIntegrations() }) {
+            let name = integration.name
+            if integration.health == "unknown" {
+                found.skip(.integrationFailing, name)
+            } else if integration.health == "failing" {
+                found.add(
+                    .integrationFailing,
+                    name,
+                    isCritical: false,
+                    "The integration \(name) is failing."
+                )
+            } else if let count = integration.setAside {
+                let evidence = "Events that \(name) has not accepted were set aside: \(count)."
+                found.add(.integrationFailing, name, isCritical: false, evidence)
+            }
+        }
+        return found
     }
 
     func silence(_ request: AlertSilenceRequest, as role: Role) throws -> AlertSilenceResponse {

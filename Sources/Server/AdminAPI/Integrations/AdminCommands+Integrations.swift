@@ -4,6 +4,7 @@ import AdminProtocol
 import GatewayCore
 import Homeserver
 import Integrations
+import Keyspace
 import MatrixModel
 import Primitives
 import Queries
@@ -15,18 +16,11 @@ import Queries
 extension AdminCommands {
     func listIntegrations() throws(AdminFailure) -> IntegrationListResponse {
         try waiting { [gateway] in
-            let all = try await gateway.latestIntegrations()
-            // Concurrent reads wait only once for a partition that is unavailable.
-            let described = await withTaskGroup(of: IntegrationResponse.self) { group in
-                for integration in all { group.addTask { await gateway.describe(integration) } }
-                var responses: [IntegrationResponse] = []
-                for await response in group { responses.append(response) }
-                return responses
-            }
+            let described = try await gateway.describeIntegrations()
             let grants = try? await gateway.allAgentGrants()
             return IntegrationListResponse(
                 agentsStopped: gateway.integrations.areAgentsStopped,
-                integrations: described.sorted { $0.name < $1.name },
+                integrations: described,
                 grants: grants?.map { Self.summary(ofGrant: $0) }
             )
         }
@@ -48,6 +42,21 @@ extension AdminCommands {
             let state =
                 isPaused ? "paused" : try await gateway.latestIntegration(named: request.name).state
             return IntegrationStateResponse(name: request.name, state: state)
+        }
+    }
+
+    func repairDelivery(
+        _ request: NameRequest,
+        _ step: RepairDelivery.Step
+    ) throws(AdminFailure) -> IntegrationResponse {
+        try waiting { [gateway] in
+            let integration = try await gateway.latestIntegration(named: request.name)
+            let repair = RepairDelivery(userID: integration.row.account, step: step)
+            _ = try await gateway.perform(
+                .repairDelivery(repair),
+                in: gateway.node.map.partition(of: repair.userID)
+            )
+            return await gateway.describe(integration)
         }
     }
 

@@ -29,7 +29,31 @@ extension Integration {
     }
 }
 
+extension DeliveryStatus.FailedEvent {
+    fileprivate var response: FailedEventResponse {
+        FailedEventResponse(
+            room: roomID.raw,
+            event: eventID.raw,
+            sender: sender.raw,
+            failedAt: Int64(failure.since.milliseconds),
+            failure: failure.reason
+        )
+    }
+}
+
 extension Gateway {
+    /// Describes all integrations, in the order of their names.
+    func describeIntegrations() async throws -> [IntegrationResponse] {
+        let all = try await latestIntegrations()
+        // Concurrent reads wait only once for a partition that is unavailable.
+        return await withTaskGroup(of: IntegrationResponse.self) { group in
+            for integration in all { group.addTask { await self.describe(integration) } }
+            var responses: [IntegrationResponse] = []
+            for await response in group { responses.append(response) }
+            return responses.sorted { $0.name < $1.name }
+        }
+    }
+
     /// Describes an integration. If a read fails, the health is `unknown`, so that one integration
     /// cannot hide the others from a list.
     func describe(_ integration: Integration) async -> IntegrationResponse {
@@ -50,6 +74,13 @@ extension Gateway {
                 response.failingSince = status.failingSince.map { Int64($0.milliseconds) }
                 response.failure = status.failure
                 response.missedAt = status.missedAt.map { Int64($0.milliseconds) }
+                if !status.failingEvents.isEmpty {
+                    response.failingEvents = status.failingEvents.map(\.response)
+                }
+                if status.setAsideCount > 0 {
+                    response.setAside = Int64(status.setAsideCount)
+                    response.setAsideEvents = status.setAsideEvents.map(\.response)
+                }
             }
             if let problem = try await problem(ofBot: row.account, in: scope?.rooms ?? []) {
                 response.failure = problem

@@ -19,6 +19,7 @@ extension ConsoleAction {
         suspendUser, unsuspendUser, deactivateUser,
         closeReport, quarantineFile, releaseFile, placeHold, liftHold,
         pauseIntegration, resumeIntegration, removeIntegration, stopAgents, resumeAgents,
+        skipEvents, resendEvents, discardEvents,
         revokeAgent,
         dismissDetection, addIPRule, removeIPRule, clearIPRules, confirmIPRules, approveRequest,
         cancelRequest, rotateKey, createToken, revokeToken,

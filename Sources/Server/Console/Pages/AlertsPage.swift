@@ -173,6 +173,12 @@ extension ConsoleContext {
         case .backupMissing, .backupStale, .drillFailed:
             guard can(\.backupStatus) else { return "" }
             return linkButton(t("View backups", "Backups anzeigen", "查看备份"), url("backups"))
+        case .integrationFailing:
+            guard can(\.integrationList) else { return "" }
+            return linkButton(
+                t("View integrations", "Integrationen ansehen", "查看集成"),
+                url("integrations")
+            )
         case .certificateExpiring, .auditDivergence, .test:
             return ""
         }
@@ -198,6 +204,7 @@ extension ConsoleContext {
             case .clockSkew: t("Clock out of sync", "Uhr weicht ab", "时钟不同步")
             case .auditDivergence: t("Audit logs differ", "Audit-Logs weichen ab", "审计日志不一致")
             case .upgradeUnfinished: t("Upgrade unfinished", "Upgrade nicht abgeschlossen", "升级未完成")
+            case .integrationFailing: t("Integration failing", "Integration gestört", "集成故障")
             case .detection: t("Suspicious activity", "Verdächtige Aktivität", "可疑活动")
             case .test: t("Test alert", "Testalarm", "测试告警")
             case nil: kind

@@ -70,6 +70,75 @@ extension ConsoleAction {
         )
     }
 
+    static let skipEvents = ConsoleAction(
+        "integrations/skip",
+        Text("Skip failing events", "Fehlgeschlagene Ereignisse überspringen", "跳过失败的事件"),
+        command: \.integrationSkip
+    ) { c in
+        let name = try c.required("name")
+        return ActionForm(
+            summary: c.t(
+                "The events whose delivery to “\(name)” is failing will be set aside. You can send them again later.",
+                "Die Ereignisse, deren Zustellung an „\(name)“ fehlschlägt, werden zurückgestellt. Sie können sie später erneut senden.",
+                "无法投递到“\(name)”的事件将被搁置，之后可以重新发送。"
+            )
+        )
+    } perform: { c in
+        try c.run(\.integrationSkip, NameRequest(name: c.required("name")))
+        return .done(
+            c.t(
+                "The events have been set aside.",
+                "Die Ereignisse wurden zurückgestellt.",
+                "事件已搁置。"
+            )
+        )
+    }
+
+    static let resendEvents = ConsoleAction(
+        "integrations/resend",
+        Text("Resend events", "Ereignisse erneut senden", "重新发送事件"),
+        command: \.integrationResend
+    ) { c in
+        let name = try c.required("name")
+        return ActionForm(
+            summary: c.t(
+                "All events that were set aside will be sent to “\(name)” again.",
+                "Alle zurückgestellten Ereignisse werden erneut an „\(name)“ gesendet.",
+                "所有已搁置的事件将重新发送到“\(name)”。"
+            )
+        )
+    } perform: { c in
+        try c.run(\.integrationResend, NameRequest(name: c.required("name")))
+        return .done(
+            c.t(
+                "The events will be sent again.",
+                "Die Ereignisse werden erneut gesendet.",
+                "事件将重新发送。"
+            )
+        )
+    }
+
+    static let discardEvents = ConsoleAction(
+        "integrations/discard",
+        Text("Discard events", "Ereignisse verwerfen", "丢弃事件"),
+        command: \.integrationDiscard,
+        isDestructive: true
+    ) { c in
+        let name = try c.required("name")
+        return ActionForm(
+            summary: c.t(
+                "“\(name)” will never receive the events that were set aside. They stay in their rooms.",
+                "„\(name)“ wird die zurückgestellten Ereignisse nie erhalten. Sie bleiben in ihren Räumen.",
+                "“\(name)”将不会收到已搁置的事件。这些事件仍保留在房间中。"
+            )
+        )
+    } perform: { c in
+        try c.run(\.integrationDiscard, NameRequest(name: c.required("name")))
+        return .done(
+            c.t("The events have been discarded.", "Die Ereignisse wurden verworfen.", "事件已丢弃。")
+        )
+    }
+
     static let stopAgents = ConsoleAction(
         "integrations/stop-agents",
         Text("Stop all agents", "Alle Agenten stoppen", "停止所有智能体"),

@@ -115,7 +115,45 @@ extension ConsoleContext {
             actions: [toggle, remove],
             facts(rows)
         )
-        return "<div class=\"long\">\(content)</div>"
+        var cards = [content]
+        if let events = integration.failingEvents {
+            let title = t("Failing events", "Fehlgeschlagene Ereignisse", "失败的事件")
+            cards.append(
+                card(
+                    title,
+                    integration.name,
+                    actions: [button(.skipEvents, name)],
+                    table(of: events)
+                )
+            )
+        }
+        if let count = integration.setAside, let events = integration.setAsideEvents {
+            let title = t("Events set aside", "Zurückgestellte Ereignisse", "已搁置的事件")
+            let actions = [button(.resendEvents, name), button(.discardEvents, name)]
+            cards.append(
+                card(
+                    "\(title) (\(number(count)))",
+                    integration.name,
+                    actions: actions,
+                    table(of: events)
+                )
+            )
+        }
+        return "<div class=\"long\">\(HTML(joining: cards))</div>"
+    }
+
+    private func table(of events: [FailedEventResponse]) -> HTML {
+        let headings = [
+            t("Event and room", "Ereignis und Raum", "事件和房间"), userLabel, t("Time", "Zeit", "时间"),
+            t("Cause", "Ursache", "原因"),
+        ]
+        let rows = events.map { event -> [HTML] in
+            [
+                titled("<code>\(event.event)</code><br><code>\(event.room)</code>"),
+                titled(userLink(event.sender)), "\(time(event.failedAt))", message(event.failure),
+            ]
+        }
+        return table(headings, rows)
     }
 
     /// Returns the table of the agents that users have connected, or nothing if there are none.

@@ -9,7 +9,7 @@ package import Queries
 ///
 /// - SeeAlso: <https://spec.matrix.org/v1.15/application-service-api/#pushing-events>
 package struct AppServiceSubscriber: Subscriber {
-    package let eventsPerTransaction = DeliveryCursor.pendingEventsMax
+    package let order = DeliveryOrder.sequential(eventsPerTransaction: 100)
     /// A bridge that is down for a long time must receive its backlog when it returns.
     package let pausesAfterMilliseconds: UInt64? = nil
 
@@ -22,9 +22,12 @@ package struct AppServiceSubscriber: Subscriber {
 
     package func wants(_ event: DeliveredEvent, for integration: Integration) -> Bool { true }
 
-    package func deliver(_ transaction: Transaction, for integration: Integration) async throws {
+    package func deliver(
+        _ transaction: Transaction,
+        for integration: Integration
+    ) async throws -> Bool {
         guard let service = integration.appService else {
-            throw DeliveryFailure(reason: "the stored registration is invalid")
+            throw DeliveryFailure(.unavailable, reason: "the stored registration is invalid")
         }
         var writer = JSONWriter()
         func write(_ key: StaticString, _ events: [[UInt8]]) {
@@ -48,13 +51,15 @@ package struct AppServiceSubscriber: Subscriber {
                 timeoutMilliseconds: Self.timeoutMilliseconds
             )
         } catch {
-            throw DeliveryFailure(reason: error.description)
+            throw DeliveryFailure(.undelivered, reason: error.description)
         }
         guard response.status / 100 == 2 else {
             throw DeliveryFailure(
-                reason: "the service responded with HTTP status \(response.status)"
+                status: response.status,
+                retryAfter: response.header("retry-after")
             )
         }
+        return true
     }
 }
 

@@ -9,8 +9,9 @@ import Observability
 import Platform
 import Primitives
 import Queries
+import Synchronization
 
-/// The delivery loop of one integration, with one transaction in flight.
+/// The delivery loop of one integration, which performs the I/O for its `DeliveryQueue`.
 ///
 /// Each transaction is committed to the cursor before it is sent, and the next commit acknowledges
 /// it. After an error other than a failed delivery, the loop starts again from the stored cursor.
@@ -40,18 +41,17 @@ struct DeliveryWorker {
         func wait() async { for await _ in channel.stream { return } }
     }
 
-    private static let firstPauseMilliseconds: UInt64 = 250
-    private static let pauseMillisecondsMax: UInt64 = 60_000
-    private static let retryAfterSecondsMax = 3_600
-    private static let reasonBytesMax = 256
-    /// The number of retries, in about 30 seconds, after which an unreadable event is skipped.
-    private static let readRetriesMax = 7
+    /// The outcomes of the attempts that have ended.
+    private final class Inbox: Sendable {
+        let outcomes = Mutex<[DeliveryAttempt.Outcome]>([])
+    }
+
     /// The number of attempts, in about 30 seconds, that a resumed integration has before it can be
     /// paused again.
     private static let attemptsBeforePause = 8
     /// The delay after which the cursor is stored if only ignored events have moved it.
     private static let checkpointMilliseconds: UInt64 = 10_000
-    /// The minimum interval between two reports of a gap, or of a new reason for the same outage.
+    /// The minimum interval between two reports of a gap.
     private static let reportMilliseconds: UInt64 = 600_000
 
     private var integration: Integration
@@ -59,13 +59,18 @@ struct DeliveryWorker {
     private let signals: Signals
     private let context: Context
     private var progress: DeliveryProgress
+    private var queue: DeliveryQueue
     /// The time at which the scan's position must be stored, or nil if it has not moved.
     private var checkpointAt: MonotonicTime?
-    private var reasonStoredAt = MonotonicTime.now
+    private var readRetries = 0
+    private let inbox = Inbox()
 
     private var gateway: Gateway { context.accounts.gateway }
     private var bot: UserID { integration.row.account }
     private var name: LogValue { LogValue(integration.row.name) }
+    private var attempt: DeliveryAttempt {
+        DeliveryAttempt(integration: integration, subscriber: subscriber, context: context)
+    }
 
     /// Delivers events until the task is cancelled.
     static func run(
@@ -89,9 +94,13 @@ struct DeliveryWorker {
                         subscriber: subscriber,
                         signals: signals,
                         context: context,
-                        progress: progress
+                        progress: progress,
+                        queue: DeliveryQueue(progress.cursor, subscriber.order)
                     )
-                    try await worker.deliverAll()
+                    try await withThrowingDiscardingTaskGroup { group in
+                        defer { group.cancelAll() }
+                        while try await worker.step(&group) {}
+                    }
                 }
             } catch {
                 // A few errors are normal while partitions elect their leaders.
@@ -104,143 +113,138 @@ struct DeliveryWorker {
                 }
             }
             // The pause stays short, because the cause is in the cluster and not in the receiver.
-            try? await Task.sleep(for: .milliseconds(pause(after: min(restarts / 4, 3))))
+            try? await Task.sleep(
+                for: .milliseconds(DeliveryQueue.pause(after: min(restarts / 4, 3)))
+            )
             restarts += 1
         }
     }
 
-    private static func pause(after failures: Int) -> UInt64 {
-        min(firstPauseMilliseconds << min(failures, 16), pauseMillisecondsMax)
+    /// Stores results and new transactions, starts the attempts that are due, and waits for more.
+    ///
+    /// - Returns: False if the scan or the integration's state must be loaded again.
+    private mutating func step(
+        _ group: inout ThrowingDiscardingTaskGroup<any Error>
+    ) async throws -> Bool {
+        guard try await handleOutcomes() else { return false }
+        if let local = gateway.integrations.all.first(where: { $0.id == integration.id }) {
+            integration = local
+        }
+        // One instant for the whole step keeps a slow commit from changing the queue's decisions.
+        let now = MonotonicTime.now
+        let isValid = progress.scan.update(from: signals.watch)
+        let newID = isValid ? try await readTransaction(at: now) : nil
+        if queue.cursor != progress.cursor || checkpointAt ?? .distantFuture <= now {
+            try await commit()
+        }
+        guard isValid else { return false }
+        while let pending = queue.start(at: now) {
+            guard try await confirmIntegration() else { return false }
+            // A retry has no ephemeral events, because they could be the cause of a refusal.
+            let isNew = pending.id == newID
+            let ephemeral =
+                isNew ? try progress.scan.takeEphemeralEvents(in: gateway.reading.localView()) : []
+            group.addTask { [attempt, inbox, signals] in
+                let outcome = await attempt.run(pending, ephemeral: ephemeral, isCurrent: isNew)
+                inbox.outcomes.withLock { $0.append(outcome) }
+                signals.wake()
+            }
+        }
+        if queue.isIdle, try await !deliverEphemeralEvents() { return false }
+        await waitForWork(since: now)
+        return true
     }
 
-    /// Returns when the scan or the integration's state must be loaded again.
-    private mutating func deliverAll() async throws {
-        // The transaction of an earlier leader can name events that this node has not applied yet.
-        var isCurrent = false
-        while true {
-            if !progress.cursor.pending.isEmpty {
-                guard try await deliverPending(isCurrent: isCurrent) else { return }
-            }
-            guard try await beginNextTransaction() else { return }
-            isCurrent = true
+    private func waitForWork(since now: MonotonicTime) async {
+        if progress.scan.hasWork && queue.demand(at: now).limit > 0
+            || progress.scan.hasEphemeralWork && queue.isIdle
+        {
+            return await Task.yield()
         }
+        // A timer detects the timeout of a typing notification.
+        let typing = progress.scan.awaitsTypingTimeout ? now.adding(milliseconds: 1_000) : nil
+        let time = [typing, checkpointAt, queue.nextRetry(after: now)].compactMap { $0 }.min()
+        let cancelTimer = time.map {
+            gateway.timers.schedule(at: $0) { [signals] in signals.wake() }
+        }
+        await signals.wait()
+        cancelTimer?()
     }
 
     // MARK: Reading
 
-    /// Acknowledges the pending transaction, waits for events and commits the next transaction.
+    /// Adds a transaction to the queue if it needs one.
     ///
-    /// - Returns: False if the scan is no longer valid.
-    private mutating func beginNextTransaction() async throws -> Bool {
-        let limit = min(subscriber.eventsPerTransaction, DeliveryCursor.pendingEventsMax)
-        var retries = 0
-        while true {
-            try Task.checkCancellation()
-            guard progress.scan.update(from: signals.watch) else { return false }
-            if let local = gateway.integrations.all.first(where: { $0.id == integration.id }) {
-                integration = local
-            }
-            let batch = try progress.scan.step(
-                in: gateway.reading.localView(),
-                limit: limit,
-                skipsUnreadable: retries >= Self.readRetriesMax
-            ) { [subscriber, integration] in subscriber.wants($0, for: integration) }
-            var cursor = progress.cursor
-            (cursor.pending, cursor.failure) = (batch.events.map(\.location), nil)
-            if batch.hasGap { try await reportGap(in: &cursor) }
-            if !cursor.pending.isEmpty {
-                let history = String(progress.historyID, radix: 16)
-                cursor.transactionID = "\(history)-\(cursor.revision + 1)"
-            }
-            if cursor != progress.cursor || checkpointAt ?? .distantFuture <= .now {
-                try await commit(cursor)
-            } else if batch.examinedCount > 0, checkpointAt == nil {
-                let time = MonotonicTime.now.adding(milliseconds: Self.checkpointMilliseconds)
-                checkpointAt = time
-                gateway.timers.schedule(at: time) { [signals] in signals.wake() }
-            }
-            if !cursor.pending.isEmpty { return true }
-            if batch.examinedCount > 0 { retries = 0 }
-            if batch.isBlocked {
-                try await awaitKeys(&retries)
-                continue
-            }
-            guard try await deliverEphemeralEvents() else { return false }
-            if progress.scan.hasWork || progress.scan.hasEphemeralWork {
-                await Task.yield()
-            } else {
-                // A timer detects the timeout of a typing notification.
-                let cancelTimer =
-                    progress.scan.awaitsTypingTimeout
-                    ? gateway.timers.schedule(afterMilliseconds: 1_000) { [signals] in
-                        signals.wake()
-                    }
-                    : nil
-                await signals.wait()
-                cancelTimer?()
+    /// - Returns: The transaction's ID, if its events were read from the timelines just now.
+    private mutating func readTransaction(at now: MonotonicTime) async throws -> ByteString? {
+        let (limit, postponed) = queue.demand(at: now)
+        guard limit > 0 else { return nil }
+        let id: ByteString = "\(String(progress.historyID, radix: 16))-\(queue.cursor.revision + 1)"
+        progress.scan.postpone(postponed)
+        if let number = queue.cursor.resending.first {
+            let event = try gateway.reading.localView().setAsideEvent(number, of: bot)?.location
+            if event.map({ postponed.contains($0.roomID) }) != true {
+                queue.cursor.setAside.removeFirst()
+                if let event { queue.append(.init(id: id, events: [event]), from: nil) }
+                signals.wake()
+                return nil
             }
         }
-    }
-
-    /// Renders the pending transaction again, so that redactions and erasures apply.
-    ///
-    /// - Parameter isCurrent: Whether this node has just read the events, and needs no read barrier.
-    private mutating func renderPending(isCurrent: Bool) async throws -> [DeliveredEvent] {
-        let pending = progress.cursor.pending
-        var retries = 0
-        while true {
-            let view =
-                isCurrent && retries == 0
-                ? gateway.reading.localView()
-                : try await gateway.reading.latest(pending.map(\.roomID))
-            let skips = retries >= Self.readRetriesMax
-            let batch = try view.render(pending, for: bot, skipsUnreadable: skips)
-            if batch.isBlocked {
-                try await awaitKeys(&retries)
-                continue
-            }
-            var cursor = progress.cursor
-            if batch.hasGap { try await reportGap(in: &cursor) }
-            if cursor != progress.cursor { try await commit(cursor) }
-            return batch.events
+        let batch = try progress.scan.step(
+            in: gateway.reading.localView(),
+            limit: limit,
+            skipsUnreadable: readRetries >= DeliveryAttempt.readRetriesMax
+        ) { [subscriber, integration] in subscriber.wants($0, for: integration) }
+        if batch.hasGap { try await reportGap() }
+        if batch.examinedCount > 0 {
+            readRetries = 0
+            checkpointAt = checkpointAt ?? now.adding(milliseconds: Self.checkpointMilliseconds)
+        } else if batch.isBlocked {
+            try await attempt.awaitKeys(after: readRetries)
+            readRetries += 1
         }
-    }
-
-    /// Waits before an unreadable event is read again. The usual cause is a key that has not
-    /// reached this node yet. Retries therefore count only while the node is up to date.
-    private func awaitKeys(_ retries: inout Int) async throws {
-        if retries > 0 { try await Task.sleep(for: .milliseconds(Self.pause(after: retries))) }
-        try await gateway.reading.awaitKeys()
-        retries += 1
+        guard let first = batch.events.first else { return nil }
+        queue.append(.init(id: id, events: batch.events.map(\.location)), from: first.sender)
+        return id
     }
 
     // MARK: Delivering
 
-    /// Repeats the pending transaction until it is acknowledged.
-    ///
-    /// - Returns: False if the integration is no longer active.
-    private mutating func deliverPending(isCurrent: Bool) async throws -> Bool {
-        var failures = 0
-        while true {
-            guard let confirmed = try await gateway.confirmedIntegration(integration.id),
-                confirmed.isActive
-            else { return false }
-            integration = confirmed
-            let events = try await renderPending(isCurrent: isCurrent && failures == 0)
-            if events.isEmpty { return true }
-            let transaction = Transaction(
-                id: progress.cursor.transactionID.raw,
-                events: events,
-                ephemeral: try progress.scan.takeEphemeralEvents(in: gateway.reading.localView())
-            )
-            guard let failure = try await attempt(transaction) else { return true }
-            try await record(failure)
-            failures += 1
-            if failures >= Self.attemptsBeforePause, try await pauseIfDue() { return false }
-            let requested = min(max(failure.retryAfterSeconds ?? 0, 0), Self.retryAfterSecondsMax)
-            let pause = max(Self.pause(after: failures - 1), UInt64(requested) * 1_000)
-            try await Task.sleep(for: .milliseconds(pause))
+    /// Loads the current settings, and returns whether the integration is still active.
+    private mutating func confirmIntegration() async throws -> Bool {
+        guard let confirmed = try await gateway.confirmedIntegration(integration.id) else {
+            return false
         }
+        integration = confirmed
+        return confirmed.isActive
+    }
+
+    /// Passes the results of attempts to the queue. Returns false if that pauses the integration.
+    private mutating func handleOutcomes() async throws -> Bool {
+        let outcomes = inbox.outcomes.withLock { exchange(&$0, with: []) }
+        try Task.checkCancellation()
+        for outcome in outcomes {
+            if outcome.hasGap { try await reportGap() }
+            let known = queue.cursor.failure
+            queue.finish(outcome.id, outcome.result, at: .now, time: gateway.time)
+            if case .accepted = outcome.result, known != nil {
+                context.logger.log(.notice, "delivery to an integration recovered", [.name: name])
+            }
+            guard case .failed(let failure) = outcome.result else { continue }
+            if let current = queue.cursor.failure, current != known {
+                context.logger.log(
+                    .warning,
+                    "delivery to an integration failed",
+                    [.name: name, .reason: LogValue(current.reason)]
+                )
+            }
+            // An error for a single event does not show that the receiver is broken.
+            guard failure.kind != .error || queue.cursor.pending.count > 1,
+                queue.consecutiveFailures >= Self.attemptsBeforePause
+            else { continue }
+            if try await pauseIfDue() { return false }
+        }
+        return true
     }
 
     /// Sends typing notifications and receipts in a transaction that is not stored or repeated.
@@ -249,63 +253,20 @@ struct DeliveryWorker {
     private mutating func deliverEphemeralEvents() async throws -> Bool {
         let ephemeral = try progress.scan.takeEphemeralEvents(in: gateway.reading.localView())
         guard !ephemeral.isEmpty else { return true }
-        guard try await gateway.confirmedIntegration(integration.id)?.isActive == true else {
-            return false
-        }
+        guard try await confirmIntegration() else { return false }
         let id = "ephemeral-" + hexadecimal(gateway.node.random(12))
-        if try await attempt(Transaction(id: id, events: [], ephemeral: ephemeral)) != nil {
-            try await Task.sleep(for: .milliseconds(Self.firstPauseMilliseconds))
+        if case .failed = await attempt.send(Transaction(id: id, events: [], ephemeral: ephemeral))
+        {
+            try await Task.sleep(for: .milliseconds(DeliveryQueue.pause(after: 0)))
         }
         return true
     }
 
-    /// Delivers a transaction once. Returns nil if it was acknowledged.
-    private func attempt(_ transaction: Transaction) async throws -> DeliveryFailure? {
-        try Task.checkCancellation()
-        context.attempts.add()
-        do {
-            // This node leads the bot's partition, so the read needs no barrier.
-            _ = try gateway.reading.localView().enabledBot(integration.row.account)
-            try await subscriber.deliver(transaction, for: integration)
-        } catch {
-            try Task.checkCancellation()
-            context.failures.add()
-            return error as? DeliveryFailure
-                ?? DeliveryFailure(reason: gateway.matrixError(of: error, "delivery").message)
-        }
-        if progress.cursor.failure != nil {
-            context.logger.log(.notice, "delivery to an integration recovered", [.name: name])
-        }
-        return nil
-    }
-
     // MARK: Health
-
-    /// Stores the start of an outage. Further attempts write nothing unless the reason changes.
-    private mutating func record(_ failure: DeliveryFailure) async throws {
-        let reason = String(
-            decoding: failure.reason.utf8.prefix(Self.reasonBytesMax),
-            as: UTF8.self
-        )
-        var cursor = progress.cursor
-        if let known = cursor.failure {
-            guard known.reason != reason,
-                MonotonicTime.now.milliseconds(since: reasonStoredAt) >= Self.reportMilliseconds
-            else { return }
-        }
-        cursor.failure = .init(since: cursor.failure?.since ?? gateway.time, reason: reason)
-        try await commit(cursor)
-        reasonStoredAt = .now
-        context.logger.log(
-            .warning,
-            "delivery to an integration failed; retrying",
-            [.name: name, .reason: LogValue(reason)]
-        )
-    }
 
     /// Pauses an integration that has failed for too long, and returns whether it did.
     private func pauseIfDue() async throws -> Bool {
-        guard let limit = subscriber.pausesAfterMilliseconds, let failure = progress.cursor.failure,
+        guard let limit = subscriber.pausesAfterMilliseconds, let failure = queue.cursor.failure,
             gateway.time.milliseconds(since: failure.since) >= limit
         else { return false }
         let event = auditEvent("integration.pause", reason: "continuous failure")
@@ -324,13 +285,14 @@ struct DeliveryWorker {
     }
 
     /// Reports skipped events before the cursor moves past them, so that no gap goes unreported.
-    private func reportGap(in cursor: inout DeliveryCursor) async throws {
+    private mutating func reportGap() async throws {
         let now = gateway.time
-        guard now.milliseconds(since: cursor.missedAt ?? .zero) >= Self.reportMilliseconds else {
+        guard now.milliseconds(since: queue.cursor.missedAt ?? .zero) >= Self.reportMilliseconds
+        else {
             return
         }
         try await gateway.record(auditEvent("integration.miss", reason: "expired or unreadable"))
-        cursor.missedAt = now
+        queue.cursor.missedAt = now
         context.gaps.add()
         context.logger.log(
             .warning,
@@ -350,15 +312,25 @@ struct DeliveryWorker {
     /// Stores the next revision of the cursor, with the scan's positions.
     ///
     /// - Throws: `MatrixError.changedMeanwhile` if another node has stored that revision.
-    private mutating func commit(_ changed: DeliveryCursor) async throws {
+    private mutating func commit() async throws {
         try Task.checkCancellation()
-        var cursor = changed
+        var cursor = queue.cursor
         cursor.revision += 1
         cursor.positions = progress.scan.positions
+        cursor.laggingRooms = progress.scan.laggingRooms
         _ = try await gateway.perform(
-            .advanceDeliveryCursor(AdvanceDeliveryCursor(userID: bot, cursor: cursor)),
+            .advanceDeliveryCursor(
+                AdvanceDeliveryCursor(userID: bot, cursor: cursor, setAside: queue.newlySetAside)
+            ),
             in: gateway.node.map.partition(of: bot)
         )
-        (progress.cursor, checkpointAt) = (cursor, nil)
+        (progress.cursor, queue.cursor, checkpointAt) = (cursor, cursor, nil)
+        for event in exchange(&queue.newlySetAside, with: []) {
+            context.logger.log(
+                .warning,
+                "event set aside after an integration refused it",
+                [.name: name, .reason: LogValue(event.failure.reason)]
+            )
+        }
     }
 }

@@ -19,6 +19,8 @@ package struct DeliveredEvent: Sendable {
     package let json: [UInt8]
     /// Whether the content was removed by a redaction or an erasure.
     package let isRedacted: Bool
+    /// The target of a redaction.
+    package let redacts: EventID?
 
     package var location: DeliveryCursor.PendingEvent { .init(roomID: roomID, position: position) }
 }
@@ -83,9 +85,10 @@ extension RoomRows {
             sender: event.sender,
             stateKey: event.stateKey,
             timestamp: event.timestamp,
-            content: try JSONValue(parsing: Array(event.content)),
+            content: try JSONValue(parsing: Array(event.content), limits: .stored),
             json: writer.finish(),
-            isRedacted: event.redactedBy != nil || event.isErased
+            isRedacted: event.redactedBy != nil || event.isErased,
+            redacts: event.redacts
         )
     }
 }

@@ -1,6 +1,6 @@
 package import Homeserver
 import Keyspace
-import MatrixModel
+package import MatrixModel
 import Primitives
 import Projections
 
@@ -37,10 +37,13 @@ package struct DeliveryBatch: Sendable {
 /// An iterator over the events that an integration may receive.
 ///
 /// No table lists the events of a partition in order, so the scan merges the timelines of the
-/// rooms with a min-heap. One position per partition then describes its progress.
+/// rooms with a min-heap. One position per partition then describes its progress, except for
+/// the rooms that were postponed and have not caught up.
 package struct DeliveryScan: Sendable {
     /// The maximum number of heap operations in one step. An event takes two.
     private static let stepWork = 512
+    /// The size of the examined events after which a step ends.
+    package static let stepBytes = 256 << 10
 
     /// A lower bound on the position of a room's next event.
     private struct RoomBound: Comparable {
@@ -67,6 +70,11 @@ package struct DeliveryScan: Sendable {
     private var ends: [PartitionID: StreamPosition]
     private let map: PartitionMap
     private var turns = 0
+    /// The first unexamined position of each room that may be behind its partition's position.
+    private var lagging: [RoomID: StreamPosition] = [:]
+    private var postponed: Set<RoomID> = []
+    /// The postponed rooms that have left their heap. They still count as queued.
+    private var parked: Set<RoomID> = []
     /// The filter of an application service. Other integrations receive the rooms of their bot.
     private var filter: NamespaceFilter?
     private var ephemeral = EphemeralQueue()
@@ -88,7 +96,23 @@ package struct DeliveryScan: Sendable {
         for stored in cursor.positions {
             queues[stored.partition] = PartitionQueue(position: stored.position)
         }
-        for room in rooms { enqueue(room, at: .zero) }
+        for room in cursor.laggingRooms { lagging[room.roomID] = room.position }
+        for room in Set(rooms).union(lagging.keys) { enqueue(room, at: .zero) }
+    }
+
+    /// The lagging rooms to store in the cursor.
+    package var laggingRooms: [DeliveryCursor.PendingEvent] {
+        lagging.sorted { $0.key < $1.key }.map { .init(roomID: $0.key, position: $0.value) }
+    }
+
+    /// Leaves the events of these rooms for later steps, and resumes all other rooms.
+    package mutating func postpone(_ rooms: Set<RoomID>) {
+        postponed = rooms
+        for room in parked.subtracting(rooms) {
+            parked.remove(room)
+            queues[map.partition(of: room)]?.queued.remove(room)
+            enqueue(room, at: .zero)
+        }
     }
 
     /// The positions to store in the cursor.
@@ -138,7 +162,8 @@ package struct DeliveryScan: Sendable {
             queues.removeValue(forKey: partition)
             ?? PartitionQueue(position: starts[partition] ?? .zero)
         if queue.queued.insert(room).inserted {
-            queue.heap.insert(RoomBound(position: max(position, queue.position), roomID: room))
+            let start = lagging[room] ?? max(position, queue.position)
+            queue.heap.insert(RoomBound(position: start, roomID: room))
         }
         queues[partition] = queue
     }
@@ -155,9 +180,10 @@ package struct DeliveryScan: Sendable {
         wants: (DeliveredEvent) -> Bool
     ) throws -> DeliveryBatch {
         var batch = DeliveryBatch()
+        var bytesLeft = Self.stepBytes
         rejectedCount = 0
         let hasExpired = try advance(in: view, work: Self.stepWork) { [bot] rows, position in
-            guard batch.events.count < limit else { return false }
+            guard batch.events.count < limit, bytesLeft > 0 else { return false }
             let event = batch.read(
                 position,
                 in: rows,
@@ -167,6 +193,7 @@ package struct DeliveryScan: Sendable {
             )
             guard !batch.isBlocked else { return false }
             batch.examinedCount += 1
+            bytesLeft -= event?.json.count ?? 0
             if let event, wants(event) { batch.events.append(event) }
             return true
         }
@@ -196,6 +223,10 @@ package struct DeliveryScan: Sendable {
                 let rows = try view.rows(of: bound.roomID)
                 var next = try rows.flatMap { try find(bound.position, in: $0, view, &hasExpired) }
                 if let rows, next == bound.position {
+                    if park(bound) {
+                        _ = queue.heap.popFirst()
+                        continue
+                    }
                     if try filter?.selects(bound.position, in: rows, view) == false {
                         rejectedCount += 1
                     } else {
@@ -203,9 +234,14 @@ package struct DeliveryScan: Sendable {
                     }
                     if isStopped { break }
                     next = bound.position.next
-                    queue.position = bound.position.next
+                    queue.position = max(queue.position, bound.position.next)
                     turns += 1
                     queue.turn = turns
+                }
+                if lagging[bound.roomID] != nil {
+                    // This node may not have applied all entries that an earlier leader has passed.
+                    let start = next ?? max(bound.position, .after(view.applied(partition)))
+                    lagging[bound.roomID] = start < queue.position ? start : nil
                 }
                 if let next {
                     queue.heap.replaceFirst(with: RoomBound(position: next, roomID: bound.roomID))
@@ -217,6 +253,16 @@ package struct DeliveryScan: Sendable {
             queue.position = max(queue.position, min(end, queue.heap.first?.position ?? end))
         }
         return hasExpired
+    }
+
+    /// Records the position of a postponed room, and returns whether the scan may pass the room.
+    private mutating func park(_ bound: RoomBound) -> Bool {
+        guard postponed.contains(bound.roomID),
+            lagging[bound.roomID] != nil || lagging.count < DeliveryCursor.laggingRoomsMax
+        else { return false }
+        lagging[bound.roomID] = bound.position
+        parked.insert(bound.roomID)
+        return true
     }
 
     /// Returns the position of a room's first candidate event at or after `start`.

@@ -13,7 +13,7 @@ package final class DeliveryWatch: Sendable {
         var rooms: [RoomID: StreamPosition] = [:]
         /// The position in each partition before which all events have been reported.
         var ends: [PartitionID: StreamPosition] = [:]
-        /// Whether the feed has skipped changes, so that the scan must start again.
+        /// Whether the scan must start again, after skipped changes or a repair of the cursor.
         var isIncomplete = false
         var typingRooms: Set<RoomID> = []
         /// The index of the first new receipt in each room.
@@ -61,7 +61,7 @@ package final class DeliveryWatch: Sendable {
                 where namespaces?.includesEphemeralEvents == true && !readers.isEmpty:
                     state.updates.receipts[room] = state.updates.receipts[room] ?? index
                     hasWork = true
-                case .partitionReplaced:
+                case .partitionReplaced, .deliveryCursor(bot):
                     state.updates.isIncomplete = true
                     hasWork = true
                 default: break

@@ -13,6 +13,7 @@ struct EphemeralQueue: Sendable {
     /// receipts are dropped.
     private static let roomsMax = 100
     private static let receiptsPerRoomMax = 100
+    private static let bytesMax = 32 << 10
 
     /// The rooms in which the typing users may have changed.
     var typingRooms: Set<RoomID> = []
@@ -30,6 +31,7 @@ struct EphemeralQueue: Sendable {
         covers: (RoomRows) throws -> Bool
     ) throws -> [[UInt8]] {
         var events: [[UInt8]] = []
+        var bytesLeft = Self.bytesMax
         func coveredRows(of room: RoomID) throws -> RoomRows? {
             guard !view.store.withheld.contains(view.store.map.partition(of: room)),
                 let rows = try view.rows(of: room), try covers(rows)
@@ -43,11 +45,12 @@ struct EphemeralQueue: Sendable {
                 $0.member("room_id", room)
             }
             events.append(writer.finish())
+            bytesLeft -= event.count + room.utf8.count
         }
         // The change feed does not report that a typing notification has timed out.
         let rooms = Set(typingRooms.prefix(Self.roomsMax)).union(typists.keys)
-        typingRooms.subtract(rooms)
-        for room in rooms {
+        for room in rooms where bytesLeft > 0 {
+            typingRooms.remove(room)
             let users = view.service.feed.typing(in: room, now: view.now())
             guard users != typists[room] ?? [] else { continue }
             typists[room] = nil
@@ -55,7 +58,7 @@ struct EphemeralQueue: Sendable {
             if !users.isEmpty { typists[room] = users }
             append(typingEvent(users), in: room)
         }
-        for (room, first) in Array(receipts.prefix(Self.roomsMax)) {
+        for (room, first) in Array(receipts.prefix(Self.roomsMax)) where bytesLeft > 0 {
             receipts[room] = nil
             guard let rows = try coveredRows(of: room) else { continue }
             let visible = try rows.reader.receipts(in: rows.room, since: LogIndex(first.raw - 1))

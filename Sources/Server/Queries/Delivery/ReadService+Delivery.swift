@@ -6,7 +6,16 @@ import Projections
 
 /// The health and backlog of the delivery to one integration.
 package struct DeliveryStatus: Sendable, Equatable {
+    /// An event that the integration has not accepted.
+    package struct FailedEvent: Sendable, Equatable {
+        package let roomID: RoomID
+        package let eventID: EventID
+        package let sender: UserID
+        package let failure: DeliveryCursor.Failure
+    }
+
     package static let backlogMax = 1_000
+    static let listedEventsMax = 20
 
     /// The number of events that are waiting, up to `backlogMax`. It includes messages that the
     /// integration will ignore.
@@ -16,6 +25,11 @@ package struct DeliveryStatus: Sendable, Equatable {
     package var failure: String?
     /// The latest time at which events were skipped because they had expired or were unreadable.
     package var missedAt: WallTime?
+    /// The oldest events whose delivery is being repeated.
+    package var failingEvents: [FailedEvent] = []
+    package var setAsideCount = 0
+    /// The latest events that were set aside, unless they have expired.
+    package var setAsideEvents: [FailedEvent] = []
 
     package init() {}
 }
@@ -74,9 +88,7 @@ extension ReadService {
         let view = try await latest(in: [home, .control], .linearizable)
         let restores = try view.reader(.control).restorations()
         let cursor = try view.deliveryCursor(of: integration, after: restores)
-        var status = DeliveryStatus()
-        (status.failingSince, status.failure) = (cursor.failure?.since, cursor.failure?.reason)
-        (status.missedAt, status.backlog) = (cursor.missedAt, cursor.pending.count)
+        var status = try view.status(of: bot, cursor)
         if isActive, cursor.pending.isEmpty { return status }
         let rooms = try await view.candidateRooms(of: integration, cursor, namespaces)
         let partitions = Set(rooms.map { map.partition(of: $0) }).intersection(view.served)
@@ -101,6 +113,58 @@ extension ReadService {
 }
 
 extension ReadView {
+    /// Returns an event that is set aside, or nil if a restore has discarded the event.
+    package func setAsideEvent(_ number: UInt64, of bot: UserID) throws -> SetAsideEvent? {
+        guard let row = try home(of: bot).setAsideEvent(number, of: bot) else { return nil }
+        let partition = store.map.partition(of: row.location.roomID)
+        for restore in try reader(.control).restorations() where restore.timeline > row.timeline {
+            for end in restore.ends where end.partition == partition {
+                if row.location.position >= .after(end.last) { return nil }
+            }
+        }
+        return row
+    }
+
+    /// Returns the status without the events that follow the cursor.
+    fileprivate func status(of bot: UserID, _ cursor: DeliveryCursor) throws -> DeliveryStatus {
+        func describe(
+            _ location: DeliveryCursor.PendingEvent,
+            _ failure: DeliveryCursor.Failure
+        ) throws -> DeliveryStatus.FailedEvent? {
+            guard !store.withheld.contains(store.map.partition(of: location.roomID)),
+                let rows = try rows(of: location.roomID),
+                let event = try rows.reader.event(at: location.position, in: rows.room)?.event
+            else { return nil }
+            return .init(
+                roomID: location.roomID,
+                eventID: event.eventID,
+                sender: event.sender,
+                failure: failure
+            )
+        }
+        var status = DeliveryStatus()
+        let failure = cursor.failure ?? cursor.pending.compactMap(\.failure).first
+        (status.failingSince, status.failure) = (failure?.since, failure?.reason)
+        status.missedAt = cursor.missedAt
+        status.backlog = min(
+            cursor.pendingEventCount + cursor.resending.count,
+            DeliveryStatus.backlogMax
+        )
+        for transaction in cursor.pending {
+            guard let failure = transaction.failure else { continue }
+            let count = DeliveryStatus.listedEventsMax - status.failingEvents.count
+            status.failingEvents += try transaction.events.prefix(count).compactMap {
+                try describe($0, failure)
+            }
+        }
+        let numbers = cursor.resending.upperBound..<cursor.setAside.upperBound
+        status.setAsideCount = numbers.count
+        status.setAsideEvents = try numbers.suffix(DeliveryStatus.listedEventsMax)
+            .compactMap { try setAsideEvent($0, of: bot) }
+            .compactMap { try describe($0.location, $0.failure) }
+        return status
+    }
+
     /// Renders the events of a pending transaction in their current state. The view must contain
     /// their positions.
     package func render(
@@ -184,9 +248,15 @@ extension ReadView {
                 guard let position = positions[end.partition], position > limit else { continue }
                 cursor.positions.removeAll { $0.partition == end.partition }
                 cursor.positions.append(DeliveryPosition(partition: end.partition, position: limit))
-                cursor.pending.removeAll {
-                    store.map.partition(of: $0.roomID) == end.partition && $0.position >= limit
+                func isDiscarded(_ event: DeliveryCursor.PendingEvent) -> Bool {
+                    store.map.partition(of: event.roomID) == end.partition
+                        && event.position >= limit
                 }
+                cursor.laggingRooms.removeAll(where: isDiscarded)
+                for index in cursor.pending.indices {
+                    cursor.pending[index].events.removeAll(where: isDiscarded)
+                }
+                cursor.pending.removeAll { $0.events.isEmpty }
             }
         }
         return cursor

@@ -13,6 +13,8 @@ package struct TextMessage: Sendable {
     package let timestamp: WallTime
     package let threadRoot: EventID?
     package let body: String
+    /// The edit that supplied `body`, if any.
+    package let editID: EventID?
     /// The positions of the event and of the edit that supplied `body`, if any.
     let positions: [StreamPosition]
 }
@@ -140,6 +142,7 @@ extension ReadView {
             timestamp: event.timestamp,
             threadRoot: event.threadRoot,
             body: body,
+            editID: edit?.eventID,
             positions: [event, edit].compactMap { $0.map { StreamPosition($0.position) } }
         )
     }

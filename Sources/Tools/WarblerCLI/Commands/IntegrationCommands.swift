@@ -13,7 +13,8 @@ struct IntegrationCommands: ParsableCommand {
             """,
         subcommands: [
             IntegrationList.self, IntegrationShow.self, IntegrationPause.self,
-            IntegrationResume.self, IntegrationRemove.self,
+            IntegrationResume.self, IntegrationSkip.self, IntegrationResend.self,
+            IntegrationDiscard.self, IntegrationRemove.self,
         ]
     )
 }
@@ -56,6 +57,12 @@ struct IntegrationList: ParsableCommand {
             Terminal.note(
                 "Events expired before they were delivered to "
                     + "\(Report.oneLine(.string(integration.name))).\n"
+            )
+        }
+        for integration in response.integrations where integration.setAside != nil {
+            Terminal.note(
+                "Events were set aside. Run `warbler integration show "
+                    + "\(Report.oneLine(.string(integration.name)))`.\n"
             )
         }
         if response.agentsStopped { Terminal.note(AgentCommands.stoppedNotice + "\n") }
@@ -107,6 +114,45 @@ struct IntegrationResume: ParsableCommand {
             Terminal.note(AgentCommands.stoppedNotice + "\n")
         }
     }
+}
+
+struct IntegrationSkip: ParsableCommand {
+    static let configuration = CommandConfiguration(
+        commandName: "skip",
+        abstract: "Set aside the events whose delivery is failing.",
+        discussion: "The later events of their rooms are then delivered."
+    )
+
+    @Argument(help: "The name of the integration.") var name: String
+    @OptionGroup var node: NodeOptions
+
+    func run() throws { node.show(try node.call(\.integrationSkip, .init(name: name))) }
+}
+
+struct IntegrationResend: ParsableCommand {
+    static let configuration = CommandConfiguration(
+        commandName: "resend",
+        abstract: "Send the events again that were set aside.",
+        discussion: "An event that the receiver still refuses is set aside again."
+    )
+
+    @Argument(help: "The name of the integration.") var name: String
+    @OptionGroup var node: NodeOptions
+
+    func run() throws { node.show(try node.call(\.integrationResend, .init(name: name))) }
+}
+
+struct IntegrationDiscard: ParsableCommand {
+    static let configuration = CommandConfiguration(
+        commandName: "discard",
+        abstract: "Remove all events from the list of events that were set aside.",
+        discussion: "The events stay in their rooms, but the integration never receives them."
+    )
+
+    @Argument(help: "The name of the integration.") var name: String
+    @OptionGroup var node: NodeOptions
+
+    func run() throws { node.show(try node.call(\.integrationDiscard, .init(name: name))) }
 }
 
 struct IntegrationRemove: ParsableCommand {

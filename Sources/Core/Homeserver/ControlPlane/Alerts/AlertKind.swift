@@ -12,10 +12,14 @@ package enum AlertKind: String, Sendable, CaseIterable {
     case clockSkew = "clock_skew"
     case auditDivergence = "audit_divergence"
     case upgradeUnfinished = "upgrade_unfinished"
+    case integrationFailing = "integration_failing"
     /// An open detection of the anomaly detection.
     case detection
     /// An alert that `warbler alert test` has raised.
     case test
+
+    /// The lowest feature level at which all nodes can decode the kind.
+    var requiredLevel: FeatureLevel { self == .integrationFailing ? .integrations : .first }
 
     /// Decodes a kind from its raw value.
     package init(from reader: inout ByteReader) throws(DecodeError) {
@@ -30,7 +34,7 @@ package struct AlertKey: Hashable, Sendable, Comparable {
     package static let targetBytesMax = 512
 
     package let kind: AlertKind
-    /// A node name, a backup target or a detection. Empty for the cluster as a whole.
+    /// A node name, a backup target, an integration or a detection. Empty for the whole cluster.
     package let target: ByteString
 
     package init(_ kind: AlertKind, _ target: ByteString = "") {

@@ -76,6 +76,7 @@ package struct SilenceAlert: CommandPayload {
         milliseconds = try reader.varint()
     }
 
+    package var requiredLevel: FeatureLevel { key.kind.requiredLevel }
     package var scopes: [ByteString] { ["alerts"] }
     package var isAllowedOnLowDisk: Bool { true }
 

@@ -46,6 +46,10 @@ extension ConsoleContext {
             t("View integrations", "Integrationen ansehen", "查看集成")
         case "integration.pause": t("Pause integration", "Integration pausieren", "暂停集成")
         case "integration.resume": t("Resume integration", "Integration fortsetzen", "恢复集成")
+        case "integration.skip":
+            t("Skip failing events", "Fehlgeschlagene Ereignisse überspringen", "跳过失败的事件")
+        case "integration.resend": t("Resend events", "Ereignisse erneut senden", "重新发送事件")
+        case "integration.discard": t("Discard events", "Ereignisse verwerfen", "丢弃事件")
         case "integration.remove": t("Remove integration", "Integration entfernen", "移除集成")
         case "integration.send":
             t("Messages of an integration", "Nachrichten einer Integration", "集成发送的消息")

@@ -1,0 +1,160 @@
+"""An event that a receiver does not accept, or handles slowly, must not stop the delivery of other events."""
+
+import json
+import threading
+
+import pytest
+
+from harness import audit_log
+from harness.assistant import say, start_assistant
+from harness.cluster import Cluster
+from harness.console import ConsoleCluster
+from harness.eventually import eventually
+from harness.matrix import Client
+from harness.push_gateway import PushGateway
+from harness.webhooks import Receiver, add_outgoing
+
+from .test_appservice_delivery import _start as _start_bridge
+from .test_delivery import SETTINGS, _status, _wait_for, _wait_until_failing, _wait_until_idle
+
+ALERTING = SETTINGS | {"testing": {"alert_hold_seconds": 1}}
+
+
+def _start_webhook(context, node, status):
+    """Adds a webhook with two rooms, whose receiver responds with its `status` to the word "poison"."""
+    anna = Client.register(node.port, "anna")
+    rooms = [anna.create_room() for _ in range(2)]
+    receiver = Receiver(context, lambda delivery: receiver.status if b"poison" in delivery.body else 200)
+    receiver.status = status
+    add_outgoing(node, "recorder", receiver, anna, *rooms)
+    return anna, rooms, receiver
+
+
+def _set_aside(node, count):
+    status = eventually(lambda: _status(node), "events are set aside", until=lambda seen: seen.get("set_aside") == count)
+    return [(one["room"], one["event"], one["sender"]) for one in status["set_aside_events"]]
+
+
+def _is_alerting(node):
+    alerts = json.loads(node.cli("alert", "list", "--json").stdout)["alerts"]
+    return any(one["kind"] == "integration_failing" for one in alerts)
+
+
+@pytest.mark.parametrize("status", [pytest.param(400, marks=pytest.mark.ci), 500])
+@pytest.mark.timeout(120)
+def test_refused_event_is_set_aside_and_can_be_sent_again(context, status):
+    node = context.node(settings=ALERTING).start()
+    anna, (room, _), receiver = _start_webhook(context, node, status)
+    poison = anna.send(room, "1", "poison")
+    anna.send(room, "2", "later")
+    _wait_for(receiver, "later")
+    assert _set_aside(node, 1) == [(room, poison, anna.user)]
+    assert poison in node.cli("integration", "show", "recorder").stdout
+    eventually(lambda: _is_alerting(node), "the alert fires")
+    receiver.status = 200
+    node.cli("integration", "resend", "recorder")
+    _wait_for(receiver, "poison")
+    assert "set_aside" not in _wait_until_idle(node)
+    assert receiver.bodies() == ["later", "poison"]
+    audit_log.line(node, "integration.resend")
+    eventually(lambda: not _is_alerting(node), "the alert resolves")
+
+
+@pytest.mark.parametrize("status", [401, 500])
+@pytest.mark.timeout(120)
+def test_outage_raises_an_alert_and_sets_nothing_aside(context, status):
+    node = context.node(settings=ALERTING).start()
+    anna, (room, _), receiver = _start_webhook(context, node, status)
+    for number in range(3):
+        anna.send(room, str(number), f"poison {number}")
+    eventually(lambda: _is_alerting(node), "the alert fires")
+    receiver.wait_until(lambda _: sum(b"poison 0" in one.body for one in receiver.refused) >= 6)
+    receiver.status = 200
+    assert "set_aside" not in _wait_until_idle(node)
+    assert receiver.bodies() == ["poison 0", "poison 1", "poison 2"]
+
+
+@pytest.mark.timeout(180)
+def test_administrator_skips_and_discards_a_blocked_event_in_the_console(context):
+    console = ConsoleCluster(context, nodes=1)
+    anna, (room, other), receiver = _start_webhook(context, console.node, 403)
+    owner = console.sign_in("owner")
+    poison = anna.send(room, "1", "poison")
+    anna.send(room, "2", "same room")
+    _wait_until_failing(console.node)
+    anna.send(other, "3", "other room")
+    _wait_for(receiver, "other room")
+    assert poison in owner.get("integrations").text
+    assert owner.post("integrations/skip?name=recorder").status == 200
+    _wait_for(receiver, "same room")
+    page = owner.get("integrations").text
+    assert poison in page and "Events set aside (1)" in page
+    assert owner.post("integrations/discard?name=recorder").status == 200
+    assert poison not in owner.get("integrations").text
+    assert receiver.bodies() == ["other room", "same room"]
+
+
+@pytest.mark.parametrize("limit", [1 << 20, 100_000])
+@pytest.mark.timeout(120)
+def test_bridge_with_a_body_limit_receives_a_backlog_of_large_messages(context, limit):
+    node, anna, recorder, _, (room,) = _start_bridge(context)
+    sizes = []
+    recorder.status_for = lambda body: sizes.append(len(body)) or (413 if len(body) > limit else 200)
+    node.cli("integration", "pause", "recorder")
+    for number in range(40):
+        say(anna, room, str(number), padding="a" * 30_000)
+    node.cli("integration", "resume", "recorder")
+    recorder.wait_for("39")
+    assert recorder.bodies() == [str(number) for number in range(40)] and not recorder.reused_ids
+    assert max(sizes) < 1 << 20 and "set_aside" not in _wait_until_idle(node)
+
+
+@pytest.mark.timeout(400)
+def test_refused_bans_delay_no_other_room_and_survive_restarts(context):
+    cluster = Cluster(context, 3, SETTINGS | {"rate_limits": None, "limits": None})
+    node, anna, recorder, ghost, (room,) = _start_bridge(context, cluster.nodes["a"])
+    recorder.status_for = lambda body: 400 if b"poison" in body else 200
+    private = anna.create_room()
+    path = anna.room_path(private, f"state/m.room.member/{ghost.user}")
+    bans = [anna.put(path, {"membership": "ban", "reason": f"poison {number}"})["event_id"] for number in range(20)]
+    anna.send(room, "1", "other room")
+    recorder.wait_for("other room")
+    assert _status(node).get("set_aside", 0) < len(bans)
+    for victim in cluster.nodes.values():
+        victim.kill()
+        cluster.revive(victim)
+        cluster.wait_until(lambda status: status["failure_tolerance"] == 1)
+    assert [event for _, event, _ in _set_aside(node, len(bans))] == bans
+    recorder.status_for = lambda _: 200
+    node.cli("integration", "resend", "recorder")
+    _wait_until_idle(node)
+    assert [one["event_id"] for one in recorder.events() if one["room_id"] == private] == bans
+
+
+@pytest.mark.timeout(120)
+def test_slow_questions_of_one_user_delay_no_other_user(context):
+    _, model, assistant, anna, ben = start_assistant(context)
+    slow, other = assistant.shared_room(anna), assistant.shared_room(ben)
+    released = threading.Event()
+    context.cleanup.callback(released.set)
+    model.respond = lambda request: (request.question != "slow" or released.wait()) and "Done."
+    questions = [say(anna, slow, "slow", **assistant.mention) for _ in range(20)]
+    model.request_for("slow")
+    assert assistant.reply(ben, other, say(ben, other, "quick", **assistant.mention), 20)["body"] == "Done."
+    assert not assistant.messages(anna, slow)
+    released.set()
+    for question in questions:
+        assistant.reply(anna, slow, question)
+
+
+@pytest.mark.timeout(120)
+def test_message_on_which_a_push_gateway_fails_blocks_no_notification(context):
+    node = context.node(settings={"push": {"allowed_private_networks": ["127.0.0.1"], "include_content": True}}).start()
+    anna, ben = (Client.register(node.port, name) for name in ("anna", "ben"))
+    room = anna.create_room(preset="public_chat")
+    ben.join(room)
+    with PushGateway(lambda notification: 500 if "poison" in str(notification) else 200) as gateway:
+        ben.post("/_matrix/client/v3/pushers/set", gateway.pusher("phone") | {"data": {"url": gateway.url}})
+        sent = [anna.send(room, body, body) for body in ("poison", "later")]
+        gateway.wait_until(lambda _: gateway.events() == sent, 30)
+        assert gateway.notifications[-1]["content"]["body"] == "later"
