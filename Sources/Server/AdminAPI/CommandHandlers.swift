@@ -113,6 +113,7 @@ package struct CommandHandlers: Sendable {
         add(\.alertTest) { try $0.dispatcher.alerts.raiseTest($0.view, $0.dispatcher.health) }
         add(\.keysStatus) { try $0.server.keysStatus() }
         add(\.keysRotate) { try $0.server.rotate() }
+        add(\.keysRotateCluster) { try $0.server.rotateServerKeys($1) }
         add(\.keysShredRoom) { try .completed($0.server.shredRoom($1, $0.progress)) }
         add(\.logVerify) { try $0.server.logTools.verify($1, $0.progress) }
         add(\.logDigest) { try $0.server.digestState() }

@@ -5,8 +5,13 @@ package enum WrappedKind: UInt8, Sendable, CaseIterable {
     case room = 1
     case user = 2
     case media = 3
-    /// Pepper, token key, signing keys, the cluster's CA key.
+    /// The secret of a `ServerKeyGeneration` after the first.
     case server = 4
+    /// The secret of a `ServerKeyGeneration` that marks all earlier generations as compromised.
+    case serverAfterCompromise = 5
+
+    /// Whether the key is the secret of a `ServerKeyGeneration`.
+    package var isServerKeyGeneration: Bool { self == .server || self == .serverAfterCompromise }
 }
 
 /// The unencrypted header of a wrapped key, which identifies the key and its wrap key.
@@ -15,7 +20,7 @@ package struct WrappedHeader: Equatable, Sendable {
     static let count = 1 + 1 + 8 + 4 + 4 + 8 + Cipher.nonceCount
     package let kind: WrappedKind
     package let id: KeyID
-    /// The key's own epoch if it is a room key, otherwise 0.
+    /// The epoch of a room key, or the number of a server key generation.
     package let keyEpoch: UInt32
     /// The epoch of the wrap key in the cluster key ring.
     package let wrapEpoch: WrapEpoch

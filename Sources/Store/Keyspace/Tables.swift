@@ -66,6 +66,7 @@ package enum Table: UInt8, Sendable, CaseIterable {
     case wrappedKey = 0x40
     case keyAllocation = 0x41
     case keyErasure = 0x42
+    case serverKeyGeneration = 0xC2
     // Control partition
     case node = 0x50
     case joinToken = 0x51

@@ -218,6 +218,9 @@ package struct CommandCatalogue: Sendable {
         "keys.status", .readCluster, .unaudited)
     package let keysRotate = AdminCommand<NoArguments, KeyRotationResponse>(
         "keys.rotate", .manageCluster, .write)
+    package let keysRotateCluster = AdminCommand<
+        ServerKeyRotationRequest, ServerKeyRotationResponse
+    >("keys.rotate-cluster", .manageCluster, .write, audited: ["compromised"])
     package let keysShredRoom = AdminCommand<RoomRequest, Approvable<ShredRoomResponse>>(
         "keys.shred-room", .eraseRooms, .write, about: [.argument("room_id")])
 
@@ -293,8 +296,8 @@ package struct CommandCatalogue: Sendable {
     package let clusterFinalize = AdminCommand<FinalizeRequest, FinalizeResponse>(
         "cluster.finalize", .manageCluster, .write, audited: ["without_backup"])
     package let clusterRemove = AdminCommand<NodeRemoveRequest, Approvable<NodeChangeResponse>>(
-        "cluster.remove", .manageCluster, .write, about: [.node("name")], audited: ["force"],
-        approval: .configured(.nodeRemoval))
+        "cluster.remove", .manageCluster, .write, about: [.node("name")],
+        audited: ["force", "compromised"], approval: .configured(.nodeRemoval))
     package let clusterAdd = AdminCommand<NodeAddRequest, JoinTokenResponse>(
         "cluster.add", .exportData, .write, about: [.node("name")], audited: ["address"])
     package let clusterRecover = AdminCommand<RecoverRequest, ClusterRecoverResponse>(

@@ -326,9 +326,18 @@ package struct NodeAddRequest: Codable, Sendable {
 package struct NodeRemoveRequest: Codable, Sendable {
     package let name: String
     package let force: Bool
-    package init(name: String, force: Bool = false) {
-        (self.name, self.force) = (name, force)
+    /// Whether an attacker may have the node's keys. The command then replaces the server keys.
+    package let compromised: Bool
+    package init(name: String, force: Bool = false, compromised: Bool = false) {
+        (self.name, self.force, self.compromised) = (name, force, compromised)
     }
+}
+
+/// The arguments of `keys.rotate-cluster`.
+package struct ServerKeyRotationRequest: Codable, Sendable {
+    /// Whether an attacker may have the current server keys.
+    package let compromised: Bool
+    package init(compromised: Bool) { self.compromised = compromised }
 }
 
 /// The arguments of `cluster.placement.set`. Without arguments, the command clears the policy.

@@ -246,6 +246,12 @@ package struct KeyRotationResponse: Codable, Sendable {
     }
 }
 
+/// The result of `keys.rotate-cluster`.
+package struct ServerKeyRotationResponse: Codable, Sendable {
+    package let serverKeyGeneration: Int64
+    package init(serverKeyGeneration: Int64) { self.serverKeyGeneration = serverKeyGeneration }
+}
+
 /// The result of `keys.shred-room`. `ApproveResponse` describes `erasure` and `pendingNodes`.
 package struct ShredRoomResponse: Codable, Sendable {
     package let roomID, erasure: String

@@ -15,6 +15,8 @@ package final class KeyDirectory<Store: KeyValueReader>: KeyReader, Sendable {
         var rows: StateReader
         var known: [UInt64: KeyLookup] = [:]
         var signer: SigningKey?
+        var generationRows: [ServerKeyGenerationRow] = []
+        var generations: [ServerKeyGeneration] = []
         /// The number of calls to `forget`. A key that was read before such a call must not be
         /// cached after it.
         var invalidationCount: UInt64 = 0
@@ -22,6 +24,8 @@ package final class KeyDirectory<Store: KeyValueReader>: KeyReader, Sendable {
 
     private let store: Store
     private let state: Mutex<State>
+    /// The lock that keeps an older list of generations from replacing a newer one.
+    private let reloading = Mutex(())
     private static var cacheSizeMax: Int { 65_536 }
 
     package init(store: Store, ring: ClusterKeyRing) {
@@ -36,6 +40,7 @@ package final class KeyDirectory<Store: KeyValueReader>: KeyReader, Sendable {
             $0.rows = StateReader(space, store)
             $0.known = [:]
         }
+        reloadGenerations()
     }
 
     private var rows: StateReader { state.withLock { $0.rows } }
@@ -48,6 +53,47 @@ package final class KeyDirectory<Store: KeyValueReader>: KeyReader, Sendable {
         state.withLock {
             guard ring.generation > $0.ring.generation else { return }
             $0.ring = ring
+        }
+        reloadGenerations()
+    }
+
+    /// The server key generations that this node can decrypt, oldest first.
+    var generations: [ServerKeyGeneration] {
+        let (known, rows) = state.withLock { ($0.generations, $0.generationRows) }
+        guard known.count <= rows.count else { return known }
+        reloadGenerations()
+        return state.withLock { $0.generations }
+    }
+
+    /// Reads the server key generations again. Call this when the key partition's rows change.
+    ///
+    /// Generations are only ever added, so a failed read or a replay forgets none.
+    func reloadGenerations() {
+        reloading.withLock { _ in
+            let (known, before) = state.withLock { ($0.generations, $0.generationRows) }
+            let stored = (try? rows.serverKeyGenerations()) ?? []
+            let all = Set(before + stored).sorted { $0.keyID < $1.keyID }
+            guard known.count <= all.count else { return }
+            let firstTrusted = all.last { $0.followsCompromise }?.number ?? 0
+            func generation(_ number: UInt32, keyID: UInt64) -> ServerKeyGeneration? {
+                let secret: SecretKey? =
+                    switch key(keyID) {
+                    case .found(let secret): secret
+                    default: known.first { $0.number == number }?.secret
+                    }
+                guard let secret else { return nil }
+                return ServerKeyGeneration(
+                    number: number,
+                    secret: secret,
+                    isCompromised: number < firstTrusted
+                )
+            }
+            let first = generation(0, keyID: ServerSecret.tokenMAC.rawValue)
+            let later = all.map { generation($0.number, keyID: $0.keyID) }
+            state.withLock {
+                $0.generationRows = all
+                $0.generations = ([first] + later).compactMap { $0 }
+            }
         }
     }
 

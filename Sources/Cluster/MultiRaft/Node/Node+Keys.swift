@@ -1,4 +1,4 @@
-import Encryption
+package import Encryption
 package import Homeserver
 import KeyValue
 import Keyspace
@@ -23,6 +23,12 @@ extension Node {
     /// work.
     static var rewrapBatchSize: Int { 128 }
 
+    /// The server key generations, oldest first. The list is never empty once the node has started.
+    ///
+    /// A generation is missing until its wrap key has reached this node, so for a moment all listed
+    /// generations can be compromised.
+    package var serverKeyGenerations: [ServerKeyGeneration] { keys.generations }
+
     /// Returns the progress of key erasure from the state store.
     package func keyErasure() throws -> KeyErasureRow {
         try view().reader(.keys).keyErasure()
@@ -42,7 +48,7 @@ extension Node {
 
     /// Returns all nodes that have been removed from the running cluster. The nodes of the cluster
     /// before a restore are excluded, because a restore creates a new wrap key.
-    func formerNodes() throws -> [NodeID] {
+    package func formerNodes() throws -> [NodeID] {
         try view().reader(.control).nodes().filter { _, row in
             row.state == .removed || row.state == .erased && !row.description.key.isEmpty
         }.map(\.id)

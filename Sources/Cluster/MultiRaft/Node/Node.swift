@@ -142,6 +142,7 @@ package final class Node<Store: KeyValueStore>: Sendable {
                 for applied in output.applied {
                     shared.setApplied(applied.partition, applied.applied)
                     if applied.partition == .control { shared.readTopology(from: state, map) }
+                    if applied.partition == .keys { keys.reloadGenerations() }
                     for case .keysDestroyed(let ids) in applied.changes {
                         keys.forget(ids)
                         toScheduler.send(.keysChanged(ids))

@@ -108,6 +108,7 @@ package struct Command: Hashable, Sendable {
         // Keys
         case createKeys(CreateKeys)
         case destroyKeys(DestroyKeys)
+        case rotateServerKeys(RotateServerKeys)
         case rewrapKeys(RewrapKeys)
         case retireWrapKeys(RetireWrapKeys)
         // Audit log
@@ -232,6 +233,7 @@ extension Command.Action {
         case .moveAlias(let command): command
         case .createKeys(let command): command
         case .destroyKeys(let command): command
+        case .rotateServerKeys(let command): command
         case .rewrapKeys(let command): command
         case .retireWrapKeys(let command): command
         case .audited(let command): command
@@ -364,6 +366,7 @@ extension Command.Action {
         case CreateKeys.kind: self = .createKeys(try .read(version, from: &reader))
         case DestroyKeys.kind: self = .destroyKeys(try .read(version, from: &reader))
         case RetireWrapKeys.kind: self = .retireWrapKeys(try .read(version, from: &reader))
+        case RotateServerKeys.kind: self = .rotateServerKeys(try .read(version, from: &reader))
         case RewrapKeys.kind: self = .rewrapKeys(try .read(version, from: &reader))
         case Audited.kind: self = .audited(try .read(version, from: &reader))
         case RecordAuditEvents.kind: self = .recordAuditEvents(try .read(version, from: &reader))

@@ -292,6 +292,7 @@ extension AdminCommands {
         }
         let warning = placementWarning(without: found.id)
         try change(found.id, .remove)
+        if request.compromised { _ = try rotateServerKeys(.init(compromised: true)) }
         return NodeChangeResponse(
             name: found.name,
             removed: true,

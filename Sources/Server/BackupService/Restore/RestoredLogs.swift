@@ -109,6 +109,10 @@ struct RestoredLogs {
     // MARK: =
 
     mutating func take(_ more: [SnapshotKey]) throws {
+        // Generations outlast a restore to an earlier time, and the first level cannot read them.
+        if more.contains(where: { $0.live?.kind.isServerKeyGeneration == true }) {
+            level = max(level, .integrations)
+        }
         keys += more
         while keys.count > Self.keysMax {
             try rewrap(Array(keys.prefix(Self.keysMax)), isLast: false)

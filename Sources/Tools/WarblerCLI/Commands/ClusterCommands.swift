@@ -247,6 +247,8 @@ struct ClusterRemove: ParsableCommand {
             "Remove the node even if it has the only copy of some media files. Those files are lost."
     )
     var force = false
+    @Flag(help: "Also replace the server keys, because an attacker may have the node's disk.")
+    var compromised = false
     @OptionGroup var node: NodeOptions
 
     func run() throws {
@@ -261,7 +263,8 @@ struct ClusterRemove: ParsableCommand {
                 cancelled: "Cancelled. The node was not removed."
             )
         }
-        node.show(try node.call(\.clusterRemove, .init(name: name, force: force)))
+        let request = NodeRemoveRequest(name: name, force: force, compromised: compromised)
+        node.show(try node.call(\.clusterRemove, request))
     }
 }
 

@@ -49,9 +49,21 @@ struct KeysRotate: ParsableCommand {
             """
     )
 
+    @Flag(help: "Rotate the server keys, which all nodes share.") var cluster = false
+    @Flag(help: "With --cluster: stop trusting the old keys, because an attacker may have them.")
+    var compromised = false
     @OptionGroup var node: NodeOptions
 
-    func run() throws { node.show(try node.call(\.keysRotate)) }
+    func validate() throws {
+        guard cluster || !compromised else {
+            throw ValidationError("--compromised requires --cluster.")
+        }
+    }
+
+    func run() throws {
+        guard cluster else { return node.show(try node.call(\.keysRotate)) }
+        node.show(try node.call(\.keysRotateCluster, .init(compromised: compromised)))
+    }
 }
 
 struct KeysShredRoom: ParsableCommand {

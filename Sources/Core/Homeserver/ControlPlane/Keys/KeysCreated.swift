@@ -39,7 +39,7 @@ package struct KeysCreated: FactPayload {
         at position: FactPosition
     ) throws {
         for (offset, key) in wrapped.enumerated() {
-            rows.put(rows.keys.wrappedKey(first + UInt64(offset)), BareRow(key))
+            rows.putKey(first + UInt64(offset), wrapped: key)
         }
         rows.put(rows.keys.keyAllocation, Counter(first + UInt64(wrapped.count)))
     }

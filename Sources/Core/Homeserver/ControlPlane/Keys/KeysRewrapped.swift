@@ -84,7 +84,7 @@ package struct KeysRewrapped: FactPayload {
                 // under the new epoch.
                 erasure.destroyedUnder = max(erasure.destroyedUnder, epoch)
             } else {
-                rows.put(rows.keys.wrappedKey(key.id), BareRow(key.wrapped))
+                rows.putKey(key.id, wrapped: key.wrapped)
             }
         }
         for id in destroyed.joined() where try !rows.isDestroyed(id) {

@@ -100,6 +100,7 @@ extension ConsoleContext {
         case "hold.place": t("Place legal hold", "Löschsperre setzen", "设置法律保留")
         case "hold.lift": t("Lift legal hold", "Löschsperre aufheben", "解除法律保留")
         case "hold.export": t("Export held room", "Gesperrten Raum exportieren", "导出保留的房间")
+        case "keys.rotate-cluster": t("Rotate server keys", "Serverschlüssel wechseln", "轮换服务器密钥")
         case "keys.rotate": t("Rotate key", "Schlüssel wechseln", "轮换密钥")
         case "keys.shred-room": t("Erase room", "Raum löschen", "清除房间")
         case "backup.start": t("Start backups", "Backups starten", "启动备份")

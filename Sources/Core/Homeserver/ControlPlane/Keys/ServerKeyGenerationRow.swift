@@ -1,0 +1,67 @@
+import Encryption
+import Keyspace
+package import Primitives
+package import Projections
+
+/// An index entry for a server key generation after the first.
+///
+/// The generation's secret is an ordinary wrapped key, whose header contains all fields of this
+/// row. Re-wraps, backups and restores therefore preserve generations like any other key.
+package struct ServerKeyGenerationRow: Row, Hashable {
+    package var keyID: UInt64
+    package var number: UInt32
+    /// Whether all earlier generations are compromised.
+    package var followsCompromise: Bool
+
+    /// Returns nil unless `wrapped` is the secret of a generation.
+    init?(wrapped: [UInt8]) {
+        guard let header = try? WrappedHeader(of: wrapped[...]), header.kind.isServerKeyGeneration
+        else { return nil }
+        keyID = header.id.raw
+        number = header.keyEpoch
+        followsCompromise = header.kind == .serverAfterCompromise
+    }
+
+    package func encode(into writer: inout ByteWriter) {
+        writer.varint(keyID)
+        writer.u32(number)
+        writer.bool(followsCompromise)
+    }
+
+    package init(from reader: inout ByteReader) throws(DecodeError) {
+        keyID = try reader.varint()
+        number = try reader.u32()
+        followsCompromise = try reader.bool()
+    }
+}
+
+extension StateKeys {
+    fileprivate func serverKeyGeneration(_ keyID: UInt64) -> RowKey<ServerKeyGenerationRow> {
+        RowKey(key(.serverKeyGeneration).u64(keyID))
+    }
+    fileprivate var serverKeyGenerations: RowPrefix<ServerKeyGenerationRow> {
+        RowPrefix(key(.serverKeyGeneration))
+    }
+}
+
+extension Projector {
+    /// Stores a wrapped key, and indexes it if it is the secret of a generation.
+    mutating func putKey(_ id: UInt64, wrapped: [UInt8]) {
+        put(keys.wrappedKey(id), BareRow(wrapped))
+        if let row = ServerKeyGenerationRow(wrapped: wrapped) {
+            put(keys.serverKeyGeneration(id), row)
+        }
+    }
+}
+
+extension StateReader {
+    /// Returns the server key generations after the first, oldest first.
+    package func serverKeyGenerations() throws -> [ServerKeyGenerationRow] {
+        var found: [ServerKeyGenerationRow] = []
+        try rows(keys.serverKeyGenerations) { _, row in
+            found.append(row)
+            return true
+        }
+        return found
+    }
+}

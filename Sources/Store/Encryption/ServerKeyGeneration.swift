@@ -1,0 +1,16 @@
+/// One generation of the cluster's server keys. Every rotating key is derived from the secret of a
+/// generation with a `KeyDerivationLabel`.
+package struct ServerKeyGeneration: Sendable {
+    /// Counts from 0, which is the generation that the cluster was created with.
+    package let number: UInt32
+    package let secret: SecretKey
+    /// Whether an attacker may know the secret. Such a generation still decrypts stored data, but
+    /// must authenticate nothing.
+    package let isCompromised: Bool
+
+    package init(number: UInt32, secret: SecretKey, isCompromised: Bool) {
+        self.number = number
+        self.secret = secret
+        self.isCompromised = isCompromised
+    }
+}
