@@ -110,6 +110,7 @@ struct CommandCodecTests {
         case .createKeys: "createKeys"
         case .destroyKeys: "destroyKeys"
         case .rewrapKeys: "rewrapKeys"
+        case .rotateServerKeys: "rotateServerKeys"
         case .retireWrapKeys: "retireWrapKeys"
         case .deliverMessage: "deliverMessage"
         case .acknowledgeOutbox: "acknowledgeOutbox"

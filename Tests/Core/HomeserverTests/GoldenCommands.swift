@@ -588,6 +588,10 @@ struct GoldenCommand: Sendable, CustomStringConvertible {
             hex: "3401000000038001"
         ),
         GoldenCommand(
+            action: .rotateServerKeys(RotateServerKeys(isCompromised: true, removedNodes: 2)),
+            hex: "d2010100000002"
+        ),
+        GoldenCommand(
             action: .retireWrapKeys(RetireWrapKeys(WrapKeysRetired(epoch: 2, removedNodes: 1))),
             hex: "c0010000000200000001"
         ),

@@ -613,8 +613,11 @@ struct RandomFacts {
                 ? .keyBlockGranted(KeyBlockGranted(first: UInt64(below(200)), count: 64))
                 : .keysDestroyed(KeysDestroyed(keyIDs: [UInt64(below(20))]))
         default:
+            let first = UInt64(below(20))
+            // Every second key has the header of a server key generation.
+            let header: [UInt8] = first % 2 == 0 ? [2, 4] + Array(repeating: 1, count: 52) : []
             return .keysCreated(
-                KeysCreated(first: UInt64(below(20)), partition: target, wrapped: [sealed()])
+                KeysCreated(first: first, partition: target, wrapped: [header + sealed()])
             )
         }
     }
