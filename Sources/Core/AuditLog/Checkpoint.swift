@@ -84,7 +84,7 @@ package struct CheckpointKey: Hashable, Sendable, CustomStringConvertible {
     }
 }
 
-/// A signer of checkpoints. Its key is the same on every node and after every restore.
+/// A signer of checkpoints. Its key is the same on every node, and changes only after a compromise.
 package struct CheckpointSigner: Sendable {
     package let key: CheckpointKey
     private let secret: SigningKey

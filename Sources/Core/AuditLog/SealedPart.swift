@@ -23,7 +23,8 @@ package struct SealedPart: Hashable, Sendable {
     package static let saltCount = 16
     /// The maximum number of details in one part.
     package static let detailsMax = 8
-    private static let headerCount = 8 + saltCount + 8
+    /// The bit of the monthly key's ID that is set if the header ends with a generation's key ID.
+    private static let generationFlag: UInt64 = 1 << 63
     /// The plaintext is padded to a multiple of this size, so that its length reveals little about
     /// names.
     private static let blockCount = 48
@@ -33,13 +34,18 @@ package struct SealedPart: Hashable, Sendable {
     /// The header and ciphertext. Empty if a key was destroyed before the entry was written.
     let bytes: [UInt8]
 
+    private var hasGeneration: Bool { bytes.first ?? 0 >= 0x80 }
+    private var headerCount: Int { 8 + Self.saltCount + 8 + (hasGeneration ? 8 : 0) }
+
     package static func erased(_ kind: Kind) -> SealedPart { SealedPart(kind: kind, bytes: []) }
 
+    /// Encrypts details. `generation` is the current server key generation, or nil for the first.
     package static func sealing(
         _ details: [AuditDetail],
         as kind: Kind,
         month: Key,
         user: Key?,
+        generation: Key?,
         salt: [UInt8]
     ) -> SealedPart {
         precondition(salt.count == saltCount, "a part's salt has 16 bytes")
@@ -48,11 +54,13 @@ package struct SealedPart: Hashable, Sendable {
         var text = json.finish()
         while !text.count.isMultiple(of: blockCount) { text.append(UInt8(ascii: " ")) }
         var header = ByteWriter()
-        header.u64(month.id)
+        let secret = generation.map { month.secret.bound(toGeneration: $0.secret) } ?? month.secret
+        header.u64(generation == nil ? month.id : month.id | generationFlag)
         header.raw(salt)
-        header.u64((user?.id ?? 0) ^ mask(month.secret, salt))
+        header.u64((user?.id ?? 0) ^ mask(secret, salt))
+        if let generation { header.u64(generation.id) }
         let sealed = Cipher.sealGCM(
-            key: entryKey(month.secret, user?.secret, salt),
+            key: entryKey(secret, user?.secret, salt),
             nonce: nonce,
             aad: header.bytes + kind.rawValue.utf8,
             text
@@ -81,20 +89,24 @@ package struct SealedPart: Hashable, Sendable {
     package func entryKey(by key: (UInt64) -> SecretKey?) -> [UInt8]? {
         var reader = ByteReader(bytes)
         guard let id = try? reader.u64(), let salt = try? Array(reader.raw(Self.saltCount)),
-            let masked = try? reader.u64(), let month = key(id)
+            let masked = try? reader.u64(), var month = key(id & ~Self.generationFlag)
         else { return nil }
+        if hasGeneration {
+            guard let id = try? reader.u64(), let generation = key(id) else { return nil }
+            month = month.bound(toGeneration: generation)
+        }
         let user = masked ^ Self.mask(month, salt)
         guard user != 0 else { return Self.entryKey(month, nil, salt) }
         return key(user).map { Self.entryKey(month, $0, salt) }
     }
 
     package func open(with entryKey: [UInt8]) -> [AuditDetail]? {
-        guard entryKey.count == Cipher.keyCount, bytes.count > Self.headerCount else { return nil }
+        guard entryKey.count == Cipher.keyCount, bytes.count > headerCount else { return nil }
         let text = try? Cipher.openGCM(
             key: entryKey,
             nonce: Self.nonce,
-            aad: Array(bytes[..<Self.headerCount]) + kind.rawValue.utf8,
-            bytes[Self.headerCount...]
+            aad: Array(bytes[..<headerCount]) + kind.rawValue.utf8,
+            bytes[headerCount...]
         )
         return text.flatMap { try? JSONDocument(parsing: $0).root.details }
     }

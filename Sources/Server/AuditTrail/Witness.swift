@@ -57,12 +57,22 @@ package struct Witness: Sendable {
             try check(write(file, bytes, bytes.count) == bytes.count)
             if tree.size < next.size { page = try fetch(tree.size, false) }
         }
-        guard next.matches(tree), known.map(key.hasSigned) ?? true else {
+        guard next.matches(tree) else {
             try replaceFile(Array(next.note.utf8), at: directory + "/conflicting-checkpoint")
             throw AdminFailure.inconsistentAuditLog(
                 """
                 The server's audit log (\(next.size) entries) is inconsistent with the \(before) \
                 entries that this machine saw earlier.
+                """
+            )
+        }
+        guard known.map(key.hasSigned) ?? true else {
+            try replaceFile(Array(next.note.utf8), at: directory + "/conflicting-checkpoint")
+            throw AdminFailure.inconsistentAuditLog(
+                """
+                The server's audit log contains the \(before) entries that this machine saw \
+                earlier, but it is signed with a different key: \(key). If an administrator has \
+                replaced compromised keys, rename \(directory) to start a new witness.
                 """
             )
         }

@@ -28,11 +28,22 @@ package struct RoomKey: Sendable, CustomStringConvertible, CustomReflectable {
 /// The key of one user. Destroying it makes everything this user wrote unreadable.
 package struct UserKey: Sendable, CustomStringConvertible, CustomReflectable {
     package let id: KeyID
+    /// The key ID of the server key generation to which `secret` is bound, or `.none`.
+    package let generation: KeyID
     package let secret: SecretKey
 
+    /// Creates the key of the first server key generation, which is the stored key itself.
     package init(id: KeyID, secret: SecretKey) {
         self.id = id
+        generation = .none
         self.secret = secret
+    }
+
+    /// Derives the key of a later server key generation from the stored key.
+    package init(id: KeyID, secret: SecretKey, generation: (id: KeyID, secret: SecretKey)) {
+        self.id = id
+        self.generation = generation.id
+        self.secret = secret.bound(toGeneration: generation.secret)
     }
 
     package var description: String { "user key \(id)" }
@@ -46,6 +57,8 @@ package struct ContentKey: Sendable, CustomStringConvertible, CustomReflectable 
     package let roomKey: KeyID
     package let userKey: KeyID
     package let epoch: UInt32
+    /// The generation of the user key.
+    package let generation: KeyID
     let pseudoRandomKey: SecretKey
 
     /// HKDF-Extract with the user key as salt and the room key as input (RFC 5869).
@@ -53,6 +66,7 @@ package struct ContentKey: Sendable, CustomStringConvertible, CustomReflectable 
         roomKey = room.id
         userKey = user.id
         epoch = room.epoch
+        generation = user.generation
         pseudoRandomKey = extract(salt: user.secret, from: room.secret)
     }
 

@@ -20,11 +20,14 @@ package struct ContentBinding: Sendable {
 
 /// The unencrypted header of an encrypted event body, which identifies its keys.
 package struct SealedHeader: Equatable, Sendable {
+    /// The size of a header without a generation.
     package static let count = 23
     package let schema: UInt16
     package let roomKey: KeyID
     package let userKey: KeyID
     package let epoch: UInt32
+    /// The key ID of the server key generation, or `.none` for the first generation.
+    package let generation: KeyID
 
     /// Reads the header of a sealed body (`Specs/Reference/Formats/SealedBody.md`).
     package init(of sealed: ArraySlice<UInt8>) throws(SealError) {
@@ -36,11 +39,13 @@ package struct SealedHeader: Equatable, Sendable {
         var reader = ByteReader(sealed)
         do throws(DecodeError) {
             let version = try reader.u8()
-            guard version == 1 else { throw .unknownVersion(UInt64(version)) }
+            guard version == 1 || version == 2 else { throw .unknownVersion(UInt64(version)) }
             schema = try reader.u16()
             epoch = try reader.u32()
             roomKey = KeyID(try reader.u64())
             userKey = KeyID(try reader.u64())
+            generation = version == 1 ? .none : KeyID(try reader.u64())
+            _ = try reader.raw(Cipher.tagCount)
         } catch {
             throw .malformed(error.description)
         }
@@ -53,7 +58,7 @@ package struct SealedHeader: Equatable, Sendable {
 /// random salt. Encryption is therefore deterministic and a zero nonce is safe. Never encrypt two
 /// different plaintexts with the same event ID, user key and room key.
 package enum ContentSealer {
-    /// The number of bytes that encryption adds.
+    /// The number of bytes that encryption adds in the first generation.
     package static let overhead = SealedHeader.count + Cipher.tagCount
 
     package static func seal(
@@ -61,7 +66,8 @@ package enum ContentSealer {
         for binding: ContentBinding,
         with key: ContentKey
     ) -> [UInt8] {
-        let total = overhead + plaintext.count
+        let headerEnd = headerCount(for: key)
+        let total = headerEnd + plaintext.count + Cipher.tagCount
         return [UInt8](unsafeUninitializedCapacity: total) { out, initialized in
             writeHeader(schema: binding.schema, key: key, into: out)
             let header = UnsafeRawBufferPointer(rebasing: UnsafeRawBufferPointer(out)[..<headerEnd])
@@ -94,9 +100,11 @@ package enum ContentSealer {
     ) throws(SealError) -> [UInt8] {
         let header = try SealedHeader(of: sealed)
         guard header.roomKey == key.roomKey, header.userKey == key.userKey,
-            header.epoch == key.epoch, header.schema == binding.schema
+            header.epoch == key.epoch, header.schema == binding.schema,
+            header.generation == key.generation
         else { throw .authenticationFailed }
-        let count = sealed.count - overhead
+        let headerEnd = headerCount(for: key)
+        let count = sealed.count - headerEnd - Cipher.tagCount
         var status: Int32 = 0
         let plaintext = sealed.withUnsafeBytes { sealed in
             [UInt8](unsafeUninitializedCapacity: max(1, count)) { out, initialized in
@@ -128,8 +136,11 @@ package enum ContentSealer {
         try open(sealed[...], for: binding, with: key)
     }
 
-    private static let headerEnd = SealedHeader.count
     private static let label = KeyDerivationLabel.eventContent.bytes
+
+    private static func headerCount(for key: ContentKey) -> Int {
+        SealedHeader.count + (key.generation == .none ? 0 : 8)
+    }
 
     private static func writeHeader(
         schema: UInt16,
@@ -137,11 +148,13 @@ package enum ContentSealer {
         into out: UnsafeMutableBufferPointer<UInt8>
     ) {
         let raw = UnsafeMutableRawBufferPointer(out)
-        raw[0] = 1
+        raw[0] = key.generation == .none ? 1 : 2
         raw.storeBytes(of: schema.bigEndian, toByteOffset: 1, as: UInt16.self)
         raw.storeBytes(of: key.epoch.bigEndian, toByteOffset: 3, as: UInt32.self)
         raw.storeBytes(of: key.roomKey.raw.bigEndian, toByteOffset: 7, as: UInt64.self)
         raw.storeBytes(of: key.userKey.raw.bigEndian, toByteOffset: 15, as: UInt64.self)
+        guard key.generation != .none else { return }
+        raw.storeBytes(of: key.generation.raw.bigEndian, toByteOffset: 23, as: UInt64.self)
     }
 
     /// Derives the event's key and builds the associated data, both on the stack.

@@ -38,7 +38,7 @@ package struct ItemBinding: Sendable {
 ///
 /// An item can be rewritten with different content, so each encryption derives a one-time key from
 /// a fresh 16-byte salt. This makes the zero nonce safe. The layout is version, key ID, salt,
-/// ciphertext and tag (`Specs/Reference/Formats/SealedBody.md`).
+/// generation (in version 2), ciphertext and tag (`Specs/Reference/Formats/SealedBody.md`).
 package enum ItemSealer {
     package static let saltCount = 16
     package static let overhead = headerCount + Cipher.tagCount
@@ -53,9 +53,10 @@ package enum ItemSealer {
     ) -> [UInt8] {
         precondition(salt.count == saltCount, "an item's salt has 16 bytes")
         var header = ByteWriter(reserving: headerCount)
-        header.u8(1)
+        header.u8(key.generation == .none ? 1 : 2)
         header.u64(key.id.raw)
         header.raw(salt)
+        if key.generation != .none { header.u64(key.generation.raw) }
         let aad = associatedData(header.bytes[...], binding)
         return itemKey(binding.kind, key, salt: salt).withUnsafeBytes {
             Cipher.seal(
@@ -73,11 +74,14 @@ package enum ItemSealer {
         for binding: ItemBinding,
         with key: UserKey
     ) throws(SealError) -> [UInt8] {
-        guard try keyID(of: sealed) == key.id else { throw .authenticationFailed }
-        let bodyStart = sealed.startIndex + headerCount
+        guard try keyIDs(of: sealed) == (key.id, key.generation) else {
+            throw .authenticationFailed
+        }
+        let bodyStart = sealed.startIndex + headerCount + (key.generation == .none ? 0 : 8)
         let header = sealed[sealed.startIndex..<bodyStart]
         let aad = associatedData(header, binding)
-        let oneTime = itemKey(binding.kind, key, salt: Array(header.suffix(saltCount)))
+        let salt = Array(header.prefix(headerCount).suffix(saltCount))
+        let oneTime = itemKey(binding.kind, key, salt: salt)
         return try oneTime.withUnsafeBytes { bytes throws(SealError) in
             try Cipher.open(key: bytes, nonce: zeroNonce, aad: aad, sealed[bodyStart...])
         }
@@ -93,6 +97,13 @@ package enum ItemSealer {
 
     /// Returns the ID of the user key that decrypts the item.
     package static func keyID(of sealed: ArraySlice<UInt8>) throws(SealError) -> KeyID {
+        try keyIDs(of: sealed).user
+    }
+
+    /// Returns the key IDs of the item's user key and server key generation.
+    package static func keyIDs(
+        of sealed: ArraySlice<UInt8>
+    ) throws(SealError) -> (user: KeyID, generation: KeyID) {
         guard sealed.count >= overhead else {
             throw .malformed(
                 "an encrypted item must have at least \(overhead) bytes, but has \(sealed.count)"
@@ -101,8 +112,12 @@ package enum ItemSealer {
         var reader = ByteReader(sealed)
         do throws(DecodeError) {
             let version = try reader.u8()
-            guard version == 1 else { throw .unknownVersion(UInt64(version)) }
-            return KeyID(try reader.u64())
+            guard version == 1 || version == 2 else { throw .unknownVersion(UInt64(version)) }
+            let user = KeyID(try reader.u64())
+            _ = try reader.raw(saltCount)
+            let generation = version == 1 ? KeyID.none : KeyID(try reader.u64())
+            _ = try reader.raw(Cipher.tagCount)
+            return (user, generation)
         } catch {
             throw .malformed(error.description)
         }

@@ -23,6 +23,8 @@ package enum KeyDerivationLabel: String, CaseIterable, Sendable {
     case eventContent = "warbler/ev/1"
     /// The key that encrypts one item of user data. The item kind (u8) follows the label.
     case userItem = "warbler/item/1"
+    /// The salt that binds a user key or an audit key to a server key generation.
+    case contentGeneration = "warbler/content-generation/1"
     /// The key that encrypts one cached thumbnail. A counter follows the label.
     case thumbnail = "warbler/thumbnail/1"
     /// The key that hashes the tokens of one sender in one room for the search index.

@@ -14,3 +14,13 @@ package struct ServerKeyGeneration: Sendable {
         self.isCompromised = isCompromised
     }
 }
+
+extension SecretKey {
+    /// Derives the key that replaces this stored key in a server key generation.
+    ///
+    /// The result depends on both secrets. A past holder of this key cannot derive it, and
+    /// destroying this key destroys it in every generation.
+    package func bound(toGeneration secret: SecretKey) -> SecretKey {
+        extract(salt: secret.expanded(for: .contentGeneration), from: self)
+    }
+}

@@ -15,6 +15,7 @@ func measureAudit(seconds: Double, in directory: String) throws {
             as: kind,
             month: (1, key),
             user: (2, key),
+            generation: nil,
             salt: [UInt8](repeating: 0, count: SealedPart.saltCount)
         )
     }

@@ -86,7 +86,7 @@ final class KeyRingCluster {
         set { state.isUnreliable = newValue }
     }
 
-    init(seed: UInt64 = 1) throws {
+    init(seed: UInt64 = 1, level: FeatureLevel = .first) throws {
         let firstNode = MemoryNode()
         let members = (1...3).map { number in
             Member(
@@ -103,6 +103,7 @@ final class KeyRingCluster {
         cluster = try SteppedCluster(
             nodes: members.count,
             partitions: 1,
+            level: level,
             firstNode: firstNode,
             with: SteppedCluster.Companion(
                 ring: { state.member($0).ring.state.current },

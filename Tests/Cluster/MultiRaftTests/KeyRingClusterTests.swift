@@ -192,6 +192,53 @@ struct KeyRingClusterTests {
         }
     }
 
+    @Test("A new generation waits for a wrap key that a removed node lacks, and survives a re-wrap")
+    func serverKeyGenerations() throws {
+        let cluster = try KeyRingCluster(level: .latest)
+        let (staying, stolen) = (cluster.members[..<2], cluster.members[2])
+        func rotate(isCompromised: Bool, removedNodes: UInt32) throws {
+            let command = RotateServerKeys(isCompromised: isCompromised, removedNodes: removedNodes)
+            try cluster.perform(.rotateServerKeys(command))
+        }
+        func waitForGenerations() throws {
+            try cluster.run { _ in
+                staying.allSatisfy {
+                    cluster.node($0)?.serverKeyGenerations.map(\.isCompromised)
+                        == [true, true, false, false]
+                }
+            }
+        }
+        try rotate(isCompromised: false, removedNodes: 0)
+        let early = Command(
+            id: CommandID(high: 8, low: 1),
+            resultLifetime: 0,
+            action: .rotateServerKeys(RotateServerKeys(isCompromised: true, removedNodes: 1))
+        )
+        cluster.node(staying[0])?.submit(early, to: .keys) { _ in }
+        try cluster.run(milliseconds: 10_000)
+        #expect(cluster.node(staying[0])?.serverKeyGenerations.count == 2)
+        cluster.crash(stolen)
+        try cluster.change(stolen.id, .remove)
+        try cluster.run { _ in staying.allSatisfy { $0.ring.state.current.numbers == [2] } }
+        try rotate(isCompromised: true, removedNodes: 1)
+        try rotate(isCompromised: false, removedNodes: 1)
+        try waitForGenerations()
+        let node = try #require(cluster.node(staying[0]))
+        let fingerprints = node.serverKeyGenerations.map(\.secret.fingerprint)
+        #expect(Set(fingerprints).count == 4)
+        #expect(try node.uncompromisedSecret(.signingSeed).fingerprint == fingerprints[2])
+
+        try cluster.destroy(try cluster.makeKey())
+        try cluster.run { _ in staying.allSatisfy { $0.ring.state.current.numbers == [3] } }
+        for member in staying { cluster.crash(member) }
+        for member in staying { try cluster.start(member) }
+        try waitForGenerations()
+        for member in staying {
+            let found = cluster.node(member)?.serverKeyGenerations.map(\.secret.fingerprint)
+            #expect(found == fingerprints)
+        }
+    }
+
     @Test("A removed node destroys its key rings once it is no longer needed, and this is recorded")
     func keyDestruction() throws {
         let cluster = try KeyRingCluster()

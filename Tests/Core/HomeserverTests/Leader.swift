@@ -17,6 +17,7 @@ struct NumberedKeys: KeyReader {
         )
     }
 
+    var generationRows: [ServerKeyGenerationRow] { [] }
     func nextKeyID() throws -> UInt64 { 1 }
     var signer: SigningKey? {
         SigningKey(version: "1", seed: [UInt8](repeating: 3, count: 32))

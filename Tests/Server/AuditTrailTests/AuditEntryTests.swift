@@ -15,7 +15,14 @@ struct AuditEntryTests {
 
     private func part(_ details: [AuditDetail], _ kind: SealedPart.Kind) -> SealedPart {
         let salt = [UInt8](repeating: 3, count: 16)
-        return .sealing(details, as: kind, month: (1, key(1)), user: (2, key(2)), salt: salt)
+        return .sealing(
+            details,
+            as: kind,
+            month: (1, key(1)),
+            user: (2, key(2)),
+            generation: nil,
+            salt: salt
+        )
     }
 
     @Test("An audit entry matches its golden bytes and decrypts only with both keys")
@@ -40,6 +47,21 @@ struct AuditEntryTests {
             )
             #expect(opened.first?.value == (erasedKey == 0 ? "@a:t" : AuditEntry.erased))
         }
+    }
+
+    @Test("After a key rotation, a part also needs the secret of its generation", arguments: 0...3)
+    func generation(missingKey: Int) {
+        let part = SealedPart.sealing(
+            [AuditDetail("subject", "@a:t")],
+            as: .subject,
+            month: (1, key(1)),
+            user: (2, key(2)),
+            generation: (3, key(3)),
+            salt: [UInt8](repeating: 3, count: 16)
+        )
+        let entryKey = part.entryKey { $0 == missingKey || $0 > 3 ? key(9) : key($0) }
+        let value = entryKey.flatMap(part.open)?.first?.value
+        #expect(value == (missingKey == 0 ? "@a:t" : nil))
     }
 
     @Test(

@@ -44,6 +44,7 @@ struct KeyDerivationLabelTests {
         .keyWrap: "b64fe936a9102a14cb08ecef983a9fefb8daf127e32b1ef0e7769e9aa0188755",
         .eventContent: "8f6ed7d2dc3a90adf2eca443ecdefa2efd9413f3d417db92a528f4ce742ac89b",
         .userItem: "5b2af728c6124d2e83cb1824ff66fce8ab925552aaeed580124682422abdc643",
+        .contentGeneration: "65d1c522fcd3b8ac33c48ba42dec52549d17e8784f593187dc2c4c53fac5aaeb",
         .thumbnail: "65ae1b4495ab390e34e8d19da8e3c1bcf5e543e6f07c6d7d1977f974bea646da",
         .searchIndex: "153cd0373b905508eacd948081a979d4918ff57e60f48e137e15e6cd19ce2afa",
         .peerKey: "340a476301f290049cf55cb86a845c49795d8bb327e0cccd9ed86ba56f8fe3c0",

@@ -284,3 +284,54 @@ extension ContentSealer {
         try open(bytes[start...], for: binding, with: key)
     }
 }
+
+/// Tests of the encryption with a later server key generation.
+@Suite("Encryption after a key rotation")
+struct GenerationSealerTests {
+    private let rotated = Self.key(generationSecret: 100)
+    /// The stored key, and a key with the right IDs that an attacker has derived from a guess.
+    private let stolen = [user, Self.key(generationSecret: 101)]
+
+    private static func key(generationSecret byte: UInt8) -> UserKey {
+        let secret = SecretKey([UInt8](repeating: byte, count: 32))
+        return UserKey(id: user.id, secret: user.secret, generation: (KeyID(300), secret))
+    }
+
+    private func damaged(_ sealed: [UInt8]) -> [[UInt8]] {
+        Array(flips(of: sealed)) + sealed.indices.map { Array(sealed[..<$0]) }
+    }
+
+    @Test("Content names its generation, and decrypts only intact and with that generation")
+    func content() throws {
+        func open(_ sealed: [UInt8], _ key: UserKey) -> [UInt8]? {
+            try? ContentSealer.open(sealed, for: binding, with: ContentKey(room: room, user: key))
+        }
+        let key = ContentKey(room: room, user: rotated)
+        let sealed = ContentSealer.seal(text, for: binding, with: key)
+        let golden =
+            "0200010000000300000000000000070000000000000009000000000000012c00"
+            + "79185a372a3ee9093a89f4d4acdc58b21c2deb31685f8e1a34f11f3cb3b1b742"
+            + "95521b3a8c1f8b5d1efd972bf0d3b190e2dfa6bcfe7822de37"
+        #expect(sealed == hex(golden))
+        #expect(open(sealed, rotated) == text)
+        #expect(stolen.allSatisfy { open(sealed, $0) == nil })
+        #expect(damaged(sealed).allSatisfy { open($0, rotated) == nil })
+    }
+
+    @Test("An item names its generation, and decrypts only intact and with that generation")
+    func item() throws {
+        let binding = ItemBinding(user: "@ann:x", kind: .accountData, name: "m.direct")
+        func open(_ sealed: [UInt8], _ key: UserKey) -> [UInt8]? {
+            try? ItemSealer.open(sealed, for: binding, with: key)
+        }
+        let sealed = ItemSealer.seal(text, for: binding, with: rotated, salt: counting(from: 0, 16))
+        let golden =
+            "020000000000000009000102030405060708090a0b0c0d0e0f00000000000001"
+            + "2c79ec7f1674326e47d68a077ff19d1477032cf38f3b97374616525a34bfb0ff"
+            + "243775d2fdd33bbd352c838e13c343dd8f26e869cf91b676fbf7c0"
+        #expect(sealed == hex(golden))
+        #expect(open(sealed, rotated) == text)
+        #expect(stolen.allSatisfy { open(sealed, $0) == nil })
+        #expect(damaged(sealed).allSatisfy { open($0, rotated) == nil })
+    }
+}

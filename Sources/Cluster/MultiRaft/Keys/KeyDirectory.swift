@@ -57,6 +57,8 @@ package final class KeyDirectory<Store: KeyValueReader>: KeyReader, Sendable {
         reloadGenerations()
     }
 
+    package var generationRows: [ServerKeyGenerationRow] { state.withLock { $0.generationRows } }
+
     /// The server key generations that this node can decrypt, oldest first.
     var generations: [ServerKeyGeneration] {
         let (known, rows) = state.withLock { ($0.generations, $0.generationRows) }
@@ -74,7 +76,8 @@ package final class KeyDirectory<Store: KeyValueReader>: KeyReader, Sendable {
             let stored = (try? rows.serverKeyGenerations()) ?? []
             let all = Set(before + stored).sorted { $0.keyID < $1.keyID }
             guard known.count <= all.count else { return }
-            let firstTrusted = all.last { $0.followsCompromise }?.number ?? 0
+            // Two timelines can use the same number, but key IDs increase across restores.
+            let firstTrusted = all.last { $0.followsCompromise }?.keyID ?? 0
             func generation(_ number: UInt32, keyID: UInt64) -> ServerKeyGeneration? {
                 let secret: SecretKey? =
                     switch key(keyID) {
@@ -85,7 +88,7 @@ package final class KeyDirectory<Store: KeyValueReader>: KeyReader, Sendable {
                 return ServerKeyGeneration(
                     number: number,
                     secret: secret,
-                    isCompromised: number < firstTrusted
+                    isCompromised: keyID < firstTrusted
                 )
             }
             let first = generation(0, keyID: ServerSecret.tokenMAC.rawValue)

@@ -29,6 +29,19 @@ extension Node {
     /// generations can be compromised.
     package var serverKeyGenerations: [ServerKeyGeneration] { keys.generations }
 
+    /// Returns `secret`, or its replacement after a compromise. A routine rotation does not change
+    /// the result.
+    package func uncompromisedSecret(_ secret: ServerSecret) throws(KeyError) -> SecretKey {
+        guard case .found(let key) = keys.uncompromisedKey(initially: secret.rawValue) else {
+            throw KeyError(
+                .unknownEpoch,
+                "The current server keys have not reached this node",
+                remedy: "Check `warbler cluster status`, and try again"
+            )
+        }
+        return key
+    }
+
     /// Returns the progress of key erasure from the state store.
     package func keyErasure() throws -> KeyErasureRow {
         try view().reader(.keys).keyErasure()

@@ -225,7 +225,11 @@ extension Node {
         let deadline = time.monotonic().adding(milliseconds: Self.cutTimeoutSeconds * 1_000)
         while true {
             let cut = try cutAtNewestEntry { time.monotonic() >= deadline }
-            if try cut.earliestClock() <= cut.clock { return cut }
+            if try cut.earliestClock() <= cut.clock {
+                // The newest entries may use a server key generation from after the first barrier.
+                if !isSingleNode { try blocking { [self] in try await readBarrier([.keys]) } }
+                return cut
+            }
             guard time.monotonic() < deadline else {
                 throw CutFailure(description: "this node is installing a Raft snapshot")
             }

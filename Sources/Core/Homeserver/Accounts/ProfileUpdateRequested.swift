@@ -50,7 +50,7 @@ package struct ProfileUpdateRequested: PartitionMessage {
             head.membership(of: userID) == .join
         else { return .replaced([]) }
         let key: UserKey
-        switch decider.userKey(userKeyID) {
+        switch decider.userKey(userKeyID, toOpen: encryptedProfile) {
         case .destroyed, .lost: return .replaced([])
         case .absent: return .parked
         case .found(let found): key = found

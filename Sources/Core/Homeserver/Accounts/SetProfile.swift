@@ -75,7 +75,7 @@ package struct SetProfile: UserCommand {
             guard updatesRooms else { return .append(facts, .done) }
             var update = try Profile(profile).memberProfile
             let before = try decider.rows.profile(userID).flatMap {
-                try? Profile(ItemSealer.open($0.ciphertext, for: .profile(userID), with: key))
+                decider.decrypt($0.ciphertext, .profile(userID), key).flatMap { try? Profile($0) }
             }
             update.markUnchangedField(since: before ?? Profile())
             let encryptedMemberProfile = decider.encrypt(update.encoded, .profile(userID), key)

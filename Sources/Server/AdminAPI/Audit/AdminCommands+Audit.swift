@@ -37,7 +37,8 @@ extension AdminCommands {
     func exportAuditEntries(_ request: AuditPageRequest) throws(AdminFailure) -> AuditPageResponse {
         var page = try page(request) { $0 }
         if request.identities {
-            page.addEntryKeys(signedBy: audit.signer) { $0.entryKeys(by: node.liveKey) }
+            let signer = try reading { try audit.signer() }
+            page.addEntryKeys(signedBy: signer) { $0.entryKeys(by: node.liveKey) }
         }
         return page.response
     }
@@ -60,7 +61,7 @@ extension AdminCommands {
                     "The audit log has no signed checkpoint yet. Try again in a minute."
                 )
             }
-            var page = AuditPage(checkpoint, by: audit.key)
+            var page = AuditPage(checkpoint, by: try audit.signer().key)
             var (next, bytes) = (UInt64(clamping: request.from ?? 0), 0)
             let size = min(checkpoint.size, UInt64(clamping: request.size ?? .max))
             while next < size, bytes < Self.pageBytes {

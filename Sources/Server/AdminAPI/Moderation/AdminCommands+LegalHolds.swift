@@ -132,8 +132,9 @@ extension AdminCommands {
             }
             return (view, hold)
         }
+        let secret = try reading { try node.uncompromisedSecret(.pepper) }
         let tickets = ExportTickets(
-            key: Cipher.derive(from: node.serverSecret(.pepper), for: .holdExportTicket),
+            key: Cipher.derive(from: secret, for: .holdExportTicket),
             binding: [caller.remoteUser?.raw ?? "", roomID.raw, "\(hold.placedAt.milliseconds)"]
         )
         return (view, tickets)

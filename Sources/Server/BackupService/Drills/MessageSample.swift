@@ -72,7 +72,7 @@ package struct MessageSample {
         guard let header = try? SealedHeader(of: message.event.senderSealed[...]) else {
             return false
         }
-        return [header.roomKey, header.userKey].contains { key in
+        return [header.roomKey, header.userKey, header.generation].contains { key in
             if case .lost = node.key(key.raw) { true } else { false }
         }
     }

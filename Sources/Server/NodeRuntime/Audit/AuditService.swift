@@ -29,8 +29,6 @@ package final class AuditService: @unchecked Sendable {
     /// The text that an audit entry contains in place of a secret.
     private static let hidden = "[hidden]"
 
-    package let signer: CheckpointSigner
-    package var key: CheckpointKey { signer.key }
     private let node: RocksNode
     private let gateway: Gateway
     private let configuration: Configuration
@@ -54,7 +52,6 @@ package final class AuditService: @unchecked Sendable {
         self.gateway = gateway
         self.configuration = configuration
         self.logger = logger
-        signer = CheckpointSigner(of: node.serverName, seed: node.serverSecret(.signingSeed))
         leads = { maintenance.partitions.contains { $0.partition == .audit && $0.isLeader } }
         syslog = SyslogShipper(configuration.audit, node, gateway, leads: leads, logger)
     }
@@ -74,12 +71,17 @@ package final class AuditService: @unchecked Sendable {
         }
     }
 
+    /// Returns the current signer of checkpoints.
+    package func signer() throws -> CheckpointSigner {
+        CheckpointSigner(of: node.serverName, seed: try node.uncompromisedSecret(.signingSeed))
+    }
+
     package func status() throws -> AuditStatusResponse {
         let rows = node.view().reader(.audit)
         var status = AuditStatusResponse(
             entries: Int64(try rows.auditTree().size),
             lastSignedEntry: Int64(try rows.auditCheckpoint()?.size ?? 0),
-            verificationKey: key.description
+            verificationKey: try signer().key.description
         )
         status.syslog = try syslog?.status()
         return status

@@ -117,7 +117,7 @@ package final class SplitBrainMonitor: Sendable {
     /// node has not loaded them.
     private static func proof(client: PeerKey, server: PeerKey, _ links: ClusterLinks) -> [UInt8]? {
         guard let node = links.state.withLock({ $0.node }),
-            case .found(let secret) = node.key(ServerSecret.tokenMAC.rawValue)
+            let secret = try? node.uncompromisedSecret(.tokenMAC)
         else { return nil }
         let key = Cipher.derive(from: secret, for: .recoveryProof)
         return Cipher.hmacSHA256(key: key, client.bytes + server.bytes)

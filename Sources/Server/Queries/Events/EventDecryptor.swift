@@ -22,12 +22,17 @@ struct ContentKeyID: Hashable {
     let room: KeyID
     let user: KeyID
     let epoch: UInt32
+    var generation = KeyID.none
 }
 
 extension ContentKeyID {
     init(_ header: SealedHeader) {
         self.init(room: header.roomKey, user: header.userKey, epoch: header.epoch)
+        generation = header.generation
     }
+
+    /// The keys for the search index, which never leaves its node and so ignores generations.
+    var forSearch: ContentKeyID { ContentKeyID(room: room, user: user, epoch: epoch) }
 }
 
 /// A decryptor for the event content and account items that the leader encrypted. It caches one
@@ -150,11 +155,12 @@ package final class EventDecryptor: Sendable {
     private func contentKey(_ pair: ContentKeyID) throws -> ContentKey? {
         let (known, generation) = cache.withLock { ($0.keys[pair], $0.generation) }
         if let known { return known }
-        guard let room = try secret(pair.room.raw), let user = try secret(pair.user.raw)
+        guard let room = try secret(pair.room.raw),
+            let user = try userKey(pair.user, in: pair.generation)
         else { return nil }
         let made = ContentKey(
             room: RoomKey(id: pair.room, epoch: pair.epoch, secret: room),
-            user: UserKey(id: pair.user, secret: user)
+            user: user
         )
         cache.withLock {
             // A key may have been destroyed in the meantime, so the derived key is used once and
@@ -167,6 +173,14 @@ package final class EventDecryptor: Sendable {
     }
 
     func key(_ id: UInt64) -> KeyLookup { lookUp(id) }
+
+    private func userKey(_ id: KeyID, in generation: KeyID) throws -> UserKey? {
+        guard let stored = try secret(id.raw) else { return nil }
+        guard generation != .none else { return UserKey(id: id, secret: stored) }
+        return try secret(generation.raw).map {
+            UserKey(id: id, secret: stored, generation: (generation, $0))
+        }
+    }
 
     private func secret(_ id: UInt64) throws -> SecretKey? {
         switch lookUp(id) {
@@ -192,10 +206,10 @@ package final class EventDecryptor: Sendable {
     /// Decrypts an account item. Returns nil if the user's key was destroyed.
     func decrypt(_ sealed: [UInt8], for binding: ItemBinding) throws -> [UInt8]? {
         if sealed.isEmpty { return nil }
-        let id = try ItemSealer.keyID(of: sealed[...])
-        guard let secret = try secret(id.raw) else { return nil }
+        let ids = try ItemSealer.keyIDs(of: sealed[...])
+        guard let key = try userKey(ids.user, in: ids.generation) else { return nil }
         do throws(SealError) {
-            return try ItemSealer.open(sealed, for: binding, with: UserKey(id: id, secret: secret))
+            return try ItemSealer.open(sealed, for: binding, with: key)
         } catch {
             throw ReadFailure.decryptionFailed(binding.user)
         }

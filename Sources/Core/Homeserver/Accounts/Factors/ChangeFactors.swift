@@ -91,7 +91,8 @@ extension Decider {
             guard let sealed = try decider.rows.encryptedFactors(of: userID) else {
                 return try body(&decider, key, Factors())
             }
-            guard let bytes = try? ItemSealer.open(sealed, for: .factors(userID), with: key),
+            if case .absent = decider.userKey(key.id.raw, toOpen: sealed) { return .parked }
+            guard let bytes = decider.decrypt(sealed, .factors(userID), key),
                 let factors = try? Factors(versioned: bytes[...])
             else { return .rejected(.unreadableFactors) }
             return try body(&decider, key, factors)

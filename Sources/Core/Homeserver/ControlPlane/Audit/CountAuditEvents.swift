@@ -61,7 +61,8 @@ package struct CountAuditEvents: CommandPayload {
         let before = try decider.rows.pendingEventCounts()
         var pending = before
         for counted in counts {
-            guard case .found(let key) = decider.keys.key(counted.draft.month.details) else {
+            // The month's key is bound to the current generation in the same way as a user key.
+            guard case .found(let key) = decider.userKey(counted.draft.month.details) else {
                 return .parked
             }
             let event = counted.draft.event
@@ -71,7 +72,7 @@ package struct CountAuditEvents: CommandPayload {
                 (["\(counted.time.milliseconds)", event.action, event.outcome.rawValue]
                 + [event.subject?.raw ?? "", event.address ?? ""] + details.map(\.value))
                 .joined(separator: "\n")
-            let mac = Cipher.hmacSHA256(key: key, [2] + identity.utf8)
+            let mac = Cipher.hmacSHA256(key: key.secret, [2] + identity.utf8)
             let name: ByteString = "\(counted.time.milliseconds)/\(hexadecimal(mac.prefix(12)))"
             let known = pending[name]?.details.first.flatMap { UInt64($0.value) } ?? 0
             var entry = pending[name] ?? decider.auditEntries(counted.draft, at: counted.time)[0]

@@ -1,4 +1,5 @@
 import AuditLog
+import Encryption
 import MatrixModel
 import Primitives
 
@@ -6,7 +7,8 @@ import Primitives
 extension Decider {
     /// Returns whether this node knows the state of every key that the audit entry needs.
     func canEncrypt(_ draft: AuditEntryDraft) -> Bool {
-        [draft.month.names, draft.month.details, draft.actorKey, draft.subjectKey].allSatisfy {
+        let ids = [draft.month.names, draft.month.details, draft.actorKey, draft.subjectKey]
+        return (ids + [keys.currentGeneration.raw]).allSatisfy {
             if $0 != 0, case .absent = keys.key($0) { false } else { true }
         }
     }
@@ -108,7 +110,18 @@ extension Decider {
             guard case .found(let secret) = keys.key(userKeyID) else { return .erased(kind) }
             own = (userKeyID, secret)
         }
-        let salt = random.bytes(SealedPart.saltCount)
-        return .sealing(details, as: kind, month: (month, secret), user: own, salt: salt)
+        var generation: SealedPart.Key?
+        if let id = keys.generationRows.last?.keyID {
+            guard case .found(let secret) = keys.key(id) else { return .erased(kind) }
+            generation = (id, secret)
+        }
+        return .sealing(
+            details,
+            as: kind,
+            month: (month, secret),
+            user: own,
+            generation: generation,
+            salt: random.bytes(SealedPart.saltCount)
+        )
     }
 }

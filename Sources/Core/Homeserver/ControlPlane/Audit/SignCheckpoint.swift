@@ -6,7 +6,7 @@ import Projections
 /// A command that makes the audit partition's leader sign the current Merkle tree, unless it is
 /// already signed.
 package struct SignCheckpoint: CommandPayload {
-    /// The ID of the server key from which the signing key is derived.
+    /// The ID of the server key from which the signing key is derived until a compromise.
     package var seed: UInt64
     package init(seed: UInt64) { self.seed = seed }
 
@@ -21,12 +21,17 @@ package struct SignCheckpoint: CommandPayload {
         in decider: inout Decider,
         _ context: DecisionContext
     ) throws -> Decision {
+        guard case .found(let secret) = decider.keys.uncompromisedKey(initially: seed) else {
+            return .parked
+        }
+        let signer = CheckpointSigner(of: decider.server.raw, seed: secret)
         let tree = try decider.rows.auditTree()
-        guard try decider.rows.auditCheckpoint()?.matches(tree) != true else {
+        if let last = try decider.rows.auditCheckpoint(), last.matches(tree),
+            signer.key.hasSigned(last)
+        {
             return .repeated(.done, after: .zero)
         }
-        guard case .found(let secret) = decider.keys.key(seed) else { return .parked }
-        let signed = CheckpointSigner(of: decider.server.raw, seed: secret).sign(tree)
+        let signed = signer.sign(tree)
         return .append([.checkpointSigned(CheckpointSigned(note: signed.note))], .done)
     }
 }

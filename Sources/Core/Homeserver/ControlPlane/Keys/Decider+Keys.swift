@@ -5,16 +5,56 @@ import Projections
 
 /// Looks up content keys and allocates key IDs while a command is decided.
 extension Decider {
-    func userKey(_ id: UInt64) -> Lookup<UserKey> {
-        keys.key(id).flatMap { .found(UserKey(id: KeyID(id), secret: $0)) }
+    /// Returns the key that encrypts a user's new data.
+    func userKey(_ id: UInt64) -> Lookup<UserKey> { userKey(id, in: keys.currentGeneration) }
+
+    /// Returns the key that decrypts a stored item of a user. A malformed item has no key.
+    func userKey(_ id: UInt64, toOpen item: [UInt8]) -> Lookup<UserKey> {
+        guard let ids = try? ItemSealer.keyIDs(of: item[...]) else { return .lost }
+        return userKey(id, in: ids.generation)
     }
 
-    /// Returns the content key for a room and a user, or the state of whichever key is unavailable.
+    private func userKey(_ id: UInt64, in generation: KeyID) -> Lookup<UserKey> {
+        keys.key(id).flatMap { secret -> Lookup<UserKey> in
+            guard generation != .none else { return .found(UserKey(id: KeyID(id), secret: secret)) }
+            return keys.key(generation.raw).flatMap {
+                .found(UserKey(id: KeyID(id), secret: secret, generation: (generation, $0)))
+            }
+        }
+    }
+
+    /// Decrypts an item of the user who has `key`, whichever generation encrypted the item. Returns
+    /// nil if the item is corrupt or its generation is unavailable.
+    func decrypt(_ item: [UInt8], _ binding: ItemBinding, _ key: UserKey) -> [UInt8]? {
+        guard case .found(let key) = userKey(key.id.raw, toOpen: item) else { return nil }
+        return try? ItemSealer.open(item, for: binding, with: key)
+    }
+
+    /// Returns the key that encrypts a user's new content in a room, or the state of whichever key
+    /// is unavailable.
     mutating func contentKey(room: UInt64, user: UInt64) -> Lookup<ContentKey> {
-        if let known = contentKeys[room]?[user] { return .found(known) }
+        contentKey(room: room, user: user, in: keys.currentGeneration)
+    }
+
+    /// Returns the key that decrypts stored content. Empty or malformed content has no key.
+    mutating func contentKey(toOpen sealed: [UInt8]) -> Lookup<ContentKey> {
+        guard let header = try? SealedHeader(of: sealed[...]) else { return .lost }
+        return contentKey(room: header.roomKey.raw, user: header.userKey.raw, in: header.generation)
+    }
+
+    private mutating func contentKey(
+        room: UInt64,
+        user: UInt64,
+        in generation: KeyID
+    ) -> Lookup<ContentKey> {
+        if let known = contentKeys[room]?[user], known.generation == generation {
+            return .found(known)
+        }
         let found: Lookup<ContentKey> = keys.key(room).flatMap { secret in
             let roomKey = RoomKey(id: KeyID(room), epoch: 1, secret: secret)
-            return userKey(user).flatMap { .found(ContentKey(room: roomKey, user: $0)) }
+            return userKey(user, in: generation).flatMap {
+                .found(ContentKey(room: roomKey, user: $0))
+            }
         }
         guard case .found(let key) = found else { return found }
         if contentKeyCount >= Self.contentKeysMax { forgetKeys() }

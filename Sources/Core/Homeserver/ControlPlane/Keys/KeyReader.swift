@@ -38,8 +38,21 @@ package protocol KeyReader: Sendable {
     /// The key that signs this server's events, or nil until the key partition's rows are on this
     /// node.
     var signer: SigningKey? { get }
+    /// The server key generations after the first, oldest first.
+    var generationRows: [ServerKeyGenerationRow] { get }
     /// Unwraps a key without caching it. Returns nil if the key cannot be decrypted.
     func unwrap(_ wrapped: [UInt8]) -> SecretKey?
+}
+
+extension KeyReader {
+    /// The key ID of the server key generation for new content, or `.none` for the first one.
+    var currentGeneration: KeyID { KeyID(generationRows.last?.keyID ?? 0) }
+
+    /// Returns a server key that only a compromise replaces: the key `id` at first, and later the
+    /// secret of the oldest generation that is not compromised.
+    package func uncompromisedKey(initially id: UInt64) -> KeyLookup {
+        key(generationRows.last { $0.followsCompromise }?.keyID ?? id)
+    }
 }
 
 extension SigningKey {

@@ -28,10 +28,10 @@ package struct KeyErasureRow: Row {
     /// The highest wrap epoch that must be replaced and deleted, or 0 if there is none.
     package var obsoleteThrough: UInt32 { max(destroyedUnder, retired.epoch) }
 
-    /// Returns whether new keys are wrapped with a key that the first `count` removed nodes never
-    /// had.
+    /// Returns whether new keys are wrapped with a key that is not retired, and that the first
+    /// `count` removed nodes never had.
     package func excludes(removedNodes count: UInt32) -> Bool {
-        count == 0 || retired.removedNodes >= count && epoch > retired.epoch
+        retired.removedNodes >= count && (retired.epoch == 0 || epoch > retired.epoch)
     }
 
     package func encode(into writer: inout ByteWriter) {

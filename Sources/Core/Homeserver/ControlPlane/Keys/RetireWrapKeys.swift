@@ -1,7 +1,7 @@
 package import Primitives
 
-/// A command that retires the wrap keys that removed nodes may still hold. The cluster then
-/// re-wraps all keys and deletes the retired wrap keys, as it does after an erasure.
+/// A command that retires the wrap keys that removed nodes or an attacker may hold. The cluster
+/// then re-wraps all keys and deletes the retired wrap keys, as it does after an erasure.
 package struct RetireWrapKeys: CommandPayload {
     package var fact: WrapKeysRetired
     package init(_ fact: WrapKeysRetired) { self.fact = fact }
@@ -21,7 +21,8 @@ package struct RetireWrapKeys: CommandPayload {
         in decider: inout Decider,
         _ context: DecisionContext
     ) throws -> Decision {
-        guard try decider.rows.keyErasure().retired.removedNodes < fact.removedNodes else {
+        let retired = try decider.rows.keyErasure().retired
+        guard retired.removedNodes < fact.removedNodes || retired.epoch < fact.epoch else {
             return .repeated(.done, after: .zero)
         }
         return .append([.wrapKeysRetired(fact)], .done)

@@ -40,9 +40,8 @@ package struct DelayedEventDue: PartitionMessage {
         in decider: inout Decider,
         _ context: DecisionContext
     ) throws -> MessageDisposition {
-        let header = try SealedHeader(of: ciphertext[...])
         let key: ContentKey
-        switch decider.contentKey(room: header.roomKey.raw, user: header.userKey.raw) {
+        switch decider.contentKey(toOpen: ciphertext) {
         case .destroyed, .lost: return .replaced([])
         case .absent: return .parked
         case .found(let found): key = found

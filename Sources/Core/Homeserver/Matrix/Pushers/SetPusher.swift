@@ -55,7 +55,7 @@ package struct SetPusher: UserCommand {
             let binding = ItemBinding.pusher(userID, id)
             // Apps set the same pusher again at every launch.
             if let known = all.first(where: { $0.id == id })?.row, known.deviceID == deviceID,
-                (try? ItemSealer.open(known.sealed, for: binding, with: key)) == content
+                decider.decrypt(known.sealed, binding, key) == content
             {
                 return .repeated(.done, after: .zero)
             }

@@ -84,7 +84,7 @@ extension Decider {
         for event in try annotations(like: annotation, in: head.roomID) {
             guard !redacted.contains(event.eventID) else { continue }
             let key: ContentKey
-            switch contentKey(room: head.keyID, user: event.senderKeyID) {
+            switch contentKey(toOpen: event.senderSealed) {
             case .found(let found): key = found
             case .absent: return .parked
             case .destroyed, .lost: continue

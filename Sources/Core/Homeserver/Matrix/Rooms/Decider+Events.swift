@@ -180,7 +180,7 @@ extension Decider {
     /// Decrypts the part of an event's content that is encrypted with its sender's key. Returns nil
     /// if that key is not available.
     mutating func senderContent(of event: StoredEvent, in head: RoomHead) -> ArraySlice<UInt8>? {
-        guard case .found(let key) = contentKey(room: head.keyID, user: event.senderKeyID),
+        guard case .found(let key) = contentKey(toOpen: event.senderSealed),
             let text = try? ContentSealer.open(
                 event.senderSealed,
                 for: ContentBinding(

@@ -76,8 +76,7 @@ package struct SetAccountData: UserCommand {
             }
             // Clients often rewrite unchanged data, and each write would otherwise stay in the log.
             if decider.busyScopes[item] == nil, let sealed = stored?.ciphertext,
-                (try? ItemSealer.open(sealed, for: .accountData(userID, roomID, type), with: key))
-                    == content
+                decider.decrypt(sealed, .accountData(userID, roomID, type), key) == content
             {
                 return .repeated(.done, after: .zero)
             }

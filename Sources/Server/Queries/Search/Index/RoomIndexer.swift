@@ -238,7 +238,8 @@ struct RoomIndexer {
         }
         guard !decrypted.isErased else { return }
         let fields = SearchFields(type: row.type, content: decrypted.content[...]).all
-        builder.add(MessageText(fields: fields).tokens, by: row.sender, under: ContentKeyID(header))
+        let keys = ContentKeyID(header).forSearch
+        builder.add(MessageText(fields: fields).tokens, by: row.sender, under: keys)
     }
 
     // MARK: Rows
