@@ -49,6 +49,8 @@ package final class Simulation {
         case read(node: Int)
         /// Messages expire, and legal holds change.
         case retention
+        /// A node requests a new generation of the server keys.
+        case keyRotation
         /// A delayed event is scheduled, restarted or cancelled.
         case delayedEvents
         /// A node advances a delivery cursor.
@@ -107,6 +109,7 @@ package final class Simulation {
     var diskRandom: RandomStreams
     var machineRandom: RandomStreams
     var retentionRandom: RandomStreams
+    var keyRandom: RandomStreams
     var upgradeRandom: RandomStreams
     /// The time at which a node first applied the entry that finalizes the upgrade.
     var finalizedAt: UInt64?
@@ -129,6 +132,7 @@ package final class Simulation {
         diskRandom = RandomStreams(options.seed, .disks)
         machineRandom = RandomStreams(options.seed, .machines)
         retentionRandom = RandomStreams(options.seed, .retention)
+        keyRandom = RandomStreams(options.seed, .keyRotation)
         upgradeRandom = RandomStreams(options.seed, .upgrades, 1)
         observer = LogEntryObserver(initialNodes: options.nodes)
         delayed = DelayedEventHistory(RandomStreams(options.seed, .delayedEvents))
@@ -239,6 +243,7 @@ package final class Simulation {
         for device in devices.all.indices {
             events.add(.device(device), at: Span.seconds(3) + devices.pause())
         }
+        events.add(.keyRotation, at: Span.seconds(8))
         events.add(.retention, at: Span.seconds(4))
         if options.delaysEvents { events.add(.delayedEvents, at: Span.seconds(4)) }
         events.add(.delivery, at: Span.seconds(4))
@@ -263,6 +268,7 @@ package final class Simulation {
         try checkStoredLogs()
         try checkFinalLogs()
         try checkRetainedEvents()
+        try checkServerKeys()
         try checkSyncClients()
         try checkDevices()
         try checkDelayedEvents()
@@ -303,6 +309,7 @@ package final class Simulation {
         case .request(let request, let node): serve(request, node)
         case .deviceResponse(let response): try handleResponse(response)
         case .read(let node): try read(node)
+        case .keyRotation: rotateServerKeys()
         case .retention: try runRetention()
         case .delayedEvents: try runDelayedEvents()
         case .delivery: try advanceDeliveryCursor()
