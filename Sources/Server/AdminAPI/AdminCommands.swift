@@ -110,7 +110,11 @@ package struct AdminCommands: Sendable {
     // MARK: Keys and state
 
     func keysStatus() throws(AdminFailure) -> KeysStatusResponse {
-        try reading { try rotation.status(erasure: keyRings.erasure()) }
+        var status = try reading { try rotation.status(erasure: keyRings.erasure()) }
+        let generations = node.serverKeyGenerations
+        status.serverKeyGeneration = generations.last.map { Int64($0.number) }
+        status.compromisedGenerations = Int64(generations.count(where: \.isCompromised))
+        return status
     }
 
     func rotate() throws(AdminFailure) -> KeyRotationResponse {

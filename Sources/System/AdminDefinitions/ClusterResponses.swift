@@ -110,6 +110,7 @@ package struct NodeChangeResponse: Codable, Sendable {
     package let drained, draining, removed, revoked: Bool?
     package let voterCount, leaderCount, partitions: Int64?
     package let warning, nextStep: String?
+    package var compromise: CompromiseAdvice?
     package init(
         name: String? = nil, address: String? = nil, drained: Bool? = nil, draining: Bool? = nil,
         removed: Bool? = nil, revoked: Bool? = nil, voterCount: Int64? = nil,

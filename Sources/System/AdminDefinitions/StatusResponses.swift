@@ -199,6 +199,8 @@ package struct KeysStatusResponse: Codable, Sendable {
     package let cluster: String
     package let clusterGeneration: Int64
     package let wrapEpochs: [WrapEpoch]
+    /// The newest generation of the server keys on this node, and the number of compromised ones.
+    package var serverKeyGeneration, compromisedGenerations: Int64?
     package let erasure: String
     package let erasurePendingNodes: [Int64]
     package init(
@@ -249,7 +251,22 @@ package struct KeyRotationResponse: Codable, Sendable {
 /// The result of `keys.rotate-cluster`.
 package struct ServerKeyRotationResponse: Codable, Sendable {
     package let serverKeyGeneration: Int64
-    package init(serverKeyGeneration: Int64) { self.serverKeyGeneration = serverKeyGeneration }
+    package let compromise: CompromiseAdvice?
+    package init(serverKeyGeneration: Int64, compromise: CompromiseAdvice?) {
+        (self.serverKeyGeneration, self.compromise) = (serverKeyGeneration, compromise)
+    }
+}
+
+/// The consequences of a compromise of the server keys, as sentences for an administrator.
+package struct CompromiseAdvice: Codable, Sendable {
+    package let done, attackerCanStillRead, youMustReplace: [String]
+    package let guide: String
+    package init(
+        done: [String], attackerCanStillRead: [String], youMustReplace: [String], guide: String
+    ) {
+        (self.done, self.attackerCanStillRead) = (done, attackerCanStillRead)
+        (self.youMustReplace, self.guide) = (youMustReplace, guide)
+    }
 }
 
 /// The result of `keys.shred-room`. `ApproveResponse` describes `erasure` and `pendingNodes`.

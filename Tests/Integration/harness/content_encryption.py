@@ -13,9 +13,9 @@ import re
 from . import file_encryption
 
 #: Matches the header of a wrapped key: a known kind, a key ID below 2³² and small epochs.
-WRAPPED = re.compile(rb"(?=\x02[\x01-\x04]\0{4}.{4}\0{3}.\0{3}.)", re.DOTALL)
+WRAPPED = re.compile(rb"(?=\x02[\x01-\x05]\0{4}.{4}\0{3}.\0{3}.)", re.DOTALL)
 HEADER, BODY = 38, 48
-SEALED = re.compile(rb"\x01\0\x01\0\0\0\x01(.{8})(.{8})", re.DOTALL)
+SEALED = re.compile(rb"[\x01\x02]\0\x01\0\0\0\x01(.{8})(.{8})", re.DOTALL)
 
 
 def wrap_keys(node):
@@ -96,15 +96,21 @@ def bodies(opened, event_id):
     return found
 
 
-def open_body(sealed, room_key, user_key, room, event_id, kind):
-    """Returns the decrypted content of an event (Specs/Reference/Formats/SealedBody.md), or None."""
+def open_body(sealed, room_key, user_key, room, event_id, kind, generation=None):
+    """Returns the decrypted content of an event (Specs/Reference/Formats/SealedBody.md), or None. `generation` is the
+    secret of the server key generation that the header names.
+    """
+    if generation:
+        salt = hmac.digest(generation, b"warbler/content-generation/1\x01", "sha256")
+        user_key = hmac.digest(salt, user_key, "sha256")
+    header_end = 23 if sealed[0] == 1 else 31
     secret = hmac.digest(user_key, room_key, "sha256")
     info = b"warbler/ev/1" + event_id.encode()
     key = hmac.digest(secret, info + b"\x01", "sha256")
-    associated = sealed[:23]
+    associated = sealed[:header_end]
     for text in (room, event_id, kind):
         associated += len(text.encode()).to_bytes(4, "big") + text.encode()
     try:
-        return file_encryption.open_gcm(key, bytes(12), sealed[23:], associated)
+        return file_encryption.open_gcm(key, bytes(12), sealed[header_end:], associated)
     except ValueError:
         return None

@@ -259,6 +259,20 @@ extension AdminCommands {
     }
 
     func removeNode(_ request: NodeRemoveRequest) throws(AdminFailure) -> NodeChangeResponse {
+        guard !request.compromised else { return try removeCompromisedNode(request) }
+        let found = try removableNode(request)
+        let warning = placementWarning(without: found.id)
+        try change(found.id, .remove)
+        return NodeChangeResponse(
+            name: found.name,
+            removed: true,
+            warning: warning,
+            nextStep: "If the node is running, wait until it has destroyed its keys and exited."
+        )
+    }
+
+    /// Returns the member that `request` names, and throws if the cluster cannot do without it.
+    func removableNode(_ request: NodeRemoveRequest) throws(AdminFailure) -> ClusterView.KnownNode {
         let clusterState = try view.clusterStatus()
         let found = try view.find(request.name, clusterState)
         guard clusterState.nodes.contains(where: { $0.id != found.id && clusterState.isUp($0.id) })
@@ -279,7 +293,7 @@ extension AdminCommands {
                     + "would have no quorum. Start the nodes that are down, or add a node first."
             )
         }
-        try checkGoal(without: found, clusterState)
+        if !request.compromised { try checkGoal(without: found, clusterState) }
         if !request.force,
             let files = try view.filesBehind(without: found.id, clusterState, isPermanent: true)
         {
@@ -290,14 +304,6 @@ extension AdminCommands {
                     + "Wait until they are replicated, or pass --force to accept their loss."
             )
         }
-        let warning = placementWarning(without: found.id)
-        try change(found.id, .remove)
-        if request.compromised { _ = try rotateServerKeys(.init(compromised: true)) }
-        return NodeChangeResponse(
-            name: found.name,
-            removed: true,
-            warning: warning,
-            nextStep: "If the node is running, wait until it has destroyed its keys and exited."
-        )
+        return found
     }
 }

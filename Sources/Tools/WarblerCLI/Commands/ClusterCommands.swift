@@ -237,6 +237,11 @@ struct ClusterRemove: ParsableCommand {
             If `cluster.seeds` is set, delete the address of the node from the list of seeds and \
             stop the node instead. A removed node that is still listed joins again at its next \
             start. See Specs/HowTo/BootstrapWithSeeds.md.
+
+            If an attacker may have the node's disk and root key, pass --compromised, even if the \
+            node is already removed or is a seed. The command then replaces the server keys, signs \
+            out all users, pauses all integrations and reissues the recovery file. If it is \
+            interrupted, repeat it. See Specs/HowTo/RespondToStolenNode.md.
             """
     )
 
@@ -252,7 +257,12 @@ struct ClusterRemove: ParsableCommand {
     @OptionGroup var node: NodeOptions
 
     func run() throws {
-        if !yes {
+        if !yes, compromised {
+            try Terminal.confirm(
+                "Permanently remove node \(name), sign out all users and pause all integrations?",
+                cancelled: "Cancelled. The node was not removed."
+            )
+        } else if !yes {
             let found = try node.call(\.clusterShow, .init(name: name))
             func text(_ value: String?) -> String { Report.text(.string(value ?? "-")) }
             try Terminal.confirm(

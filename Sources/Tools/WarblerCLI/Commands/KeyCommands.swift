@@ -24,7 +24,7 @@ struct KeysCommands: ParsableCommand {
 struct KeysStatus: ParsableCommand {
     static let configuration = CommandConfiguration(
         commandName: "status",
-        abstract: "Show the epochs of the data key and the wrap key.",
+        abstract: "Show the versions of the data key, the wrap key and the server keys.",
         discussion: """
             The output shows when each epoch was created, how many files each data key encrypts, \
             and when the next automatic rotation is due. "Erasure" is in progress while some node \
@@ -46,12 +46,18 @@ struct KeysRotate: ParsableCommand {
             New database files are encrypted with the new key. Existing files keep their old key \
             until the database rewrites them in the background (compaction). Each node also \
             rotates its data key automatically, at the interval set by `keys.rotation_days`.
+
+            With --cluster, the command adds a generation of the server keys instead. All nodes then \
+            use it for new content. No user is signed out, and recovery files stay valid. With \
+            --compromised, it also signs out all users, pauses all integrations and reissues the \
+            recovery file. See Specs/HowTo/RespondToStolenNode.md.
             """
     )
 
     @Flag(help: "Rotate the server keys, which all nodes share.") var cluster = false
     @Flag(help: "With --cluster: stop trusting the old keys, because an attacker may have them.")
     var compromised = false
+    @Flag(help: "Do not ask for confirmation.") var yes = false
     @OptionGroup var node: NodeOptions
 
     func validate() throws {
@@ -62,6 +68,12 @@ struct KeysRotate: ParsableCommand {
 
     func run() throws {
         guard cluster else { return node.show(try node.call(\.keysRotate)) }
+        if compromised, !yes {
+            try Terminal.confirm(
+                "Replace the server keys, sign out all users and pause all integrations?",
+                cancelled: "Cancelled. No key was replaced."
+            )
+        }
         node.show(try node.call(\.keysRotateCluster, .init(compromised: compromised)))
     }
 }
