@@ -30,8 +30,6 @@ inline wdb_result MakeResult(const rocksdb::Status& status) {
     return MakeResult(CodeOf(status), RedactKeys(status.ToString()));
 }
 
-inline const Keyring* KeyringOf(const wdb_keyring* ring) { return ring->ring.get(); }
-
 // Runs `body` and converts exceptions to results, because no exception may cross the C API.
 template <typename Body>
 wdb_result Guarded(Body body) {

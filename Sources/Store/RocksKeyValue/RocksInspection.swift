@@ -13,6 +13,14 @@ package struct LiveFile: Sendable {
     package let largestKey: [UInt8]
 }
 
+/// The kind of a database file. It is an input to the file's key.
+package enum FileClass: UInt8, Sendable {
+    case table = 1
+    case log = 2
+    /// The MANIFEST, CURRENT, OPTIONS and IDENTITY files.
+    case manifest = 3
+}
+
 /// A database file as found in its directory. The header fields are not authenticated.
 package struct StoredFile: Sendable {
     package let name: String

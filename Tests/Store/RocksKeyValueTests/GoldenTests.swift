@@ -9,19 +9,6 @@ import Testing
 /// `keyring()`. They must decrypt for as long as version 1 is supported.
 @Suite("Encrypted files of version 1 remain readable")
 struct GoldenTests {
-    @Test("A golden sealed file decrypts to its plaintext")
-    func sealed() throws {
-        let file =
-            Self.header(
-                tag: "26706b72cb8d7829421342efe9d299aa2c65f0fd532675c542c3a5a220f0c4cd",
-                fileClass: 9
-            )
-            + Self.unhex(
-                "e8f139e007b724aa7294c75fbfedffb61612b3282823eb1222f337e67e0bb16b610f5acf1e8d"
-            )
-        #expect(try keyring().open(file, as: .media) == bytes("One file, sealed once."))
-    }
-
     @Test("A database opens with a golden CURRENT file that names MANIFEST-000001")
     func database() throws {
         let scratch = try Scratch()

@@ -50,12 +50,6 @@ enum {
     WDB_CLASS_TABLE = 1,
     WDB_CLASS_LOG = 2,
     WDB_CLASS_MANIFEST = 3,
-    WDB_CLASS_RAFT = 4,
-    WDB_CLASS_AUDIT = 5,
-    WDB_CLASS_INFO_LOG = 6,
-    WDB_CLASS_SPOOL = 7,
-    WDB_CLASS_TEMPORARY = 8,
-    WDB_CLASS_MEDIA = 9,
 };
 
 // The data keys of one store by epoch, in memory that is excluded from swap and core dumps. It is
@@ -72,37 +66,6 @@ wdb_result wdb_keyring_set_current(wdb_keyring *ring, uint32_t epoch);
 // Removes and wipes a key. Returns WDB_INVALID for the current key.
 wdb_result wdb_keyring_remove(wdb_keyring *ring, uint32_t epoch);
 uint32_t wdb_keyring_current(const wdb_keyring *ring);
-
-// MARK: whole files outside RocksDB
-
-// Returns the encrypted size of a file with `plain` bytes of plaintext.
-uint64_t wdb_sealed_size(uint64_t plain);
-// Encrypts `count` bytes into `out`, which must hold wdb_sealed_size(count) bytes.
-wdb_result wdb_seal(const wdb_keyring *ring, uint8_t file_class, const uint8_t *plain, size_t count,
-                    uint8_t *out);
-// Decrypts a file into `out`, which must hold at least `count` bytes. Sets *opened to the plaintext
-// size.
-wdb_result wdb_unseal(const wdb_keyring *ring, uint8_t file_class, const uint8_t *sealed,
-                      size_t count, uint8_t *out, size_t *opened);
-
-// Frame-by-frame access to an encrypted file that is too large for memory. A frame contains 65,536
-// bytes of plaintext.
-enum { WDB_FRAME_BYTES = 65536, WDB_FRAME_TAG_BYTES = 16 };
-typedef struct wdb_frames wdb_frames;
-// Starts a new file: writes its header.
-wdb_result wdb_frames_create(const wdb_keyring *ring, uint8_t file_class, uint8_t header[4096],
-                             wdb_frames **out);
-// Reads an existing file's header.
-wdb_result wdb_frames_open(const wdb_keyring *ring, uint8_t file_class, const uint8_t header[4096],
-                           wdb_frames **out);
-// Encrypts one frame. `out` must hold count + 16 bytes. Every frame but the last has 65,536 bytes.
-// Frame numbers must increase, so that none is used twice; otherwise the result is WDB_INVALID.
-wdb_result wdb_frames_seal(wdb_frames *frames, uint64_t number, bool final, const uint8_t *plain,
-                           size_t count, uint8_t *out);
-// Decrypts one frame. `out` must hold count - 16 bytes.
-wdb_result wdb_frames_unseal(wdb_frames *frames, uint64_t number, bool final,
-                             const uint8_t *sealed, size_t count, uint8_t *out);
-void wdb_frames_free(wdb_frames *frames);
 
 // MARK: opening
 
