@@ -253,6 +253,10 @@ struct KeyRingClusterTests {
         try requestDestruction([UInt8](repeating: 0, count: 16), to: leaving.id)
         try requestDestruction(leaving.ring.state.current.clusterID, to: staying.id)
         #expect(!leaving.ring.state.isDestroyed, "another cluster, or another node, is meant")
+        for _ in 0..<2 {
+            try requestDestruction(leaving.ring.state.current.clusterID, to: leaving.id)
+        }
+        #expect(!leaving.ring.state.isDestroyed, "one member cannot destroy another member's keys")
 
         cluster.crash(leaving)
         try cluster.change(leaving.id, .remove)

@@ -79,7 +79,11 @@ extension KeyRingLoop {
             return nil
         }
         let isFirst = !work.isDestroyed
-        if isFirst { try ring.destroy() }
+        if isFirst {
+            work.destructionRequesters.insert(request.from.node)
+            guard try isRemovalConfirmed(by: work.destructionRequesters) else { return nil }
+            try ring.destroy()
+        }
         work.isDestroyed = true
         let response = KeyDestructionRequest(
             request.clusterID,
@@ -89,6 +93,16 @@ extension KeyRingLoop {
         )
         node.send([(response.to.node, .keyDestruction(response))])
         return isFirst ? .keyRingsDestroyed : nil
+    }
+
+    /// Returns whether this node has applied its own removal, or two members have reported it. One
+    /// report is enough only if no second member exists.
+    private func isRemovalConfirmed(by requesters: Set<NodeID>) throws -> Bool {
+        let (own, former) = (node.shared.node, try node.formerNodes())
+        guard !former.contains(own), requesters.count < 2 else { return true }
+        return try Set(node.keyMembers().members.map(\.node)).isSubset(
+            of: requesters.union(former + [own])
+        )
     }
 }
 

@@ -111,6 +111,8 @@ package final class KeyRingLoop<Store: KeyValueStore>: Sendable {
         var isKeyRingDurable = false
         /// Whether this node was removed and has destroyed its key rings.
         var isDestroyed = false
+        /// The nodes that have requested this node to destroy its key rings.
+        var destructionRequesters: Set<NodeID> = []
         /// The time at which to retry after a failure.
         var retryAt: MonotonicTime?
         /// Whether another step can immediately follow the last one.
@@ -287,8 +289,8 @@ package final class KeyRingLoop<Store: KeyValueStore>: Sendable {
         if let refusal, replicaStatus.isLeader { throw KeyErasureError(refusal) }
         work.tracker.record(held.report(rewrapEpoch: rows.epoch), of: replicaStatus.replica)
         let now = node.time.monotonic()
-        // Only the leader contacts removed nodes.
-        requestKeyDestruction(replicaStatus.isLeader ? removed : [], now, &work)
+        // Every member contacts removed nodes, because one request is not enough.
+        requestKeyDestruction(removed.contains(node.shared.node) ? [] : removed, now, &work)
         send(from: replicaStatus.replica, held, now, &work)
         // A member of the key partition would receive the new wrap key too.
         if replicaStatus.isLeader, former.count > rows.retired.removedNodes,
