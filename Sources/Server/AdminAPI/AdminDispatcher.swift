@@ -80,7 +80,8 @@ package struct AdminDispatcher: Sendable {
         let value: AdminValue
         // A remote command cannot get this far without a quorum.
         if rule.audit == .repair, request.remoteUser == nil {
-            value = try AuditSpool(in: configuration.data.directory).recording(auditEvent, work)
+            guard let links = view.withLock({ $0 })?.links else { throw notReady }
+            value = try links.auditSpool.recording(auditEvent, work)
         } else {
             guard let ready else { throw notReady }
             var command: CommandApproval?

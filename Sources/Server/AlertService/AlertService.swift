@@ -45,7 +45,8 @@ package final class AlertService: Sendable {
     private let saved = Mutex(AlertLedger())
     private let timers = Mutex<[EverySecond]>([])
 
-    private var path: String { configuration.data.directory + "/alerts" }
+    /// The access to the ledger's file, which is nil until the service has started.
+    private let seal = Mutex<DirectorySeal?>(nil)
 
     /// Creates the service without starting it.
     ///
@@ -65,8 +66,9 @@ package final class AlertService: Sendable {
 
     /// Loads the ledger, and starts to evaluate and to deliver.
     package func start(_ view: ClusterView, _ health: Health) {
+        seal.withLock { $0 = view.links.seal }
         // Without the file, the node receives the ledger from its peers or repeats notifications.
-        if let bytes = try? readSmallFile(path),
+        if let bytes = view.links.seal.read(cache: .alerts),
             let ledger = try? AlertLedger(versioned: bytes[...])
         {
             engine.withLock { $0.merge(ledger) }
@@ -163,7 +165,9 @@ package final class AlertService: Sendable {
         saved.withLock { saved in
             let ledger = engine.withLock { $0.ledger }
             // A full disk has its own alert, and the next call tries again.
-            guard ledger != saved, (try? replaceFile(ledger.withVersion(), at: path)) != nil else {
+            guard ledger != saved, let seal = seal.withLock({ $0 }),
+                (try? seal.write(ledger.withVersion(), toCache: .alerts)) != nil
+            else {
                 return
             }
             saved = ledger

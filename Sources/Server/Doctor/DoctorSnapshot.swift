@@ -35,6 +35,8 @@ package struct DoctorSnapshot: Sendable {
         let permissions: UInt32
         let device: UInt64
         let freeBytes, totalBytes: UInt64
+        /// Whether the next start converts the databases to the authenticated file format.
+        let awaitsConversion: Bool
     }
 
     /// The file of the root key or of a TLS private key.

@@ -22,7 +22,9 @@ struct CorruptionMarker: Sendable {
     /// Creates the marker. Errors are ignored because the process is about to exit, and the next
     /// run will detect the corruption again.
     func write(_ reason: String) {
-        guard let file = fopen(path, "w") else { return }
+        // Exclusive creation does not follow a planted link.
+        remove()
+        guard let file = fopen(path, "wx") else { return }
         fputs(reason, file)
         fflush(file)
         fsync(fileno(file))

@@ -1,4 +1,5 @@
 import Encryption
+import KeyFiles
 package import KeyValue
 import LogFiles
 import MessageLog
@@ -32,6 +33,7 @@ package struct StartFailure: Error, CustomStringConvertible {
         case let error as StartFailure: self = error
         case let error as KeyError:
             self.init(error.code.rawValue, error.fullMessage, exitStatus: error.exitStatus)
+        case let error as SystemFailure: self.init("E-DISK-IO", "\(error)", exitStatus: 74)
         case let error as StoreError: self.init(error)
         case LogError.store(let error): self.init(error)
         case LogError.corrupt(let partition, let index, let why):

@@ -138,11 +138,10 @@ final class Service: Sendable {
 
     /// Starts the HTTP server and the admin socket, and installs the SIGHUP handler.
     private func listen(_ signals: Signals) throws -> Listeners {
-        let directory = configuration.data.directory
         let frontend = try HTTPFrontend(configuration, health, metrics, log)
         let reload = Reload(running: configuration, read: reread, log: log, frontend: frontend)
-        signals.onHangUp {
-            try? AuditSpool(in: directory).add(AuditEvent("config.reload"))
+        signals.onHangUp { [clusterView] in
+            try? clusterView.withLock { $0 }?.links.auditSpool.add(AuditEvent("config.reload"))
             reload.run()
         }
         return (frontend, try adminSocket())
@@ -165,20 +164,7 @@ final class Service: Sendable {
                 backgroundError: { fatal($0) }
             )
         } catch { throw StartFailure(error) }
-        for warning in files.root.warnings {
-            logger.log(
-                .warning,
-                "insecure root key location",
-                [.code: LogValue(warning.code.rawValue), .reason: LogValue(warning.fullMessage)]
-            )
-        }
-        for warning in files.nodeRing.warnings + files.clusterRing.warnings {
-            logger.log(
-                .warning,
-                "key ring file is corrupt or missing; using its second copy",
-                [.code: LogValue(warning.code.rawValue), .reason: LogValue(warning.message)]
-            )
-        }
+        files.logKeyWarnings(to: logger)
         return files
     }
 
@@ -211,7 +197,7 @@ final class Service: Sendable {
             disk: disk,
             health: health,
             rotation: rotation,
-            directory: files.directory,
+            seal: files.keyRings.seal,
             clockCheckSeconds: configuration.testing.clockCheckSeconds,
             checkCertificate: { frontend.warnOfCertificate() },
             logger: logger
@@ -236,7 +222,7 @@ final class Service: Sendable {
         cluster.onBackupErrors { shipper.receive($0, from: $1) }
         BackupMetrics(source: source, shipper: shipper).register(with: metrics)
         keysErased.withLock { $0 = { shipper.noteErasure() } }
-        let audit = AuditService(node, gateway, configuration, maintenance, logger)
+        let audit = AuditService(node, gateway, files, configuration, maintenance, logger)
         cluster.recorder.withLock { $0 = gateway }
         commands.withLock {
             $0 = AdminCommands(

@@ -148,6 +148,9 @@ bool HasCorruptHeader(const std::string& path, const Keyring& keyring) {
         Header repaired = header;
         std::copy_n(intact.begin(), kSharedBytes, repaired.begin());
         if (repaired == header || Authenticates(repaired, keyring)) return true;
+        // The conversion to version 2 skips a file with a corrupt header.
+        repaired[9] = 1;
+        if (repaired == header || Authenticates(repaired, keyring)) return true;
     }
     return false;
 }

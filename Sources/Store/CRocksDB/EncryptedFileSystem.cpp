@@ -2,6 +2,7 @@
 
 #include <algorithm>
 
+#include "AuthenticatedFiles.h"
 #include "Directory.h"
 #include "EncryptedFiles.h"
 #include "WriteAheadFile.h"
@@ -35,6 +36,17 @@ bool EndsWith(const std::string& text, const std::string& end) {
 }
 
 bool IsWriteAhead(const std::string& path) { return ClassOfFile(path) == WDB_CLASS_LOG; }
+
+bool IsTable(const std::string& path) { return ClassOfFile(path) == WDB_CLASS_TABLE; }
+
+uint64_t DataBytes(const std::string& path, uint64_t file_bytes, const Keyring& keyring) {
+    const uint64_t stored = file_bytes < kHeaderBytes ? 0 : file_bytes - kHeaderBytes;
+    return keyring.authenticates && IsTable(path) ? TableDataBytes(stored) : stored;
+}
+
+std::unique_ptr<CTRStream> StreamOf(const std::optional<FileKey>& key) {
+    return key ? std::make_unique<CTRStream>(*key) : nullptr;
+}
 
 // Memory-mapped and direct I/O bypass the buffer in which pages are decrypted in place.
 IOStatus RejectUnbufferedIO(const FileOptions& options) {
@@ -77,9 +89,8 @@ IOStatus EncryptedFileSystem::RecordKeyError(const std::string& message) {
     return IOStatus::IOError(message);
 }
 
-IOStatus EncryptedFileSystem::OpenHeader(const std::string& path,
-                                         std::unique_ptr<CTRStream>* stream) {
-    stream->reset();
+IOStatus EncryptedFileSystem::OpenHeader(const std::string& path, std::optional<FileKey>* result) {
+    result->reset();
     FileOptions options;
     options.use_mmap_reads = false;
     options.use_mmap_writes = false;
@@ -118,7 +129,17 @@ IOStatus EncryptedFileSystem::OpenHeader(const std::string& path,
     }
     switch (state) {
         case HeaderState::kValid:
-            *stream = std::make_unique<CTRStream>(key);
+            // An attacker could modify a file of version 1, or restore a key ring that accepts one.
+            if (fields.is_authenticated != keyring_->authenticates) {
+                return RecordKeyError(std::string(kWrongKeyMessage) + " (the " +
+                                      (fields.is_authenticated ? "key ring" : "file") +
+                                      " was replaced by an older copy): " + path);
+            }
+            // Otherwise the rows of a table could be replayed as the records of a write-ahead file.
+            if (fields.is_authenticated && fields.file_class != ClassOfFile(path)) {
+                return IOStatus::Corruption("the file has the wrong type for its name: " + path);
+            }
+            *result = key;
             return IOStatus::OK();
         case HeaderState::kZero:
             // Some file systems keep the length of an unsynced file and lose its bytes.
@@ -146,22 +167,33 @@ IOStatus EncryptedFileSystem::NewSequentialFile(const std::string& path,
                                                 IODebugContext* debug) {
     result->reset();
     if (IOStatus refused = RejectUnbufferedIO(Buffered(options)); !refused.ok()) return refused;
-    std::unique_ptr<CTRStream> stream;
-    IOStatus status = OpenHeader(path, &stream);
+    std::optional<FileKey> key;
+    IOStatus status = OpenHeader(path, &key);
     // The MANIFEST also stores the identity. RocksDB recreates this file if it is missing, but
     // aborts if it is reported as corrupt.
     if (status.IsCorruption() && BaseName(path) == "IDENTITY") return IOStatus::NotFound(path);
     if (!status.ok()) return status;
+    if (key && keyring_->authenticates) {
+        std::unique_ptr<FSRandomAccessFile> file;
+        uint64_t end = 0;
+        status = target()->NewRandomAccessFile(path, Buffered(options), &file, debug);
+        if (status.ok()) status = FindEnd(path, &end);
+        if (!status.ok()) return status;
+        *result = IsTable(path)
+                      ? NewSequentialTable(NewAuthenticatedTable(std::move(file), *key, path))
+                      : NewAuthenticatedRecords(std::move(file), *key, end);
+        return status;
+    }
     std::unique_ptr<FSSequentialFile> file;
     status = target()->NewSequentialFile(path, Buffered(options), &file, debug);
     if (!status.ok()) return status;
     uint64_t end = UINT64_MAX;
-    if (stream) {
+    if (key) {
         status = file->Skip(kHeaderBytes);
         if (status.ok() && IsWriteAhead(path)) status = EndOfWriteAheadFile(*target(), path, &end);
         if (!status.ok()) return status;
     }
-    result->reset(new EncryptedSequentialFile(std::move(file), std::move(stream), end));
+    result->reset(new EncryptedSequentialFile(std::move(file), StreamOf(key), end));
     return IOStatus::OK();
 }
 
@@ -171,13 +203,15 @@ IOStatus EncryptedFileSystem::NewRandomAccessFile(const std::string& path,
                                                   IODebugContext* debug) {
     result->reset();
     if (IOStatus refused = RejectUnbufferedIO(Buffered(options)); !refused.ok()) return refused;
-    std::unique_ptr<CTRStream> stream;
-    IOStatus status = OpenHeader(path, &stream);
+    std::optional<FileKey> key;
+    IOStatus status = OpenHeader(path, &key);
     if (!status.ok()) return status;
     std::unique_ptr<FSRandomAccessFile> file;
     status = target()->NewRandomAccessFile(path, Buffered(options), &file, debug);
     if (!status.ok()) return status;
-    result->reset(new EncryptedRandomAccessFile(std::move(file), std::move(stream)));
+    *result = key && keyring_->authenticates
+                  ? NewAuthenticatedTable(std::move(file), *key, path)
+                  : std::make_unique<EncryptedRandomAccessFile>(std::move(file), StreamOf(key));
     return IOStatus::OK();
 }
 
@@ -188,8 +222,8 @@ IOStatus EncryptedFileSystem::NewWritableFile(const std::string& path, const Fil
     if (IOStatus refused = RejectUnbufferedIO(Buffered(options)); !refused.ok()) return refused;
     std::string header(kHeaderBytes, '\0');
     FileKey key;
-    if (!keyring_->NewFile(ClassOfFile(path), reinterpret_cast<uint8_t*>(&header[0]), &key,
-                           nullptr)) {
+    if (!keyring_->NewFile(ClassOfFile(path), keyring_->Current(),
+                           reinterpret_cast<uint8_t*>(&header[0]), &key)) {
         return IOStatus::IOError("no current data key or no random bytes available to encrypt " + path);
     }
     std::unique_ptr<FSWritableFile> file;
@@ -201,7 +235,10 @@ IOStatus EncryptedFileSystem::NewWritableFile(const std::string& path, const Fil
         if (!status.ok()) return status;
         file = std::make_unique<WriteAheadFile>(std::move(file), std::move(random_access));
     }
-    result->reset(new EncryptedWritableFile(std::move(file), key, std::move(header)));
+    *result =
+        keyring_->authenticates
+            ? NewAuthenticatedWriter(std::move(file), key, std::move(header), IsTable(path))
+            : std::make_unique<EncryptedWritableFile>(std::move(file), key, std::move(header));
     return IOStatus::OK();
 }
 
@@ -213,8 +250,8 @@ IOStatus EncryptedFileSystem::ReopenWritableFile(const std::string& path,
     if (!target()->FileExists(path, IOOptions(), debug).ok()) {
         return NewWritableFile(path, options, result, debug);
     }
-    std::unique_ptr<CTRStream> stream;
-    IOStatus status = OpenHeader(path, &stream);
+    std::optional<FileKey> key;
+    IOStatus status = OpenHeader(path, &key);
     if (!status.ok()) return status;
     std::unique_ptr<FSWritableFile> file;
     status = target()->ReopenWritableFile(path, Buffered(options), &file, debug);
@@ -244,11 +281,15 @@ IOStatus EncryptedFileSystem::NewMemoryMappedFileBuffer(
     return IOStatus::NotSupported("an encrypted file cannot be memory-mapped");
 }
 
-IOStatus EncryptedFileSystem::GetFileSize(const std::string& path, const IOOptions& options,
-                                          uint64_t* size, IODebugContext* debug) {
-    IOStatus status = IsWriteAhead(path) ? EndOfWriteAheadFile(*target(), path, size)
-                                         : target()->GetFileSize(path, options, size, debug);
-    if (status.ok()) *size = *size < kHeaderBytes ? 0 : *size - kHeaderBytes;
+IOStatus EncryptedFileSystem::FindEnd(const std::string& path, uint64_t* end) {
+    return IsWriteAhead(path) ? EndOfWriteAheadFile(*target(), path, end)
+                              : target()->GetFileSize(path, IOOptions(), end, nullptr);
+}
+
+IOStatus EncryptedFileSystem::GetFileSize(const std::string& path, const IOOptions&,
+                                          uint64_t* size, IODebugContext*) {
+    IOStatus status = FindEnd(path, size);
+    if (status.ok()) *size = DataBytes(path, *size, *keyring_);
     return status;
 }
 
@@ -258,9 +299,44 @@ IOStatus EncryptedFileSystem::GetChildrenFileAttributes(
     IOStatus status = target()->GetChildrenFileAttributes(directory, options, result, debug);
     if (!status.ok()) return status;
     for (rocksdb::FileAttributes& file : *result) {
-        file.size_bytes = file.size_bytes < kHeaderBytes ? 0 : file.size_bytes - kHeaderBytes;
+        file.size_bytes = DataBytes(file.name, file.size_bytes, *keyring_);
     }
     return status;
+}
+
+IOStatus EncryptedFileSystem::Authenticate(const std::string& path, const std::string& temporary) {
+    const FileOptions options = Buffered(FileOptions());
+    std::unique_ptr<FSSequentialFile> original;
+    std::string header(kHeaderBytes, '\0');
+    uint8_t* const header_bytes = reinterpret_cast<uint8_t*>(header.data());
+    Slice read;
+    uint64_t end = 0;
+    IOStatus status = FindEnd(path, &end);
+    if (status.ok()) status = target()->NewSequentialFile(path, options, &original, nullptr);
+    if (status.ok()) status = original->Read(kHeaderBytes, {}, &read, header.data(), nullptr);
+    FileKey key;
+    FileHeader fields;
+    if (!status.ok() || read.size() < kHeaderBytes ||
+        keyring_->OpenDatabaseFile(header_bytes, &key, &fields) != HeaderState::kValid ||
+        fields.is_authenticated) {
+        return status;
+    }
+    EncryptedSequentialFile source(std::move(original), std::make_unique<CTRStream>(key), end);
+    if (!keyring_->NewFile(fields.file_class, fields.epoch, header_bytes, &key)) {
+        return IOStatus::IOError("no random bytes available to encrypt " + path);
+    }
+    std::unique_ptr<FSWritableFile> copy;
+    status = target()->NewWritableFile(temporary, options, &copy, nullptr);
+    if (!status.ok()) return status;
+    copy = NewAuthenticatedWriter(std::move(copy), key, std::move(header), IsTable(path));
+    std::string scratch(1 << 20, '\0');
+    do {
+        status = source.Read(scratch.size(), {}, &read, scratch.data(), nullptr);
+        if (status.ok()) status = copy->Append(read, {}, nullptr);
+    } while (status.ok() && !read.empty());
+    if (status.ok()) status = copy->Fsync({}, nullptr);
+    if (status.ok()) status = copy->Close({}, nullptr);
+    return status.ok() ? target()->RenameFile(temporary, path, {}, nullptr) : status;
 }
 
 }  // namespace warbler

@@ -4,6 +4,7 @@
 
 #include <memory>
 #include <mutex>
+#include <optional>
 #include <string>
 
 #include "FileCipher.h"
@@ -55,6 +56,8 @@ class EncryptedFileSystem : public rocksdb::FileSystemWrapper {
     rocksdb::IOStatus NewMemoryMappedFileBuffer(
         const std::string& path,
         std::unique_ptr<rocksdb::MemoryMappedFileBuffer>* result) override;
+    // For an authenticated file that is not a table, the size includes the framing. RocksDB reads
+    // such a file to its end, and passes the size only to Truncate.
     rocksdb::IOStatus GetFileSize(const std::string& path, const rocksdb::IOOptions& options,
                                   uint64_t* size, rocksdb::IODebugContext* debug) override;
     rocksdb::IOStatus GetChildrenFileAttributes(const std::string& directory,
@@ -62,14 +65,20 @@ class EncryptedFileSystem : public rocksdb::FileSystemWrapper {
                                                 std::vector<rocksdb::FileAttributes>* result,
                                                 rocksdb::IODebugContext* debug) override;
 
+    // Replaces a file of version 1 with a copy of version 2, atomically. The copy keeps the key
+    // epoch, because the MANIFEST names it. A file without a valid header of version 1 is skipped.
+    rocksdb::IOStatus Authenticate(const std::string& path, const std::string& temporary);
+
     // Returns the first key error, or an empty string. It is stored here because RocksDB wraps
     // errors and can lose the cause.
     std::string FirstKeyError() const;
 
  private:
-    // Reads and authenticates a header. An OK status with a null stream means that the file reads
-    // as empty.
-    rocksdb::IOStatus OpenHeader(const std::string& path, std::unique_ptr<CTRStream>* stream);
+    // Reads and authenticates a header. An OK status without a key means that the file reads as
+    // empty.
+    rocksdb::IOStatus OpenHeader(const std::string& path, std::optional<FileKey>* key);
+    // Finds the end of the bytes that were written to a file.
+    rocksdb::IOStatus FindEnd(const std::string& path, uint64_t* end);
     rocksdb::IOStatus RecordKeyError(const std::string& message);
 
     std::shared_ptr<Keyring> keyring_;

@@ -1,4 +1,4 @@
-// The file objects of the encrypting file system.
+// The file objects for version 1 of the encrypted file format, which does not authenticate data.
 #pragma once
 
 #include <rocksdb/file_system.h>
@@ -94,8 +94,10 @@ class EncryptedWritableFile : public rocksdb::FSWritableFile {
                                const rocksdb::IOOptions& options,
                                rocksdb::IODebugContext* debug) override;
 
- private:
+ protected:
     std::unique_ptr<rocksdb::FSWritableFile> file_;
+
+ private:
     std::unique_ptr<CTRStream> stream_;
     std::string header_;              // cleared once it is written
     uint64_t offset_ = kHeaderBytes;  // the offset of the next byte; never decreases

@@ -13,6 +13,7 @@
 #include <cstring>
 #include <mutex>
 #include <new>
+#include <utility>
 
 #include "include/CRocksDB.h"
 
@@ -21,7 +22,8 @@ namespace warbler {
 namespace {
 
 constexpr char kMagic[8] = {'W', 'B', 'L', 'E', 'N', 'C', '1', 0};
-constexpr uint16_t kVersion = 1;
+constexpr uint16_t kUnauthenticatedVersion = 1;
+constexpr uint16_t kAuthenticatedVersion = 2;
 constexpr uint16_t kSuite = 1;
 constexpr size_t kTagOffset = 96;
 constexpr size_t kTagBytes = 32;
@@ -130,6 +132,7 @@ FileKey::~FileKey() {
 
 bool PeekHeader(const uint8_t* bytes, size_t count, FileHeader* out) {
     if (count < kTagOffset || memcmp(bytes, kMagic, sizeof kMagic) != 0) return false;
+    out->is_authenticated = Load(bytes + 8, 2) == kAuthenticatedVersion;
     out->epoch = static_cast<uint32_t>(Load(bytes + 12, 4));
     memcpy(out->store_id.data(), bytes + 16, kStoreIDBytes);
     memcpy(out->file_id.data(), bytes + 32, kFileIDBytes);
@@ -146,7 +149,7 @@ struct Keyring::Slot {
     bool used;
 };
 
-Keyring::Keyring(const uint8_t* store_id) {
+Keyring::Keyring(const uint8_t* store_id, bool authenticates) : authenticates(authenticates) {
     memcpy(store_id_.data(), store_id, kStoreIDBytes);
     const size_t page = static_cast<size_t>(sysconf(_SC_PAGESIZE));
     mapped_bytes_ = (sizeof(Slot) * WDB_EPOCHS_MAX + page - 1) / page * page;
@@ -216,8 +219,7 @@ uint32_t Keyring::Current() const {
     return current_;
 }
 
-bool Keyring::NewFile(uint8_t file_class, uint8_t* header, FileKey* key,
-                      FileHeader* fields) const {
+bool Keyring::NewFile(uint8_t file_class, uint32_t epoch, uint8_t* header, FileKey* key) const {
     FileHeader fresh;
     fresh.file_class = file_class;
     fresh.store_id = store_id_;
@@ -227,12 +229,12 @@ bool Keyring::NewFile(uint8_t file_class, uint8_t* header, FileKey* key,
     const uint64_t milliseconds = static_cast<uint64_t>(now.tv_sec) * 1000 + now.tv_nsec / 1000000;
 
     std::shared_lock lock(mutex_);
-    const Slot* slot = has_current_ ? Find(current_) : nullptr;
+    const Slot* slot = Find(epoch);
     if (slot == nullptr) return false;
     fresh.epoch = slot->epoch;
     memset(header, 0, kHeaderBytes);
     memcpy(header, kMagic, sizeof kMagic);
-    Store(header + 8, kVersion, 2);
+    Store(header + 8, authenticates ? kAuthenticatedVersion : kUnauthenticatedVersion, 2);
     Store(header + 10, kSuite, 2);
     Store(header + 12, fresh.epoch, 4);
     memcpy(header + 16, fresh.store_id.data(), kStoreIDBytes);
@@ -242,7 +244,6 @@ bool Keyring::NewFile(uint8_t file_class, uint8_t* header, FileKey* key,
     const Digest tag = HeaderTag(slot->header_key, header);
     memcpy(header + kTagOffset, tag.data(), kTagBytes);
     DeriveFileKey(*slot, fresh, key);
-    if (fields) *fields = fresh;
     return true;
 }
 
@@ -263,7 +264,8 @@ HeaderState Keyring::OpenFile(const uint8_t* header, FileKey* key, FileHeader* f
         return HeaderState::kWrongKey;
     }
     // The version can be trusted only after the header is authenticated.
-    if (Load(header + 8, 2) != kVersion || Load(header + 10, 2) != kSuite) {
+    if ((!found.is_authenticated && Load(header + 8, 2) != kUnauthenticatedVersion) ||
+        Load(header + 10, 2) != kSuite) {
         return HeaderState::kUnsupported;
     }
     // Stores should never share data keys. Even if they do, a file from another store must not
@@ -310,7 +312,7 @@ const EVP_CIPHER* AES256CTR() {
     return cipher;
 }
 
-// The thread's only cipher context, and the number of the stream whose key it holds.
+// A thread's cipher context, and the number of the stream whose key it holds.
 struct ThreadContext {
     EVP_CIPHER_CTX* context = EVP_CIPHER_CTX_new();
     uint64_t stream = 0;
@@ -360,6 +362,62 @@ bool CTRStream::Apply(uint64_t offset, const uint8_t* in, uint8_t* out, size_t c
     }
     thread.stream = number_;
     return true;
+}
+
+// MARK: frames
+
+std::array<char, kFramePrefixBytes> Frame::Prefix() const {
+    std::array<char, kFramePrefixBytes> prefix;
+    Store(reinterpret_cast<uint8_t*>(prefix.data()), offset << 16 | count, prefix.size());
+    return prefix;
+}
+
+Frame Frame::FromPrefix(const char* prefix) {
+    const uint64_t value = Load(reinterpret_cast<const uint8_t*>(prefix), kFramePrefixBytes);
+    return {value >> 16, value & 0xFFFF};
+}
+
+FrameCipher::FrameCipher(const FileKey& key) : key_(key), number_(next_stream.fetch_add(1)) {}
+
+EVP_CIPHER_CTX* FrameCipher::Apply(const Frame& frame, bool encrypts, const char* in,
+                                   char* out) const {
+    static EVP_CIPHER* const cipher = EVP_CIPHER_fetch(nullptr, "AES-256-GCM", nullptr);
+    // A compaction alternates between reading and writing.
+    thread_local ThreadContext contexts[2];
+    ThreadContext& thread = contexts[encrypts];
+    if (thread.context == nullptr || cipher == nullptr) return nullptr;
+    uint8_t nonce[12] = {0};
+    memcpy(nonce + sizeof nonce - kFramePrefixBytes, frame.Prefix().data(), kFramePrefixBytes);
+    const uint64_t previous = std::exchange(thread.stream, 0);
+    int written = 0;
+    if (EVP_CipherInit_ex2(thread.context, previous == 0 ? cipher : nullptr,
+                           previous == number_ ? nullptr : key_.key.data(), nonce, encrypts,
+                           nullptr) != 1 ||
+        EVP_CipherUpdate(thread.context, reinterpret_cast<uint8_t*>(out), &written,
+                         reinterpret_cast<const uint8_t*>(in),
+                         static_cast<int>(frame.count)) != 1) {
+        return nullptr;
+    }
+    thread.stream = number_;
+    return thread.context;
+}
+
+bool FrameCipher::Seal(const Frame& frame, const char* plain, char* out) const {
+    EVP_CIPHER_CTX* context = Apply(frame, true, plain, out);
+    uint8_t* tag = reinterpret_cast<uint8_t*>(out + frame.count);
+    int written = 0;
+    return context != nullptr && EVP_CipherFinal_ex(context, tag, &written) == 1 &&
+           EVP_CIPHER_CTX_ctrl(context, EVP_CTRL_AEAD_GET_TAG, kFrameTagBytes, tag) == 1;
+}
+
+bool FrameCipher::Open(const Frame& frame, const char* sealed, char* out) const {
+    EVP_CIPHER_CTX* context = Apply(frame, false, sealed, out);
+    uint8_t tag[kFrameTagBytes];
+    memcpy(tag, sealed + frame.count, sizeof tag);
+    int written = 0;
+    return context != nullptr &&
+           EVP_CIPHER_CTX_ctrl(context, EVP_CTRL_AEAD_SET_TAG, sizeof tag, tag) == 1 &&
+           EVP_CipherFinal_ex(context, tag, &written) == 1;
 }
 
 }  // namespace warbler

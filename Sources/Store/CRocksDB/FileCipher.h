@@ -46,6 +46,7 @@ enum class HeaderState {
 };
 
 struct FileHeader {
+    bool is_authenticated = false;  // whether the file has format version 2
     uint32_t epoch = 0;
     uint8_t file_class = 0;
     std::array<uint8_t, kStoreIDBytes> store_id{};
@@ -57,10 +58,13 @@ bool PeekHeader(const uint8_t* bytes, size_t count, FileHeader* out);
 
 class Keyring {
  public:
-    explicit Keyring(const uint8_t* store_id);
+    Keyring(const uint8_t* store_id, bool authenticates);
     ~Keyring();
     Keyring(const Keyring&) = delete;
     Keyring& operator=(const Keyring&) = delete;
+
+    // Whether the files of this store have format version 2. Otherwise they have version 1.
+    const bool authenticates;
 
     // Returns false if the epoch already has a different key or the key ring is full.
     bool Add(uint32_t epoch, const uint8_t* key);
@@ -70,9 +74,9 @@ class Keyring {
     bool HasCurrent() const;
     uint32_t Current() const;
 
-    // Writes a new header with the current epoch and a unique file ID. Returns false if there is no
-    // current key or no randomness.
-    bool NewFile(uint8_t file_class, uint8_t* header, FileKey* key, FileHeader* fields) const;
+    // Writes a new header with a unique file ID. Returns false if there is no key for the epoch or
+    // no randomness.
+    bool NewFile(uint8_t file_class, uint32_t epoch, uint8_t* header, FileKey* key) const;
     // Authenticates a header before anything is derived from it.
     HeaderState OpenFile(const uint8_t* header, FileKey* key, FileHeader* fields) const;
     // Like OpenFile, but ignores corruption in the padding. The padding carries no information, so
@@ -103,6 +107,35 @@ class CTRStream {
     bool Apply(uint64_t offset, const uint8_t* in, uint8_t* out, size_t count) const;
 
  private:
+    FileKey key_;
+    uint64_t number_;
+};
+
+constexpr size_t kFramePrefixBytes = 8;
+constexpr size_t kFrameTagBytes = 16;
+
+// The range of a file's data that one AES-256-GCM frame contains. It determines the nonce.
+struct Frame {
+    uint64_t offset;  // below 2^48
+    size_t count;     // below 2^16
+
+    std::array<char, kFramePrefixBytes> Prefix() const;
+    static Frame FromPrefix(const char* prefix);
+};
+
+// The AES-256-GCM cipher of one file. It is thread-safe in the same way as CTRStream.
+class FrameCipher {
+ public:
+    explicit FrameCipher(const FileKey& key);
+    // Writes the ciphertext and then the tag to `out`. Each offset may be sealed only once.
+    bool Seal(const Frame& frame, const char* plain, char* out) const;
+    // Returns false unless the frame is authentic. `out` may equal `sealed`.
+    bool Open(const Frame& frame, const char* sealed, char* out) const;
+
+ private:
+    // Encrypts or decrypts a frame up to its tag. Returns null on failure.
+    EVP_CIPHER_CTX* Apply(const Frame& frame, bool encrypts, const char* in, char* out) const;
+
     FileKey key_;
     uint64_t number_;
 };

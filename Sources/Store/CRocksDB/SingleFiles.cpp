@@ -10,6 +10,7 @@
 #include <cerrno>
 #include <cstring>
 
+#include "Directory.h"
 #include "Store.h"
 
 using rocksdb::FileOptions;
@@ -71,6 +72,28 @@ wdb_result wdb_write_file(const wdb_keyring* ring, const char* path, const uint8
         if (status.ok()) status = file->Append(SliceOf(bytes, count), IOOptions(), nullptr);
         if (status.ok()) status = file->Fsync(IOOptions(), nullptr);
         if (status.ok()) status = file->Close(IOOptions(), nullptr);
+        return MakeResult(status);
+    });
+}
+
+wdb_result wdb_authenticate_files(const wdb_keyring* ring, const char* path) {
+    return Guarded([&] {
+        if (!ring->ring->authenticates) {
+            return MakeResult(WDB_INVALID, "the key ring is for unauthenticated files");
+        }
+        warbler::EncryptedFileSystem system(FileSystem::Default(), ring->ring);
+        const std::string prefix = std::string(path) + "/";
+        const std::string temporary = prefix + "authenticating";
+        remove(temporary.c_str());
+        std::vector<warbler::StoredFile> files;
+        Status status = warbler::ListDatabaseFiles(path, &files);
+        if (files.empty()) return MakeResult(status);
+        for (const warbler::StoredFile& file : files) {
+            if (status.ok()) status = system.Authenticate(prefix + file.name, temporary);
+        }
+        std::unique_ptr<rocksdb::FSDirectory> directory;
+        if (status.ok()) status = system.NewDirectory(path, IOOptions(), &directory, nullptr);
+        if (status.ok()) status = directory->Fsync(IOOptions(), nullptr);
         return MakeResult(status);
     });
 }

@@ -157,9 +157,9 @@ void wdb_return_free_memory(void) { malloc_trim(0); }
 
 // MARK: key ring
 
-wdb_keyring* wdb_keyring_new(const uint8_t store_id[16]) {
+wdb_keyring* wdb_keyring_new(const uint8_t store_id[16], bool authenticates) {
     try {
-        return new wdb_keyring{std::make_shared<warbler::Keyring>(store_id)};
+        return new wdb_keyring{std::make_shared<warbler::Keyring>(store_id, authenticates)};
     } catch (...) {
         return nullptr;
     }

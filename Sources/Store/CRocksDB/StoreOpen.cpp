@@ -168,6 +168,8 @@ rocksdb::DBOptions DatabaseOptions(const wdb_options& options, const wdb& store)
     result.allow_mmap_writes = false;
     result.use_direct_reads = false;
     result.use_direct_io_for_flush_and_compaction = false;
+    // Detects that a table was replaced by another authentic table.
+    result.verify_sst_unique_id_in_manifest = true;
     result.write_dbid_to_manifest = true;
     if (store.keyring) result.file_checksum_gen_factory = NewTableMACFactory(store.keyring);
     // CloseStore flushes explicitly on request. Otherwise it must leave the same state as a crash.

@@ -15,6 +15,8 @@ package enum KeyDerivationLabel: String, CaseIterable, Sendable {
     case rootSlot = "warbler/slot/1"
     /// The key that encrypts the body of a key ring file.
     case ringBody = "warbler/ring-body/1"
+    /// The key that authenticates the small files of a data directory.
+    case nodeFile = "warbler/node-file/1"
     /// The public fingerprint of a key.
     case keyFingerprint = "warbler/fingerprint/1"
     /// The prefix of the associated data of a wrapped key.

@@ -18,6 +18,8 @@ package struct KeyError: Error, Equatable, Sendable, CustomStringConvertible {
         case ringUnsupported = "E-NODE-VERSION"
         /// The key ring is older than one this node has already used.
         case ringRolledBack = "E-KEYRING-ROLLBACK"
+        /// A file in the data directory is not as the node wrote it.
+        case tampered = "E-NODE-TAMPERED"
         /// The key ring is missing, or one already exists where a new one is to be created.
         case ringMissing = "E-KEYRING-MISSING"
         /// The key ring's current state does not allow the change.

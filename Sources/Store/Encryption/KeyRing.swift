@@ -11,6 +11,19 @@ package enum KeyKind: UInt8, Sendable, CaseIterable {
     case node = 4
 }
 
+/// The files that a node accepts only if they are authentic. The raw values are stored on disk.
+package enum AuthenticatedFiles: UInt8, Sendable {
+    /// No files, because feature level 1 has no authenticated formats.
+    case nothing = 0
+    /// All files except those of the databases, which the next start converts.
+    case smallFiles = 1
+    case all = 2
+
+    package init(ofNewDirectoryAt level: FeatureLevel) {
+        self = level >= .integrations ? .all : .nothing
+    }
+}
+
 /// One key in a node's key ring.
 package struct KeyRingEntry: Sendable {
     package let kind: KeyKind
@@ -37,6 +50,8 @@ package struct KeyRing: SealedKeyRing {
     package let storeID: [UInt8]
     /// In order of kind and epoch.
     package private(set) var keys: [KeyRingEntry]
+    /// This is stored in the key ring, so that only the root key can switch the checks off.
+    package var authenticatedFiles = AuthenticatedFiles.nothing
     private static let keysMax = 100_000
 
     /// Creates a key ring with the first epoch of every kind and one slot for `root`.
@@ -77,6 +92,7 @@ package struct KeyRing: SealedKeyRing {
             writer.u64(key.createdMilliseconds)
             writer.secret(key.secret)
         }
+        if authenticatedFiles != .nothing { writer.u8(authenticatedFiles.rawValue) }
         return writer.bytes
     }
 
@@ -99,11 +115,16 @@ package struct KeyRing: SealedKeyRing {
                 )
             )
         }
+        let rawFiles = reader.isAtEnd ? 0 : try reader.u8()
+        guard let files = AuthenticatedFiles(rawValue: rawFiles) else {
+            throw .unknownKind(UInt64(rawFiles))
+        }
         try reader.expectEnd()
         guard KeyKind.allCases.allSatisfy({ kind in keys.contains { $0.kind == kind } }) else {
             throw .invalid("a required key type is missing")
         }
         self.init(envelope: envelope, storeID: storeID, keys: keys)
+        authenticatedFiles = files
     }
 
     // MARK: =
@@ -133,6 +154,15 @@ package struct KeyRing: SealedKeyRing {
 
     package func hasSameKeys(of other: KeyRing) -> Bool {
         KeyKind.allCases.allSatisfy { epochs(of: $0) == other.epochs(of: $0) }
+    }
+
+    /// Returns a generation that requires these files to be authentic.
+    package func authenticating(_ files: AuthenticatedFiles) -> KeyRing {
+        guard files != authenticatedFiles else { return self }
+        var next = self
+        next.envelope.generation += 1
+        next.authenticatedFiles = files
+        return next
     }
 
     /// Returns the next generation, with a new current epoch of `kind`.

@@ -154,25 +154,6 @@ package struct EncryptedKeyRingFile<Ring: SealedKeyRing>: Sendable {
         }
     }
 
-    // MARK: Root key rotation
-
-    package func addNextRoot(_ next: SecretKey, root: SecretKey) throws(KeyError) -> Ring {
-        try change(root: root) { ring throws(KeyError) in
-            try ring.addingNextRoot(next, random: Entropy.bytes)
-        }
-    }
-
-    package func promoteRoot(root: SecretKey) throws(KeyError) -> Ring {
-        try change(root: root) { ring throws(KeyError) in try ring.promotingRoot() }
-    }
-
-    /// `root` must be the promoted one.
-    package func dropOldRoot(root: SecretKey) throws(KeyError) -> Ring {
-        try change(root: root, inBoth: true) { ring throws(KeyError) in
-            try ring.droppingOldRoot(current: root, random: Entropy.bytes)
-        }
-    }
-
     // MARK: Files
 
     private func read(_ path: String) throws(KeyError) -> [UInt8]? {
@@ -217,13 +198,13 @@ package struct EncryptedKeyRingFile<Ring: SealedKeyRing>: Sendable {
         }
     }
 
-    /// Returns whether the previous generation has the same keys and no temporary file remains.
+    /// Returns whether the second file has the same generation and no temporary file remains.
     private func previousHolds(_ ring: Ring, root: SecretKey) throws(KeyError) -> Bool {
         guard !Files.exists(unfinished), !Files.exists(linked),
             let bytes = try read(previous),
             let other = try? Ring(opening: bytes, root: root)
         else { return false }
-        return other.hasSameKeys(of: ring)
+        return other.generation == ring.generation
     }
 
     /// Zeroes a file that is about to be unlinked. The current file or its replacement must be
@@ -234,10 +215,11 @@ package struct EncryptedKeyRingFile<Ring: SealedKeyRing>: Sendable {
         try zero(path)
     }
 
-    /// Overwrites a file with zeros in place.
+    /// Overwrites a file with zeros in place. A link holds no keys, and its target is left alone.
     private func zero(_ path: String) throws(SystemFailure) {
-        guard Files.exists(path) else { return }
-        let file = try OpenFile(path, O_WRONLY)
+        var target: CChar = 0
+        guard Files.exists(path), readlink(path, &target, 1) < 0 else { return }
+        let file = try OpenFile(path, O_WRONLY | O_NOFOLLOW)
         let count = min(Int(try file.status().st_size), Self.bytesMax)
         guard count > 0 else { return }
         try file.write([UInt8](repeating: 0, count: count), at: 0)
@@ -257,7 +239,7 @@ package struct EncryptedKeyRingFile<Ring: SealedKeyRing>: Sendable {
     private func takeLock() throws(KeyError) -> OpenFile {
         do throws(SystemFailure) {
             try Files.makeDirectory(directory)
-            let lock = try OpenFile(current + ".lock", O_RDWR | O_CREAT)
+            let lock = try OpenFile(current + ".lock", O_RDWR | O_CREAT | O_NOFOLLOW)
             guard flock(lock.descriptor, LOCK_EX | LOCK_NB) == 0 else {
                 throw SystemFailure("lock", lock.path)
             }

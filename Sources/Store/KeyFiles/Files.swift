@@ -116,7 +116,7 @@ enum Files {
     /// Creates a file with mode 0600 and syncs its contents. The name is durable only after
     /// `syncDirectory`.
     static func create(_ path: String, _ bytes: [UInt8], replacing: Bool) throws(SystemFailure) {
-        let exclusive = replacing ? O_TRUNC : O_EXCL
+        let exclusive = replacing ? O_TRUNC | O_NOFOLLOW : O_EXCL
         let file = try OpenFile(path, O_WRONLY | O_CREAT | exclusive)
         guard fchmod(file.descriptor, 0o600) == 0 else { throw SystemFailure("chmod", path) }
         try file.write(bytes, at: 0)

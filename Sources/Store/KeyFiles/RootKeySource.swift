@@ -23,6 +23,11 @@ package struct RootKey: Sendable {
     package let secret: SecretKey
     /// Risks that do not stop the server, each with its code.
     package let warnings: [KeyError]
+
+    package init(secret: SecretKey, warnings: [KeyError]) {
+        self.secret = secret
+        self.warnings = warnings
+    }
 }
 
 /// The requirements for loading a root key.
@@ -169,7 +174,7 @@ extension RootKeySource {
     }
 
     private static func parse(_ bytes: [UInt8], from origin: String) throws(KeyError) -> SecretKey {
-        guard var key = RootKeyText.decode(bytes) else {
+        guard let key = RootKeyText.key(in: bytes) else {
             throw KeyError(
                 .rootUnavailable,
                 "The root key in \(origin) is not valid. A root key is 32 bytes in raw, "
@@ -178,14 +183,13 @@ extension RootKeySource {
                     "Provide the original key. For a new server, generate one with `openssl rand -hex 32`"
             )
         }
-        defer { Cipher.wipe(&key) }
-        return SecretKey(key)
+        return key
     }
 }
 
 /// The text forms of a root key.
 package enum RootKeyText {
-    /// Returns 64 hexadecimal digits and a newline, as `warbler keys root new` writes them.
+    /// Returns 64 hexadecimal digits and a newline.
     package static func encode(_ key: [UInt8]) -> [UInt8] {
         var text: [UInt8] = []
         // One allocation, because a buffer that an array outgrows is not wiped.
@@ -195,7 +199,14 @@ package enum RootKeyText {
         return text
     }
 
-    static func decode(_ bytes: [UInt8]) -> [UInt8]? {
+    /// Returns the root key in any of its forms, or nil if `bytes` is not a root key.
+    package static func key(in bytes: [UInt8]) -> SecretKey? {
+        guard var key = decode(bytes) else { return nil }
+        defer { Cipher.wipe(&key) }
+        return SecretKey(key)
+    }
+
+    private static func decode(_ bytes: [UInt8]) -> [UInt8]? {
         if bytes.count == SecretKey.count { return bytes }
         let isSpace: (UInt8) -> Bool = { $0 == 0x20 || ($0 >= 0x09 && $0 <= 0x0D) }
         guard let start = bytes.firstIndex(where: { !isSpace($0) }),

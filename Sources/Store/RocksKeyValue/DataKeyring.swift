@@ -18,15 +18,18 @@ package final class DataKeyring: @unchecked Sendable {
     ///   cannot be opened.
     /// - Parameter keys: A 32-byte key for each epoch.
     /// - Parameter current: The epoch with which new files are written.
+    /// - Parameter authenticates: Whether the files have the authenticated format, which needs
+    ///   feature level 2. A file in the other format is refused.
     package init(
         storeID: [UInt8],
         keys: [UInt32: [UInt8]],
-        current: UInt32
+        current: UInt32,
+        authenticates: Bool
     ) throws(StoreError) {
         guard storeID.count == Int(WDB_STORE_ID_BYTES) else {
             throw StoreError(.invalid, "a store ID must have 16 bytes, but has \(storeID.count)")
         }
-        guard let made = wdb_keyring_new(storeID) else {
+        guard let made = wdb_keyring_new(storeID, authenticates) else {
             throw StoreError(.ioError, "cannot allocate memory for the key ring")
         }
         pointer = made
@@ -50,6 +53,12 @@ package final class DataKeyring: @unchecked Sendable {
     /// Sets the epoch with which new files are written.
     package func setCurrent(_ epoch: UInt32) throws(StoreError) {
         try check(wdb_keyring_set_current(pointer, epoch))
+    }
+
+    /// Converts the files of a closed database to the authenticated format, one at a time. Call
+    /// this again after an interruption.
+    package func authenticateFiles(in directory: String) throws(StoreError) {
+        try check(wdb_authenticate_files(pointer, directory))
     }
 
     /// Removes a key permanently, so that files encrypted with it can no longer be opened. The

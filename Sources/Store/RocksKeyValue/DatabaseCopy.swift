@@ -12,7 +12,7 @@ package struct DatabaseCopy: Sendable {
     /// A file with corruption, and its position if known.
     package struct CorruptFile: Hashable, Sendable, CustomStringConvertible {
         package let file: String
-        /// The offset in the file as stored on disk, or nil if it is unknown.
+        /// The offset in the file without the prefixes and tags of its frames, or nil if it is unknown.
         package let byte: Int?
 
         package var description: String {

@@ -103,7 +103,14 @@ package struct RocksOptions: Sendable {
             table: [UInt32: [UInt8]],
             storeID: [UInt8]
         ) throws(StoreError) -> Encryption {
-            .keyring(try DataKeyring(storeID: storeID, keys: table, current: current))
+            .keyring(
+                try DataKeyring(
+                    storeID: storeID,
+                    keys: table,
+                    current: current,
+                    authenticates: true
+                )
+            )
         }
     }
 

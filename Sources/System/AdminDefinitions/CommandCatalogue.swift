@@ -216,6 +216,10 @@ package struct CommandCatalogue: Sendable {
 
     package let keysStatus = AdminCommand<NoArguments, KeysStatusResponse>(
         "keys.status", .readCluster, .unaudited)
+    package let keysRotateRoot = AdminCommand<RootKeyRotationRequest, RootKeyRotationResponse>(
+        "keys.rotate-root", .exportData, .write)
+    package let keysRotateJoinSecret = AdminCommand<NoArguments, JoinSecretResponse>(
+        "keys.rotate-join-secret", .exportData, .write)
     package let keysRotate = AdminCommand<NoArguments, KeyRotationResponse>(
         "keys.rotate", .manageCluster, .write)
     package let keysRotateCluster = AdminCommand<

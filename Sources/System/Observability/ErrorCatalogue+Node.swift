@@ -124,6 +124,21 @@ extension ErrorCatalogue {
             """
         ),
         Entry(
+            "E-NODE-TAMPERED",
+            "The data directory failed authentication",
+            exit: 78,
+            """
+            The file that the message names was modified, added, deleted or replaced by an older \
+            copy. The cause is a disk fault, a partial restore of the directory, or an attacker \
+            who can write to the data volume.
+            """,
+            """
+            Check who can write to the data volume. If you have the file as the node last wrote \
+            it, put it back. Otherwise, replace the node (Specs/HowTo/ReplaceFailedNode.md) or \
+            restore a backup (Specs/HowTo/DisasterRecovery.md).
+            """
+        ),
+        Entry(
             "E-NODE-REPLAY",
             "The node is still starting",
             """

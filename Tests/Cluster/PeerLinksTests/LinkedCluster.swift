@@ -148,7 +148,8 @@ final class LinkedMachine: Sendable {
         keyring = try DataKeyring(
             storeID: [UInt8](repeating: 7, count: 16),
             keys: [1: (0..<32).map { $0 }],
-            current: 1
+            current: 1,
+            authenticates: true
         )
         try FileManager.default.createDirectory(
             atPath: directory,

@@ -38,7 +38,8 @@ final class StoreUnderTest {
         keyring = try DataKeyring(
             storeID: [UInt8](repeating: 7, count: 16),
             keys: [3: [UInt8](repeating: 9, count: 32)],
-            current: 3
+            current: 3,
+            authenticates: true
         )
         try open()
     }

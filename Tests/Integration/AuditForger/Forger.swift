@@ -52,7 +52,7 @@ struct Forger: ParsableCommand {
             log.entries(log.firstIndex..<log.lastIndex.next, maxBytes: .max),
             CheckpointSigner(of: server, seed: seed)
         )
-        if !rowsOnly { try replace(log, by: entries, in: store) }
+        if !rowsOnly { try replace(log, by: entries, in: store, keyRing) }
         try apply(entries, into: state)
         try state.close()
         try store.close()
@@ -135,7 +135,8 @@ struct Forger: ParsableCommand {
     private func replace(
         _ old: MessageLog,
         by entries: [LogEntry],
-        in store: RocksKeyValueStore
+        in store: RocksKeyValueStore,
+        _ keyRing: KeyRing
     ) throws {
         var batch = WriteBatch()
         var log = MessageLog.begin(.audit, as: old.hardState.replica, in: store, into: &batch)
@@ -143,7 +144,11 @@ struct Forger: ParsableCommand {
         log.noteCommitted(min(old.committed, entries.last?.index ?? .zero))
         try log.append(entries, into: &batch)
         try store.write(batch, sync: true)
-        var file = try WatermarkFile(path: data + "/mark", partitions: 1)
+        var file = try WatermarkFile(
+            path: data + "/mark",
+            partitions: 1,
+            authenticator: FileAuthenticator(keyRing)
+        )
         guard var watermark = file.found else { throw ValidationError("there is no mark") }
         watermark.set(log.watermarkEntry)
         try file.write(watermark)

@@ -20,6 +20,8 @@ HEADER_BYTES = 4_096
 END_MARK = b"WBLEND1."
 MAGIC = b"WBLENC1\0"
 DATA_KEY = 1
+TABLE_CLASS, TABLE_FRAME_BYTES = 1, 4_096
+PREFIX_BYTES, TAG_BYTES = 8, 16
 
 
 def hkdf(key, salt, info, count):
@@ -156,6 +158,19 @@ def written(path):
     return before[: -len(END_MARK)] if before.endswith(END_MARK) else data[: len(before) + 16]
 
 
+def frames(data):
+    """Yields (position of the ciphertext, data offset, size) for each frame of an intact file of version 2."""
+    at, offset = HEADER_BYTES, 0
+    while at + TAG_BYTES < len(data):
+        if data[72] == TABLE_CLASS:
+            count = min(TABLE_FRAME_BYTES, len(data) - at - TAG_BYTES)
+        else:
+            at += PREFIX_BYTES
+            count = int.from_bytes(data[at - 2 : at], "big")
+        yield at, offset, count
+        at, offset = at + count + TAG_BYTES, offset + count
+
+
 def open_file(path, keys):
     """Decrypts a database file (Specs/Reference/Formats/EncryptedFile.md). Returns None for other files."""
     data = written(path)
@@ -167,6 +182,13 @@ def open_file(path, keys):
     assert tag == header[96:128], f"{path}: the header's tag does not match"
     info = b"warbler/file/1" + header[16:32] + header[72:73]
     material = hkdf(key, header[32:64], info, 48)
+    if header[9] == 2:
+        # An attacker ignores the tags, and so also reads a torn frame. GCM's key stream begins at counter 2.
+        return b"".join(
+            AES.new(material[:32], AES.MODE_CTR, nonce=(offset << 16 | count).to_bytes(12, "big"), initial_value=2)
+            .decrypt(data[at : at + count])
+            for at, offset, count in frames(data)
+        )  # fmt: skip
     start = (int.from_bytes(material[32:], "big") + HEADER_BYTES // 16) % (1 << 128)
     cipher = AES.new(
         material[:32], AES.MODE_CTR, nonce=b"", initial_value=start.to_bytes(16, "big")

@@ -4,7 +4,9 @@ It is based on `Specs/Reference/Formats` and RocksDB's `log_format.h`. Blocks of
 batches, and a batch contains rows. A row in column family 1 is a log entry, keyed by partition and index.
 """
 
-from .file_encryption import HEADER_BYTES, data_keys, open_file, written
+from bisect import bisect_right
+
+from .file_encryption import HEADER_BYTES, PREFIX_BYTES, data_keys, frames, open_file, written
 
 BLOCK_BYTES = 32_768
 PIECE_HEAD_BYTES = 7
@@ -19,7 +21,7 @@ WITH_SECOND = {0x1, PUT, 0xE, 0xF}
 
 
 class Write:
-    """One synced batch: the blocks that it spans, its log entries and its end offset in the file."""
+    """One synced batch: the file offsets of the blocks that it spans, its log entries and its end offset in the file."""
 
     def __init__(self, blocks, records, end):
         self.blocks = blocks
@@ -37,6 +39,13 @@ def writes(node, path):
     """Returns the write batches in a stopped node's WAL file, in order."""
     root = bytes.fromhex(node.key.read_text().strip())
     plain = open_file(path, data_keys(node.data / "keys" / "KEYRING", root)) or b""
+    stored = list(frames(written(path)))
+
+    def position(offset):
+        """Returns the file offset of a byte of data."""
+        at, begin, _ = stored[bisect_right(stored, offset, key=lambda frame: frame[1]) - 1]
+        return at + offset - begin
+
     found, body, first = [], b"", 0
     for start in range(0, len(plain), BLOCK_BYTES):
         block, at = plain[start : start + BLOCK_BYTES], 0
@@ -45,19 +54,18 @@ def writes(node, path):
             kind = block[at + 6]
             at += PIECE_HEAD_BYTES
             if kind in (FULL, FIRST):
-                body, first = b"", start // BLOCK_BYTES
+                body, first = b"", start
             body += block[at : at + count]
             at += count
             if kind in (FULL, LAST):
-                blocks = range(first, start // BLOCK_BYTES + 1)
-                found.append(Write(blocks, set(_records(body)), HEADER_BYTES + start + at))
+                blocks = range(position(first) - PREFIX_BYTES, position(start + BLOCK_BYTES) - PREFIX_BYTES)
+                found.append(Write(blocks, set(_records(body)), position(start + at - 1) + 1))
     return found
 
 
 def records_at_risk(found, byte):
     """Returns the log entries of all batches that overlap the block containing the offset `byte`."""
-    block = max(0, byte - HEADER_BYTES) // BLOCK_BYTES
-    return set().union(*(write.records for write in found if block in write.blocks))
+    return set().union(*(write.records for write in found if max(byte, HEADER_BYTES) in write.blocks))
 
 
 def _records(batch):

@@ -314,6 +314,15 @@ def _(site):
         yield
 
 
+@seed("file-authentication", "has not restarted")
+def _(site):
+    current = site.node.data / "log" / "CURRENT"
+    content = current.read_bytes()
+    current.write_bytes(content[:9] + b"\1" + content[10:])
+    yield
+    current.write_bytes(content)
+
+
 @seed("key-location", "same file system")
 def _(site):
     key = shutil.copy(site.node.key, site.node.data.parent)

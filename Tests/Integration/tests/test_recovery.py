@@ -104,6 +104,23 @@ def _recover_and_send(node, anna, room, messages):
         client.send(room, "after", "we go on")
 
 
+@pytest.mark.timeout(180)
+@pytest.mark.parametrize("command", ["user deactivate anna --erase --yes", "keys rotate --root"])
+def test_key_rings_from_before_a_recovery_are_destroyed_with_the_live_keys(context, command):
+    two, anna, room, messages = _pair(context)
+    node = two.nodes["b"]
+    two.wait_until(lambda status: status["quorum"] != "yes", node)
+    _recover_and_send(node, anna, room, messages)
+
+    def old_key_rings():
+        return [path for path in node.data.glob("before-recovery-*/keys/*KEYRING*") if path.stat().st_size]
+
+    assert old_key_rings(), "the data from before the recovery is unreadable"
+    output = node.cli(*command.split(), "--config", str(node.config)).stdout
+    assert "unrecoverable" in output or "complete" in output, output
+    assert not old_key_rings()
+
+
 @pytest.mark.timeout(90)
 def test_two_node_cluster_recovers_after_the_voter_loses_its_disk(context):
     two, anna, room, messages = _pair(context)

@@ -13,7 +13,8 @@ struct CorruptFilesTests {
     /// The number of rows with a 500-byte body that fit into a block, plus one that begins before
     /// the block.
     private static let recordsPerWriteBlock = 32_768 / 600 + 1
-    private static let recordsPerTableBlock = 8_192 / 600 + 2
+    /// A frame fails authentication as a whole, and it can overlap two blocks.
+    private static let recordsPerTableFrame = 2 * (8_192 / 600 + 2)
 
     @Test(
         "The entries hit by a bit flip are reported, and accepting their loss keeps all other entries"
@@ -122,7 +123,7 @@ struct CorruptFilesTests {
     private func check(_ log: WrittenLog, _ name: String, _ offset: Int) throws {
         let context = "\(name), byte \(offset)"
         let before = try log.files()
-        let bound = name.hasSuffix(".log") ? Self.recordsPerWriteBlock : Self.recordsPerTableBlock
+        let bound = name.hasSuffix(".log") ? Self.recordsPerWriteBlock : Self.recordsPerTableFrame
         do {
             // The salvaged copy reads every entry and skips the corrupt parts.
             let copy = try log.database.salvage()

@@ -67,7 +67,8 @@ final class RocksCluster {
         keyring = try DataKeyring(
             storeID: [UInt8](repeating: 7, count: 16),
             keys: [1: (0..<32).map { $0 }],
-            current: 1
+            current: 1,
+            authenticates: true
         )
         let ids = (1...3).map { NodeID($0) }
         for id in ids {

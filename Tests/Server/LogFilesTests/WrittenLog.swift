@@ -31,7 +31,8 @@ final class WrittenLog {
         keys = try DataKeyring(
             storeID: [UInt8](repeating: 7, count: 16),
             keys: [1: (0..<32).map { $0 }],
-            current: 1
+            current: 1,
+            authenticates: true
         )
         try write(writes, recordBytes: recordBytes)
     }

@@ -24,7 +24,7 @@ struct PeersFileTests {
     func format() throws {
         try withTemporaryDirectory { directory in
             let written = try file(of: 2)
-            try written.write(in: directory)
+            try TextFile.write(written.text, to: PeersFile.path(in: directory))
             let key = String(repeating: "11", count: 32)
             let expected = """
                 warbler peers 1
@@ -36,7 +36,7 @@ struct PeersFileTests {
                 """
             let text = try contents(ofFile: directory + "/peers")
             #expect(text == expected)
-            let read = try PeersFile.read(in: directory)
+            let read = try PeersFile.readUnverified(in: directory)
             #expect(read == written)
         }
     }
@@ -52,7 +52,7 @@ struct PeersFileTests {
     @Test("A missing file is not an error")
     func missingFile() throws {
         try withTemporaryDirectory { directory in
-            let read = try PeersFile.read(in: directory)
+            let read = try PeersFile.readUnverified(in: directory)
             #expect(read == nil)
         }
     }
@@ -63,9 +63,9 @@ struct PeersFileTests {
             let path = PeersFile.path(in: directory)
             // Permissions do not stop root, but a link to itself cannot be opened.
             try #require(symlink(path, path) == 0)
-            expectStartFailure("E-DISK-IO") { _ = try PeersFile.read(in: directory) }
+            expectStartFailure("E-DISK-IO") { _ = try PeersFile.readUnverified(in: directory) }
             try #require(unlink(path) == 0 && mkdir(path, 0o700) == 0)
-            expectStartFailure("E-DISK-IO") { _ = try PeersFile.read(in: directory) }
+            expectStartFailure("E-DISK-IO") { _ = try PeersFile.readUnverified(in: directory) }
         }
     }
 
@@ -80,7 +80,7 @@ struct PeersFileTests {
     func corruptFile(text: String) throws {
         try withTemporaryDirectory { directory in
             try TextFile.write(text, to: PeersFile.path(in: directory))
-            expectStartFailure("E-NODE-PEERS") { _ = try PeersFile.read(in: directory) }
+            expectStartFailure("E-NODE-PEERS") { _ = try PeersFile.readUnverified(in: directory) }
         }
     }
 }

@@ -40,6 +40,7 @@ struct KeyDerivationLabelTests {
         .rootWrap: "f5457cdcc55b7ab267ac7276ec3fc7d8e0afd7077057907607dd2bbf0d2c3601",
         .rootSlot: "95b8276d2a8ed4f31add10c8951806e49d26c15135f494ee2fdd7a2f12bdc85f",
         .ringBody: "90bdc4a8bea0bd462cdf5cb6101f26e403932a34e51e91ba6f2d8e8d3d904b2e",
+        .nodeFile: "2681ff855e76e568a42e0461648fc7107233fc12e545b7dbce09d899fbbbb293",
         .keyFingerprint: "949847d6a5583c8b362c7d062ae3409b7e5149095bacdd90516a6af32047065f",
         .keyWrap: "b64fe936a9102a14cb08ecef983a9fefb8daf127e32b1ef0e7769e9aa0188755",
         .eventContent: "8f6ed7d2dc3a90adf2eca443ecdefa2efd9413f3d417db92a528f4ce742ac89b",

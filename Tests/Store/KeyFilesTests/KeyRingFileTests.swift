@@ -191,11 +191,17 @@ struct KeyRingFileTests {
             root: root
         )
         #expect(previous.epochs(of: .data) == [2], "the dropped key is in neither file")
-        _ = try file.addNextRoot(other, root: root)
-        _ = try file.promoteRoot(root: root)
+        _ = try file.change(root: root) { ring throws(KeyError) in
+            try ring.addingNextRoot(other, random: Entropy.bytes).promotingRoot()
+        }
         #expect(try file.load(root: other).ring.current(.data).epoch == 2)
-        #expect(code { _ = try file.dropOldRoot(root: root) } == .wrongRoot)
-        _ = try file.dropOldRoot(root: other)
+        func dropOldRoot(keeping key: SecretKey) throws {
+            _ = try file.change(root: key, inBoth: true) { ring throws(KeyError) in
+                try ring.droppingOldRoot(current: key, random: Entropy.bytes)
+            }
+        }
+        #expect(code { try dropOldRoot(keeping: root) } == .wrongRoot)
+        try dropOldRoot(keeping: other)
         #expect(code { _ = try file.load(root: root) } == .wrongRoot)
         unlink(directory.file("KEYRING"))
         #expect(code { _ = try file.load(root: root) } == .wrongRoot, "nor the one before")

@@ -1,4 +1,5 @@
 import Glibc
+import KeyFiles
 
 /// A temporary directory for one test, which is deleted with its files on deinitialisation.
 final class TemporaryDirectory {
@@ -9,7 +10,7 @@ final class TemporaryDirectory {
         path = String(cString: mkdtemp(&template))
     }
 
-    deinit { remove(path) }
+    deinit { try? removeTree(path) }
 
     func file(_ name: String) -> String { path + "/" + name }
 
@@ -40,10 +41,5 @@ final class TemporaryDirectory {
             if name != ".", name != ".." { names.insert(name) }
         }
         return names
-    }
-
-    private func remove(_ path: String) {
-        for name in names { unlink(path + "/" + name) }
-        rmdir(path)
     }
 }

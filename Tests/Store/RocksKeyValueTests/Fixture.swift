@@ -16,14 +16,16 @@ func keyring(
     epochs: [UInt32] = [1],
     current: UInt32? = nil,
     store: UInt8 = 7,
-    keySeed: UInt8 = 0
+    keySeed: UInt8 = 0,
+    authenticates: Bool = true
 ) throws -> DataKeyring {
     try DataKeyring(
         storeID: [UInt8](repeating: store, count: 16),
         keys: Dictionary(
             uniqueKeysWithValues: epochs.map { ($0, dataKey(UInt8($0) &+ keySeed)) }
         ),
-        current: current ?? epochs.last!
+        current: current ?? epochs.last!,
+        authenticates: authenticates
     )
 }
 

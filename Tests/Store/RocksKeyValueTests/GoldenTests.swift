@@ -13,7 +13,7 @@ struct GoldenTests {
     func database() throws {
         let scratch = try Scratch()
         defer { scratch.remove() }
-        var store = try scratch.open(keyring())
+        var store = try scratch.open(keyring(authenticates: false))
         try store.write(WriteBatch([("a", "1")]), sync: true)
         try store.close()
         let manifest = try #require(
@@ -30,7 +30,7 @@ struct GoldenTests {
             )
             + Self.unhex("0ff5221450a7f585a9e7c2ffab6ec99c")
         try writeFile(scratch("db/CURRENT"), current)
-        store = try scratch.open(keyring())
+        store = try scratch.open(keyring(authenticates: false))
         #expect(try store.keys() == ["a"])
         try store.close()
     }

@@ -247,7 +247,7 @@ struct RocksStoreTests {
         let stored = try RocksKeyValueStore.storedFiles(in: scratch("db"))
         let table = try #require(stored.first { $0.name == files.first?.name })
         #expect(table.fileClass == .table)
-        #expect(table.bytes == (files.first?.bytes ?? 0) + 4096)
+        #expect(table.bytes == (files.first?.bytes ?? 0) + 4096 + 16, "a header and one tag")
         try store.close()
     }
 }

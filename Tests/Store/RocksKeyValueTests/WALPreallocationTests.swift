@@ -86,9 +86,8 @@ final class WALPreallocationTests {
         arguments: [-25, -24, -23, -8, -1, 0, 1]
     )
     func edge(beyond: Int) throws {
-        // The first preallocation ends at a block boundary, where a write cannot end at every
-        // offset.
-        for _ in 0..<14 { try write(bytes: 20_000) }
+        // These writes leave about 20,000 bytes of the first preallocation.
+        for _ in 0..<13 { try write(bytes: 20_000) }
         let content = try log().content
         let goal = content.count + beyond
         // A write takes a few bytes more than its value, plus overhead for each block that it

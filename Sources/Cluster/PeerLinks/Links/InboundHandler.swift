@@ -129,9 +129,8 @@ final class InboundHandler: ChannelInboundHandler {
         }
         reader.wipeRead()
         guard let key else { return disconnect(channel) }
-        if request.address.host.isEmpty {
-            request.address.host = channel.channel.remoteAddress?.plainAddress ?? ""
-        }
+        let source = channel.channel.remoteAddress?.plainAddress ?? ""
+        if request.address.host.isEmpty { request.address.host = source }
         guard context.registry.becomeCandidate(pendingHandshake) else {
             return sendAndClose(
                 JoinReply.retryLater("too many join requests are in progress").frame,
@@ -148,6 +147,9 @@ final class InboundHandler: ChannelInboundHandler {
         context.admit(request, key) { reply in
             loop.execute {
                 let (handler, channel) = own.value
+                if case .rejected(let reason) = reply {
+                    handler.context.event(.joinRefused(host: source, reason: reason))
+                }
                 handler.sendJoinReply(reply, channel)
             }
         }

@@ -37,6 +37,8 @@ package enum LinkEvent: Sendable {
     /// An inbound connection was rejected. `caller` is unverified unless the peer presented a known
     /// key.
     case refused(Refusal, caller: NodeID)
+    /// A join request from this IP address was rejected.
+    case joinRefused(host: String, reason: String)
     /// A message was dropped because it was malformed or named another node as its sender.
     case dropped(from: NodeID, reason: String)
 }

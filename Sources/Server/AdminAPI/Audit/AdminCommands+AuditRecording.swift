@@ -51,6 +51,6 @@ extension AdminCommands {
 
     /// Records the outcome of an action, or spools it on disk if the audit log cannot be written.
     private func recordOutcome(_ event: AuditEvent) {
-        do { try record(event) } catch { try? AuditSpool(in: files.directory).add(event) }
+        do { try record(event) } catch { try? files.auditSpool.add(event) }
     }
 }

@@ -46,7 +46,7 @@ extension AdminCommands {
         }
         let secret = Entropy.bytes(JoinRequest.secretCount)
         let token = JoinToken(
-            hash: Cipher.sha256(secret),
+            hash: try joinCredentials().hash(ofToken: secret),
             expiresAt: WallTime.now.adding(milliseconds: Self.tokenLifetime)
         )
         _ = try submit(.setJoinToken(SetJoinToken(name: name, token: token)), to: .control)

@@ -3,6 +3,7 @@ package import Configuration
 import Encryption
 package import HTTPService
 import Homeserver
+import KeyFiles
 import KeyValue
 import Media
 import MultiRaft

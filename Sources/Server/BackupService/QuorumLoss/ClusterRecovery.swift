@@ -102,7 +102,10 @@ package struct ClusterRecovery: Sendable {
         // An abandoned directory would contain keys that are never destroyed.
         defer { if !isComplete { try? RecoveredDirectory.remove(settings.data.directory) } }
         let end = survivor.manifest.clock
-        let restored = RestoredDirectory(configuration: settings, mode: mode, root: files.root)
+        // The new key rings must accept the root key with which the node restarts.
+        try files.completeRootRotation(configuration)
+        let root = RootKey(secret: files.keyRings.root, warnings: [])
+        let restored = RestoredDirectory(configuration: settings, mode: mode, root: root)
         let written = try restored.fill(from: &survivor, until: end) {
             progress(["percent": .integer(Int64($0)), "remaining_seconds": .integer(Int64($1))])
         }
@@ -110,9 +113,10 @@ package struct ClusterRecovery: Sendable {
         try checkMajorityIsLost()
         if let obstacle = try findObstacle(survivor, isForced: request.force) { throw obstacle }
         try checkNothingWasCommitted(since: survivor)
+        try files.auditSpool.move(to: restored.seal())
         isComplete = true
         if configuration.keys.provider == .env {
-            let key = hexadecimal(files.root.secret.exposedBytes)
+            let key = hexadecimal(root.secret.exposedBytes)
             RecoveredDirectory.rootKey.withLock { $0 = (configuration.keys.variable, key) }
         }
         try RecoveredDirectory.commit(in: directory)

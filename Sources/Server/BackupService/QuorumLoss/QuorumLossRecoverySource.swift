@@ -59,7 +59,7 @@ struct QuorumLossRecoverySource: RestoreSource {
         self.source = source
         // During a dry run, partitions with a quorum keep advancing. Read their progress before the
         // logs, so that the logs cover it.
-        let closed = ClosedTimestampFile.read(in: source.directory)
+        let closed = ClosedTimestampFile.read(links.seal)
         var closedAt: [PartitionID: HybridTimestamp] = [:]
         var agreed: [PartitionID: LogIndex] = [:]
         for partition in source.node.map.groups {

@@ -204,16 +204,18 @@ package struct RestoreCluster {
         }
         try TextFile.write("This directory contains an incomplete restore.\n", to: note)
         let written: RestoredLogs
+        let spool: AuditSpool
         do {
             let key = try known ?? NodeFiles.rootKey(configuration)
             root.withLock { $0 = key }
-            written = try RestoredDirectory(
+            let restored = RestoredDirectory(
                 configuration: configuration,
                 mode: mode,
                 root: key,
                 isPointInTime: restorePoint != nil
             )
-            .fill(from: &reader, until: end)
+            written = try restored.fill(from: &reader, until: end)
+            spool = AuditSpool(try restored.seal())
         } catch {
             // Leave the directory empty again.
             try clear(directory)
@@ -225,7 +227,7 @@ package struct RestoreCluster {
             command: "backup.restore",
             arguments: acceptsLoss ? ["to": time, "accept_loss": .bool(true)] : ["to": time]
         )
-        try AuditSpool(in: directory).add(offline: request)
+        try spool.add(offline: request)
         try removeFile(note)
         try NodeFiles.syncParentDirectory(of: note)
         if let problem = written.audit.problem { writeError("Warning: \(problem)") }

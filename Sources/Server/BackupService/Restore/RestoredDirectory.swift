@@ -6,6 +6,7 @@ import KeyFiles
 import KeyValue
 import MessageLog
 import NodeRuntime
+import Observability
 import Partitions
 import Primitives
 import RocksKeyValue
@@ -48,7 +49,8 @@ struct RestoredDirectory {
             serverName: manifest.serverName,
             partitions: Int(manifest.partitions),
             mode: mode.name,
-            level: manifest.level
+            // The restore point may precede an upgrade, and the level selects the file format.
+            level: isPointInTime ? BuildInfo.release.levels.lowerBound : manifest.level
         )
         try identity.write(in: directory)
         try NodeFiles.createDirectory(directory + "/keys")
@@ -146,6 +148,13 @@ struct RestoredDirectory {
         try files.watermark.save(watermarks)
         isClosed = true
         try files.close()
+        try files.keyRings.requireSeal(at: identity.level)
+        try NodeFiles.authenticateDatabases(files.keyRings) { _ in }
         return writer
+    }
+
+    /// Returns the seal of the filled directory.
+    func seal() throws -> DirectorySeal {
+        try NodeKeyRings(in: configuration.data.directory, root: root.secret, creatingAt: nil).seal
     }
 }

@@ -32,6 +32,7 @@ package final class AuditService: @unchecked Sendable {
     private let node: RocksNode
     private let gateway: Gateway
     private let configuration: Configuration
+    private let spool: AuditSpool
     private let syslog: SyslogShipper?
     private let leads: @Sendable () -> Bool
     private let logger: Logger
@@ -44,12 +45,14 @@ package final class AuditService: @unchecked Sendable {
     package init(
         _ node: RocksNode,
         _ gateway: Gateway,
+        _ files: NodeFiles,
         _ configuration: Configuration,
         _ maintenance: NodeMaintenance,
         _ logger: Logger
     ) {
         self.node = node
         self.gateway = gateway
+        spool = files.auditSpool
         self.configuration = configuration
         self.logger = logger
         leads = { maintenance.partitions.contains { $0.partition == .audit && $0.isLeader } }
@@ -89,7 +92,7 @@ package final class AuditService: @unchecked Sendable {
 
     private func runMaintenance() {
         do {
-            try AuditSpool(in: configuration.data.directory).drain(record)
+            try spool.drain(record)
             if !hasRecordedStart { try recordStart() }
             guard !timer.isStopped else { return }
             let leads = leads()

@@ -1,7 +1,8 @@
 package import AdminProtocol
 import AuditLog
+import Encryption
 package import Homeserver
-import KeyFiles
+package import KeyFiles
 import Primitives
 import Synchronization
 import Platform
@@ -16,29 +17,50 @@ package struct AuditSpool: Sendable {
     private static let bytesMax = 512 << 10
     private static let fileLock = Mutex(())
 
-    private let path: String
-    package init(in directory: String) { path = directory + "/unrecorded" }
+    private let seal: DirectorySeal
+    package init(_ seal: DirectorySeal) { self.seal = seal }
+
+    private static let unreadable = AuditEvent("audit.unreadable", .failed)
+
+    private static func encode(_ event: AuditEvent) -> [UInt8] {
+        var writer = ByteWriter()
+        writer.u8(version)
+        event.encode(into: &writer)
+        return writer.bytes
+    }
+
+    /// Returns the queued bytes. A forged or deleted file counts as one event that reports the loss.
+    private func read() throws -> [UInt8]? {
+        do { return try seal.read(.auditSpool) } catch is KeyError {
+            return Self.encode(Self.unreadable)
+        }
+    }
+
+    /// Moves the queue to a data directory that is about to replace this one.
+    package func move(to successor: DirectorySeal) throws {
+        try Self.fileLock.withLock { _ in
+            try successor.write(read(), to: .auditSpool)
+            seal.redirectAuditSpool(to: successor)
+        }
+    }
 
     /// Appends an event. The event is durable when this method returns.
     package func add(_ event: AuditEvent) throws(AdminFailure) {
         var event = event
         (event.subject, event.address, event.device, event.personal) = (nil, nil, nil, [])
         event.details.append(AuditDetail("event_time", utc(WallTime.now)))
-        var writer = ByteWriter()
-        writer.u8(Self.version)
-        event.encode(into: &writer)
         do {
             try Self.fileLock.withLock { _ in
-                let all = (try readSmallFile(path) ?? []) + writer.bytes
+                let all = (try read() ?? []) + Self.encode(event)
                 guard all.count <= Self.bytesMax else {
                     throw DecodeError.invalid("the file has reached its size limit")
                 }
-                try replaceFile(all, at: path)
+                try seal.write(all, to: .auditSpool)
             }
         } catch {
             throw AdminFailure(
                 code: "E-AUDIT-UNAVAILABLE",
-                message: "Cannot queue the audit entry in \(path): \(error)"
+                message: "Cannot queue the audit entry in \(seal.directory): \(error)"
             )
         }
     }
@@ -69,20 +91,20 @@ package struct AuditSpool: Sendable {
     /// Passes all queued events to `record` and deletes them after it returns. A crash between the
     /// two steps causes the events to be delivered again.
     func drain(_ record: ([AuditEvent]) throws -> Void) throws {
-        guard let bytes = try readSmallFile(path) else { return }
+        guard let bytes = try read() else { return }
         var reader = ByteReader(bytes)
         var events: [AuditEvent] = []
         while !reader.isAtEnd {
             guard try reader.u8() == Self.version, let event = try? AuditEvent(from: &reader) else {
-                events.append(AuditEvent("audit.unreadable", .failed))
+                events.append(Self.unreadable)
                 break
             }
             events.append(event)
         }
         try record(events)
         try Self.fileLock.withLock { _ in
-            let rest = Array((try readSmallFile(path) ?? []).dropFirst(bytes.count))
-            if rest.isEmpty { try removeFile(path) } else { try replaceFile(rest, at: path) }
+            let rest = Array((try read() ?? []).dropFirst(bytes.count))
+            try seal.write(rest.isEmpty ? nil : rest, to: .auditSpool)
         }
     }
 }

@@ -1,7 +1,8 @@
 import Dispatch
-import Encryption
+package import Encryption
 import GatewayCore
 import Homeserver
+import KeyFiles
 import Keyspace
 import Logging
 import MatrixModel
@@ -22,29 +23,50 @@ extension ClusterLinks {
     ) {
         if let answer = splitBrain.answer(request, from: machine, self) { return reply(answer) }
         if let seeds = seeds.withLock({ $0 }) { return admitSeed(request, machine, seeds, reply) }
-        guard let node = state.withLock({ $0.node }) else {
+        guard let node = state.withLock({ $0.node }), recorder.withLock({ $0 != nil }) else {
             return reply(.retryLater("the node is still starting"))
         }
-        let (token, address) = (Cipher.sha256(request.secret), request.address)
-        queue.async { [self] in
+        Task { [self] in
+            guard let credentials = try? await Self.joinCredentials(of: node) else {
+                return reply(.retryLater("the cluster has no quorum"))
+            }
+            let token = credentials.hash(ofToken: request.secret)
             let tokens = try? node.view().reader(.control).joinTokens()
             // A caller without a valid token must not cause an outbound connection. The admission
             // command rejects it.
-            guard tokens?.contains(where: { $0.token.hash == token }) == true else {
-                return admit(token, machine, request, node, reply)
-            }
-            Task { [self] in
-                guard let failure = await JoinClient.probe(at: address, of: machine, with: key)
-                else { return admit(token, machine, request, node, reply) }
-                reply(
-                    .rejected(
-                        "The cluster cannot connect to this machine at \(address) "
-                            + "(\(failure)). Open that port in the firewall, or specify a "
-                            + "reachable address with `warbler setup --join TOKEN --address HOST`."
-                    )
+            guard tokens?.contains(where: { $0.token.hash == token }) == true,
+                let failure = await JoinClient.probe(at: request.address, of: machine, with: key)
+            else { return admit(token, machine, request, node, reply) }
+            reply(
+                .rejected(
+                    "The cluster cannot connect to this machine at \(request.address) "
+                        + "(\(failure)). Open that port in the firewall, or specify a "
+                        + "reachable address with `warbler setup --join TOKEN --address HOST`."
                 )
-            }
+            )
         }
+    }
+
+    /// Returns the rules for join credentials after all key rotations that have been committed.
+    package static func joinCredentials(of node: RocksNode) async throws -> JoinCredentials {
+        try await node.readBarrier([.keys])
+        guard let credentials = JoinCredentials(node.serverKeyGenerations) else {
+            throw MatrixError.unavailable("The new server keys have not reached this node yet")
+        }
+        return credentials
+    }
+
+    /// Records a refused join request in the audit log and the diagnostic log, at a limited rate.
+    func recordRefusedJoin(from host: String, reason: String) {
+        guard .rejected(reason) != SplitBrainMonitor.acknowledgement else { return }
+        recorder.withLock { $0 }?
+            .count(AuditEvent("cluster.join", .refused), of: nil, from: IPAddress(host))
+        guard mayLogRejection() else { return }
+        logger.log(
+            .warning,
+            "rejected a join request",
+            [.address: LogValue(host), .reason: LogValue(reason)]
+        )
     }
 
     /// Admits the machine that holds the token with this hash.

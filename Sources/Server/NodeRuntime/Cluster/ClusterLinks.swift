@@ -4,6 +4,7 @@ import Encryption
 package import GatewayCore
 import Glibc
 import Homeserver
+package import KeyFiles
 import Keyspace
 package import Logging
 import MatrixModel
@@ -69,6 +70,8 @@ package final class ClusterLinks: Sendable {
     package let reports: NodeReports
     package let upgrades: UpgradeCoordinator
     let directory: String
+    package let seal: DirectorySeal
+    package var auditSpool: AuditSpool { AuditSpool(seal) }
     let serverName: String
     private let settings: SharedSettings
     /// The names of the settings that should be equal on all nodes, in alphabetical order.
@@ -93,17 +96,18 @@ package final class ClusterLinks: Sendable {
 
     package init(_ files: NodeFiles, _ configuration: Configuration, _ logger: Logger) throws {
         directory = files.directory
+        seal = files.keyRings.seal
         serverName = configuration.server.name
         settings = SharedSettings(configuration)
         sharedNames = configuration.shared.keys.sorted().map { ByteString($0) }
-        reports = try NodeReports(directory: files.directory, configuration, logger)
+        reports = try NodeReports(files.keyRings, configuration, logger)
         upgrades = UpgradeCoordinator(configuration, logger)
         publisher = NodeDescriptionPublisher(configuration.cluster)
         clusterRing = files.clusterRing
         key = Self.key(of: files.nodeRing.ring)
         self.logger = logger
         seeds = Shared(SeedList(configuration.cluster))
-        state = Mutex(State(file: try PeersFile.read(in: files.directory)))
+        state = Mutex(State(file: try PeersFile.read(files.keyRings.seal)))
     }
 
     /// Derives the node identity key, which never changes, even when the root key is rotated.
@@ -287,7 +291,7 @@ package final class ClusterLinks: Sendable {
         disconnect()
         do {
             try listen(file)
-            try file.write(in: directory)
+            try file.write(seal)
         } catch {
             // The other nodes still have the previous address.
             disconnect()
@@ -397,7 +401,7 @@ package final class ClusterLinks: Sendable {
             for item in file.nodes.indices where file.nodes[item].peer.node == file.own {
                 file.nodes[item].peer.membership = .removed
             }
-            try file.write(in: directory)
+            try file.write(seal)
             state.withLock { [file] in $0.file = file }
         }
     }
@@ -422,7 +426,7 @@ package final class ClusterLinks: Sendable {
         // is full.
         state.withLock { $0.links }?.setPeers(nodes.map(\.peer))
         file.nodes = nodes
-        try file.write(in: directory)
+        try file.write(seal)
         state.withLock { $0.file = file }
     }
 
@@ -468,7 +472,7 @@ package final class ClusterLinks: Sendable {
         let port = item.port ?? known?.port ?? Self.defaultPort
         let address = PeerAddress(host: item.host, port: port)
         file.nodes[index].peer.address = address
-        try file.write(in: directory)
+        try file.write(seal)
         let rows = state.withLock { $0.node }.flatMap { try? Self.registeredPeers(of: $0) }
         let registered = rows?.first { $0.peer.node == id }?.peer.address
         state.withLock { [file] state in
@@ -522,6 +526,7 @@ package final class ClusterLinks: Sendable {
                 "rejected peer connection",
                 [.node: LogValue(caller), .reason: LogValue(refusal.inboundDescription)]
             )
+        case .joinRefused(let host, let reason): recordRefusedJoin(from: host, reason: reason)
         case .dropped(let peer, let reason):
             guard mayLogRejection() else { return }
             logger.log(

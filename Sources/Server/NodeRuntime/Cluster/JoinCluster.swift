@@ -90,7 +90,7 @@ package struct JoinCluster {
         let keys = directory + "/keys"
         let cluster = ClusterKeyRingFile(directory: keys)
         let isInterrupted = Self.isInterrupted(directory)
-        if !isInterrupted, cluster.exists, let file = try PeersFile.read(in: directory),
+        if !isInterrupted, cluster.exists, let file = try PeersFile.readUnverified(in: directory),
             let own = file.nodes.first(where: { $0.peer.node == file.own })
         {
             return try repeatResult(file, own)
@@ -118,7 +118,11 @@ package struct JoinCluster {
         if let snapshot { _ = try open(snapshot) }
         let root = try NodeFiles.rootKey(configuration)
         try NodeFiles.createDirectory(keys)
-        let ring = try KeyRingService<KeyRing>(keys, root: root.secret, isNew: true).ring
+        let ring = try NodeKeyRings.nodeRing(
+            in: directory,
+            root: root.secret,
+            creatingAt: BuildInfo.release.levels.upperBound
+        )
         let admission = try requestAdmission(token, with: ClusterLinks.key(of: ring))
         guard let own = admission.peers.first(where: { $0.peer.node == admission.node }),
             let port = own.peer.address?.port
@@ -155,7 +159,9 @@ package struct JoinCluster {
         )
         try identity.write(in: directory)
         let file = PeersFile(own: admission.node, port: port, nodes: admission.peers)
-        try file.write(in: directory)
+        try file.write(
+            NodeKeyRings.prepareToJoin(at: admission.level, in: directory, root: root.secret)
+        )
         if cluster.exists { try cluster.destroy() }
         _ = try cluster.create(
             ClusterKeyRing(joining: admission.keyRing, root: root.secret, random: Entropy.bytes)

@@ -1,3 +1,4 @@
+package import KeyFiles
 package import PeerLinks
 package import Primitives
 
@@ -22,10 +23,20 @@ package struct PeersFile: Equatable {
 
     package static func path(in directory: String) -> String { directory + "/peers" }
 
-    /// Reads the file, or returns nil on a single-node server that has never added a node.
-    package static func read(in directory: String) throws -> PeersFile? {
-        let path = path(in: directory)
-        guard let text = try TextFile.read(path) else { return nil }
+    /// Reads and authenticates the file, or returns nil on a single-node server that has never
+    /// added a node.
+    package static func read(_ seal: DirectorySeal) throws -> PeersFile? {
+        try seal.read(.peers).map {
+            try parse(String(decoding: $0, as: UTF8.self), at: path(in: seal.directory))
+        }
+    }
+
+    /// Reads the file without a key. The result must not decide which peers are trusted.
+    package static func readUnverified(in directory: String) throws -> PeersFile? {
+        try TextFile.read(path(in: directory)).map { try parse($0, at: path(in: directory)) }
+    }
+
+    private static func parse(_ text: String, at path: String) throws -> PeersFile {
         guard let file = PeersFile(text) else {
             throw StartFailure(
                 "E-NODE-PEERS",
@@ -36,8 +47,8 @@ package struct PeersFile: Equatable {
         return file
     }
 
-    package func write(in directory: String) throws {
-        try TextFile.write(text, to: Self.path(in: directory))
+    package func write(_ seal: DirectorySeal) throws {
+        try seal.write(Array(text.utf8), to: .peers)
     }
 
     package init(own: NodeID, port: UInt16, nodes: [NamedPeer]) {
@@ -54,7 +65,8 @@ package struct PeersFile: Equatable {
     /// Whether this node has been permanently removed, according to the file.
     package var isRemoved: Bool { nodes.first { $0.peer.node == own }?.peer.membership == .removed }
 
-    var text: String {
+    /// The contents of the file.
+    package var text: String {
         var lines = [Self.title, "self \(own) \(port)"]
         for node in nodes {
             let address = node.peer.address?.description ?? "-"

@@ -19,7 +19,7 @@ package final class SplitBrainMonitor: Sendable {
     /// The time for which the alarm outlasts the last contact, in milliseconds.
     private static let alarmMilliseconds: UInt64 = 20_000
     /// The reply of a node that has verified the proof.
-    private static let acknowledgement = JoinReply.rejected("split brain")
+    static let acknowledgement = JoinReply.rejected("split brain")
 
     private struct State {
         /// The last contact with each node of the other cluster, by its description.

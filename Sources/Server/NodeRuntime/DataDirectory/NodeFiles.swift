@@ -6,6 +6,7 @@ package import KeyFiles
 package import KeyValue
 import Keyspace
 package import LogFiles
+package import Logging
 package import MessageLog
 package import MultiRaft
 import Observability
@@ -32,9 +33,12 @@ package struct StoreMode: Sendable {
 /// An open data directory: the key rings, log, state store and durability watermark of a node.
 package struct NodeFiles: Sendable {
     package let directory: String
-    package let root: RootKey
-    package let nodeRing: KeyRingService<KeyRing>
-    package let clusterRing: KeyRingService<ClusterKeyRing>
+    /// The risks in the way that the root key is stored.
+    private let rootWarnings: [KeyError]
+    package let keyRings: NodeKeyRings
+    package var nodeRing: KeyRingService<KeyRing> { keyRings.node }
+    package var clusterRing: KeyRingService<ClusterKeyRing> { keyRings.cluster }
+    package var auditSpool: AuditSpool { AuditSpool(keyRings.seal) }
     let dataKeys: DataKeyring
     /// The log database. It is not writable if the purpose is `readOnly`.
     package let log: RocksKeyValueStore
@@ -106,14 +110,14 @@ package struct NodeFiles: Sendable {
     /// created in order to rejoin.
     static func isLeftOver(_ directory: String) throws -> Bool {
         let keys = directory + "/keys"
-        return try PeersFile.read(in: directory)?.isRemoved == true
+        return try PeersFile.readUnverified(in: directory)?.isRemoved == true
             && !(KeyRingFile(directory: keys).exists && ClusterKeyRingFile(directory: keys).exists)
     }
 
     /// Returns whether a directory has neither data nor a membership through which to fetch data.
     private static func needsCluster(_ directory: String) throws -> Bool {
         try isLeftOver(directory) || JoinCluster.isInterrupted(directory)
-            || !hasLog(directory) && PeersFile.read(in: directory) == nil
+            || !hasLog(directory) && PeersFile.readUnverified(in: directory) == nil
     }
 
     package static func hasLog(_ directory: String) -> Bool { exists(directory + "/log/CURRENT") }
@@ -146,15 +150,17 @@ package struct NodeFiles: Sendable {
         let directory = configuration.data.directory
         self.directory = directory
         let root = if let root { root } else { try Self.rootKey(configuration) }
-        self.root = root
-        let keys = directory + "/keys"
-        try Self.createDirectory(keys)
-        let peers = try PeersFile.read(in: directory)
+        rootWarnings = root.warnings
+        try Self.createDirectory(directory + "/keys")
         // A node that joined received the cluster key ring from its peers and must not create one.
-        let isNew = !Self.hasLog(directory) && peers == nil
-        nodeRing = try KeyRingService(keys, root: root.secret, isNew: isNew)
-        clusterRing = try KeyRingService(keys, root: root.secret, isNew: isNew)
-        dataKeys = try Self.dataKeys(of: nodeRing.ring)
+        let isNew = !Self.hasLog(directory) && !Self.exists(PeersFile.path(in: directory))
+        let level = isNew ? try DataDirectoryIdentity.read(in: directory).level : nil
+        keyRings = try NodeKeyRings(in: directory, root: root.secret, creatingAt: level)
+        let peers = try PeersFile.read(keyRings.seal)
+        try Self.authenticateDatabases(keyRings) {
+            infoLog(.warning, "converting \($0) to the authenticated file format")
+        }
+        dataKeys = try Self.dataKeys(of: keyRings.node.ring)
         encryption =
             mode.isPlain ? .plain : .keyring(dataKeys)
         func options(_ database: RocksOptions) -> RocksOptions {
@@ -165,7 +171,8 @@ package struct NodeFiles: Sendable {
         }
         watermark = try WatermarkStore(
             path: directory + "/mark",
-            partitions: PartitionMap(count: configuration.partitions.count).groups.count
+            partitions: PartitionMap(count: configuration.partitions.count).groups.count,
+            authenticator: FileAuthenticator(keyRings.node.ring)
         )
         let rows = options(.state(configuration, encryption))
         var records = options(.log(configuration, encryption))
@@ -190,6 +197,29 @@ package struct NodeFiles: Sendable {
         log = databases.log
         state = databases.state
         logDatabase = databases.logDatabase
+        if purpose == .serving { try keyRings.seal.bind(to: log) }
+    }
+
+    /// Converts the closed databases of a directory that has reached feature level 2, once.
+    package static func authenticateDatabases(
+        _ keyRings: NodeKeyRings,
+        willConvert: (_ path: String) -> Void
+    ) throws {
+        guard keyRings.node.ring.authenticatedFiles == .smallFiles else { return }
+        let keys = try dataKeys(of: keyRings.node.ring.authenticating(.all))
+        for name in ["log", "state", SearchIndexService.directoryName] {
+            let path = "\(keyRings.seal.directory)/\(name)"
+            willConvert(path)
+            try keys.authenticateFiles(in: path)
+        }
+        _ = try keyRings.node.change { $0.authenticating(.all) }
+    }
+
+    /// Completes a root key rotation if the key provider now supplies the new key.
+    package func completeRootRotation(_ configuration: Configuration) throws {
+        // The environment changes only with a restart, which completes the rotation.
+        guard configuration.keys.provider != .env else { return }
+        try keyRings.completeRootRotation { try Self.rootKey(configuration).secret }
     }
 
     private static func message(about repair: NodeDatabases.DatabaseRepair) -> String {
@@ -216,7 +246,8 @@ package struct NodeFiles: Sendable {
             try DataKeyring(
                 storeID: ring.storeID,
                 keys: [current.epoch: bytes],
-                current: current.epoch
+                current: current.epoch,
+                authenticates: ring.authenticatedFiles == .all
             )
         }
         for key in ring.keys where key.kind == .data && key.epoch != current.epoch {
@@ -251,7 +282,7 @@ package struct NodeFiles: Sendable {
     /// Ensures that only one process uses the directory. The lock is released when the process
     /// exits.
     private static func lock(_ directory: String) throws {
-        let descriptor = open(directory + "/lock", O_RDWR | O_CREAT | O_CLOEXEC, 0o600)
+        let descriptor = open(directory + "/lock", O_RDWR | O_CREAT | O_NOFOLLOW | O_CLOEXEC, 0o600)
         guard descriptor >= 0 else {
             let reason = String(cString: strerror(errno))
             throw StartFailure(
@@ -351,8 +382,12 @@ package final class WatermarkStore: Sendable {
 
     /// Reads the file without writing it, so that a node that rejects its logs also rejects them at
     /// the next start.
-    init(path: String, partitions: Int) throws(StoreError) {
-        let file = try WatermarkFile(path: path, partitions: partitions)
+    init(path: String, partitions: Int, authenticator: FileAuthenticator) throws(StoreError) {
+        let file = try WatermarkFile(
+            path: path,
+            partitions: partitions,
+            authenticator: authenticator
+        )
         found = file.found
         var watermark = file.found ?? DurabilityWatermark(bootEpoch: 0)
         watermark.bootEpoch = DurabilityWatermark.bootEpoch(after: found)
@@ -385,4 +420,24 @@ package final class WatermarkStore: Sendable {
 
     /// The current watermark, for inspecting a running node.
     package var current: DurabilityWatermark { state.withLock { $0.watermark } }
+}
+
+extension NodeFiles {
+    /// Logs the problems with the root key and the key rings that did not prevent the start.
+    package func logKeyWarnings(to logger: Logger) {
+        for warning in rootWarnings {
+            logger.log(
+                .warning,
+                "insecure root key location",
+                [.code: LogValue(warning.code.rawValue), .reason: LogValue(warning.fullMessage)]
+            )
+        }
+        for warning in nodeRing.warnings + clusterRing.warnings {
+            logger.log(
+                .warning,
+                "key ring file is corrupt or missing; using its second copy",
+                [.code: LogValue(warning.code.rawValue), .reason: LogValue(warning.message)]
+            )
+        }
+    }
 }

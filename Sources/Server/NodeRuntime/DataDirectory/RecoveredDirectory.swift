@@ -1,3 +1,4 @@
+package import Encryption
 import Glibc
 import KeyFiles
 import LogFiles
@@ -19,6 +20,8 @@ package enum RecoveredDirectory {
     private static let names = [
         "log", "state", "keys", "mark", "identity", "peers", "closed", "joining",
     ]
+    /// The files that belong to a node key ring, but are not data by themselves.
+    private static let sealedNames = ["seal", "unrecorded"]
 
     /// Returns whether the directory contains any server data.
     package static func hasData(in directory: String) throws -> Bool {
@@ -31,7 +34,7 @@ package enum RecoveredDirectory {
     }
 
     package static func removeData(in directory: String) throws {
-        for name in names + ["media", SearchIndexService.directoryName] {
+        for name in names + sealedNames + ["media", SearchIndexService.directoryName] {
             try remove("\(directory)/\(name)")
         }
     }
@@ -78,7 +81,8 @@ package enum RecoveredDirectory {
             return
         }
         let words = String(decoding: text, as: UTF8.self).split(whereSeparator: \.isWhitespace)
-        guard words.count == 2, let old = words.last, old.hasPrefix(oldPrefix) else {
+        guard words.count == 2, let old = words.last, old.hasPrefix(oldPrefix), !old.contains("/")
+        else {
             throw StartFailure(
                 "E-DISK-CORRUPT",
                 "Cannot complete the quorum loss recovery: the file "
@@ -101,7 +105,7 @@ package enum RecoveredDirectory {
     }
 
     private static func move(from source: String, to target: String) throws {
-        for name in try fileNames(in: source) where names.contains(name) {
+        for name in try fileNames(in: source) where (names + sealedNames).contains(name) {
             guard rename("\(source)/\(name)", "\(target)/\(name)") == 0 else {
                 throw StartFailure(
                     "E-DISK-IO",
@@ -116,17 +120,40 @@ package enum RecoveredDirectory {
 
     /// Returns the nodes that recoveries have excluded, for as long as the old data is kept.
     static func formerPeers(in directory: String) -> [NamedPeer] {
-        ((try? NodeFiles.subdirectories(in: directory)) ?? [])
-            .filter { $0.hasPrefix(oldPrefix) }
-            .flatMap { (try? PeersFile.read(in: "\(directory)/\($0)"))?.others ?? [] }
+        ((try? oldNames(in: directory)) ?? [])
+            .flatMap { (try? PeersFile.readUnverified(in: "\(directory)/\($0)"))?.others ?? [] }
+    }
+
+    private static func oldNames(in directory: String) throws -> [String] {
+        try NodeFiles.subdirectories(in: directory).filter { $0.hasPrefix(oldPrefix) }
+    }
+
+    /// Makes all pre-recovery data unreadable. Call this before keys are reported as destroyed,
+    /// because the old key rings decrypt copies of them.
+    package static func destroyOldKeyRings(in directory: String) throws(KeyError) {
+        let names: [String]
+        do { names = try oldNames(in: directory) } catch {
+            throw KeyError(.ringUnusable, "\(error)", remedy: "Check the disk")
+        }
+        for name in names { try destroyKeyRings(in: "\(directory)/\(name)") }
+    }
+
+    /// Overwrites the key rings of a data directory, if it has any, before their blocks are freed.
+    private static func destroyKeyRings(in directory: String) throws(KeyError) {
+        // A planted link must not lead to other key rings.
+        for path in [directory, directory + "/keys"] {
+            var status = stat()
+            guard lstat(path, &status) == 0, status.st_mode & S_IFMT == S_IFDIR else { return }
+        }
+        try ClusterKeyRingFile(directory: directory + "/keys").destroy()
+        try KeyRingFile(directory: directory + "/keys").destroy()
     }
 
     /// Deletes pre-recovery data after its retention period. It contains old keys, and erased
     /// content must not stay readable indefinitely.
     static func removeOld(in directory: String) {
         let now = WallTime.now
-        for name in (try? NodeFiles.subdirectories(in: directory)) ?? []
-        where name.hasPrefix(oldPrefix) {
+        for name in (try? oldNames(in: directory)) ?? [] {
             guard let then = UInt64(name.dropFirst(oldPrefix.count)),
                 WallTime(milliseconds: then).adding(milliseconds: retentionMilliseconds) < now
             else { continue }
@@ -134,7 +161,9 @@ package enum RecoveredDirectory {
         }
     }
 
+    /// Deletes a file or a directory. The key rings of a copied data directory are overwritten.
     package static func remove(_ path: String) throws {
+        try? destroyKeyRings(in: path)
         do { try removeTree(path) } catch {
             throw StartFailure("E-DISK-IO", "\(error)", exitStatus: 74)
         }

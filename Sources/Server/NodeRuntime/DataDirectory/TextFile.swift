@@ -39,7 +39,9 @@ package enum TextFile {
             let why = String(cString: strerror(errno))
             return StartFailure("E-DISK-IO", "Cannot write \(path): \(why)", exitStatus: 74)
         }
-        guard let file = fopen(path + ".new", "w") else { throw failure() }
+        // Exclusive creation does not follow a planted link.
+        unlink(path + ".new")
+        guard let file = fopen(path + ".new", "wx") else { throw failure() }
         let isWritten = fputs(text, file) >= 0 && fflush(file) == 0 && fsync(fileno(file)) == 0
         guard fclose(file) == 0, isWritten, rename(path + ".new", path) == 0 else {
             throw failure()

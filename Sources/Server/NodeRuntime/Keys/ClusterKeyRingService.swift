@@ -19,12 +19,19 @@ package struct ClusterKeyRingService: Sendable {
             node,
             ring: KeyRingStore(
                 change: { body in
-                    try cluster.change { ring throws(KeyError) in try body(ring) }
+                    try cluster.change { ring throws(KeyError) in
+                        let next = try body(ring)
+                        if next.floor > ring.floor {
+                            try RecoveredDirectory.destroyOldKeyRings(in: files.directory)
+                        }
+                        return next
+                    }
                 },
                 destroy: {
                     // On a full disk, there is space to record the removal only after the key rings
                     // are deleted.
                     let isNoted = (try? noteRemoval()) != nil
+                    try RecoveredDirectory.destroyOldKeyRings(in: files.directory)
                     try own.destroy()
                     try cluster.destroy()
                     if !isNoted { try? noteRemoval() }

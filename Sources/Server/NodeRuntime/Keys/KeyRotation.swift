@@ -93,9 +93,9 @@ package final class KeyRotation: Sendable {
         do {
             try lock.withLock { _ in
                 guard now >= due else { return }
-                try AuditSpool(in: files.directory).add(AuditEvent("keys.rotate", .begun))
+                try files.auditSpool.add(AuditEvent("keys.rotate", .begun))
                 _ = try begin()
-                try AuditSpool(in: files.directory).add(AuditEvent("keys.rotate"))
+                try files.auditSpool.add(AuditEvent("keys.rotate"))
             }
         } catch {
             let code = (error as? KeyError)?.code ?? .ringUnusable

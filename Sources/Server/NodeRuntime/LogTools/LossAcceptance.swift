@@ -60,7 +60,7 @@ package struct LossAcceptance {
                 ? one.keeping { lossIDs.contains("\(one.partition):\($0.first)-\($0.last)") } : nil
         }
         try checkIsUnreplicated(recovery)
-        try AuditSpool(in: files.directory).add(
+        try files.auditSpool.add(
             offline: AdminRequest(\.logAcceptLoss, request),
             .begun
         )
@@ -88,7 +88,7 @@ package struct LossAcceptance {
             logger.log(.warning, "previous log moved aside", [.file: LogValue(movedLog)])
             try files.watermark.save(watermarks)
         } catch { throw AdminFailure(code: "E-DISK-IO", message: "\(error)") }
-        try AuditSpool(in: files.directory).add(offline: AdminRequest(\.logAcceptLoss, request))
+        try files.auditSpool.add(offline: AdminRequest(\.logAcceptLoss, request))
         let left = list.lossIDs.filter { !lossIDs.contains($0) }
         return AcceptLossResponse(
             accepted: accepted,

@@ -1,4 +1,4 @@
-import KeyFiles
+package import KeyFiles
 import Keyspace
 import MultiRaft
 package import Primitives
@@ -6,14 +6,12 @@ package import Primitives
 /// A periodically written file that stores the time up to which this node has all of the cluster's
 /// entries. Quorum loss recovery reads it if the node was offline and must continue alone.
 package struct ClosedTimestampFile {
-    let directory: String
+    let seal: DirectorySeal
     /// The previous reading. The file lags by one reading because applied entries may not be on
     /// this disk yet.
     private var previous = HybridTimestamp.zero
 
-    init(directory: String) { self.directory = directory }
-
-    private static func path(in directory: String) -> String { directory + "/closed" }
+    init(_ seal: DirectorySeal) { self.seal = seal }
 
     mutating func update(_ node: RocksNode) {
         guard !node.isSingleNode else { return }
@@ -21,11 +19,11 @@ package struct ClosedTimestampFile {
         defer { previous = now }
         guard previous > .zero, previous < now else { return }
         // A full disk is reported elsewhere.
-        try? replaceFile(Array("\(previous.raw)\n".utf8), at: Self.path(in: directory))
+        try? seal.write(Array("\(previous.raw)\n".utf8), toCache: .closedTimestamp)
     }
 
-    package static func read(in directory: String) -> HybridTimestamp {
-        let text = (try? readSmallFile(path(in: directory))) ?? nil
+    package static func read(_ seal: DirectorySeal) -> HybridTimestamp {
+        let text = seal.read(cache: .closedTimestamp)
         let digits = String(decoding: text ?? [], as: UTF8.self).prefix { $0.isNumber }
         return HybridTimestamp(UInt64(digits) ?? 0)
     }

@@ -1,6 +1,7 @@
 package import ChangeFeeds
 import Dispatch
 import Homeserver
+package import KeyFiles
 import KeyValue
 package import Logging
 package import MultiRaft
@@ -67,13 +68,13 @@ package final class NodeMaintenance: @unchecked Sendable {
         disk: DiskReserve,
         health: Health,
         rotation: KeyRotation,
-        directory: String,
+        seal: DirectorySeal,
         clockCheckSeconds: Int,
         checkCertificate: @escaping @Sendable () -> Void,
         logger: Logger
     ) {
-        closedTime = ClosedTimestampFile(directory: directory)
-        scrubFile = ScrubFile(directory: directory)
+        closedTime = ClosedTimestampFile(seal)
+        scrubFile = ScrubFile(directory: seal.directory)
         scrubbed = LogScrub(resumingAt: scrubFile.read())
         self.node = node
         self.feed = feed
@@ -267,7 +268,7 @@ package final class NodeMaintenance: @unchecked Sendable {
         if age % Self.scrubFileSeconds == 0 { scrubFile.write(scrubbed.position) }
         if age % Self.memoryReturnSeconds == 0 { RocksKeyValueStore.returnFreeMemory() }
         if age % Self.oldDirectorySeconds == 0 {
-            RecoveredDirectory.removeOld(in: closedTime.directory)
+            RecoveredDirectory.removeOld(in: closedTime.seal.directory)
         }
         if age % Self.certificateCheckSeconds == 0 { checkCertificate() }
         let (entries, bytes) = node.unflushed

@@ -3,6 +3,7 @@ package import GatewayCore
 package import HTTPService
 import Homeserver
 import Identity
+import KeyFiles
 import Logging
 import MatrixModel
 package import Observability
@@ -36,9 +37,9 @@ package final class NodeReports: Sendable {
     /// A handler that is called after each report has been stored.
     let onReport = Shared<(@Sendable () -> Void)?>(nil)
 
-    init(directory: String, _ configuration: Configuration, _ logger: Logger) throws {
-        self.directory = directory
-        upgrade = Mutex(try UpgradeReporter(directory: directory, configuration, logger))
+    init(_ keyRings: NodeKeyRings, _ configuration: Configuration, _ logger: Logger) throws {
+        directory = keyRings.seal.directory
+        upgrade = Mutex(try UpgradeReporter(keyRings, configuration, logger))
         usage = Mutex(UsageRecorder(directory: directory))
     }
 

@@ -29,11 +29,7 @@ extension ClusterLinks {
     ) {
         guard seeds.verify(.join, in: request, client: machine, server: key.peerKey) else {
             let claim: SeedList.Claim = members.contains { $0.key == machine } ? .peer : .member
-            let answer = seeds.reply(claim, to: request, client: machine, server: key.peerKey)
-            if case .rejected = answer, mayLogRejection() {
-                logger.log(.warning, "rejected a join request with a wrong secret")
-            }
-            return reply(answer)
+            return reply(seeds.reply(claim, to: request, client: machine, server: key.peerKey))
         }
         let address = request.address
         guard seeds.addresses.contains(address), address != seeds.own else {
@@ -55,6 +51,15 @@ extension ClusterLinks {
             }
             let hash = Cipher.sha256(request.secret)
             do {
+                guard seeds.isCurrent(try await Self.joinCredentials(of: node)) else {
+                    return reply(
+                        .rejected(
+                            "The join secret was revoked because a node was compromised. Run "
+                                + "`warbler keys rotate --join-secret`, and install the new "
+                                + "secret on every node."
+                        )
+                    )
+                }
                 let rows = try node.view().reader(.control).nodes()
                     .filter { !$0.row.state.isRemoved }
                 if !rows.contains(where: { $0.row.description.key == machine.bytes }) {

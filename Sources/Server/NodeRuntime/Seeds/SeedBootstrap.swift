@@ -59,7 +59,8 @@ package struct SeedBootstrap {
         let directory = configuration.data.directory
         // A node that was removed, or that was admitted, knows that a cluster exists.
         let isNew =
-            try PeersFile.read(in: directory) == nil && !JoinCluster.isInterrupted(directory)
+            try PeersFile.readUnverified(in: directory) == nil
+            && !JoinCluster.isInterrupted(directory)
         let listener = try JoinCluster.startListener(at: seeds.own, with: key) {
             [server = key.peerKey] request, client, reply in
             reply(

@@ -50,6 +50,11 @@ struct SeedList: Sendable {
         }
     }
 
+    /// Returns whether the join secret may still admit nodes.
+    func isCurrent(_ credentials: JoinCredentials) -> Bool {
+        credentials.isCurrent(joinSecret: secret.revealed)
+    }
+
     /// Returns whether the address of a node's row is in the list.
     func contains(_ row: NodeRow) -> Bool {
         addresses.contains { $0.description == row.description.address }

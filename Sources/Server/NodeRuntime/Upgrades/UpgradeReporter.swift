@@ -1,5 +1,6 @@
 import Configuration
 import Homeserver
+import KeyFiles
 import Logging
 import MultiRaft
 import Observability
@@ -9,15 +10,17 @@ import Primitives
 /// The source of a node's `UpgradeReport`. It keeps the feature level in the identity file up to
 /// date, and measures for how long the node has been healthy on the new release.
 struct UpgradeReporter: Sendable {
-    private let directory: String
+    private let keyRings: NodeKeyRings
     private let logger: Logger
     private var report: UpgradeReport
     private var healthyTime = HealthyTime()
 
-    init(directory: String, _ configuration: Configuration, _ logger: Logger) throws {
-        self.directory = directory
+    init(_ keyRings: NodeKeyRings, _ configuration: Configuration, _ logger: Logger) throws {
+        self.keyRings = keyRings
         self.logger = logger
-        let identity = try DataDirectoryIdentity.read(in: directory)
+        let identity = try DataDirectoryIdentity.read(in: keyRings.seal.directory)
+        // The node may have stopped between the two steps of `record`.
+        try keyRings.requireSeal(at: identity.level)
         report = UpgradeReport(levels: BuildInfo.release.levels, recordedLevel: identity.level)
         report.allowsAutoFinalization = configuration.cluster.autoFinalize
     }
@@ -51,7 +54,8 @@ struct UpgradeReporter: Sendable {
         // The comparison with `recordedLevel` only saves a file read. Neither step lowers a level.
         guard level > report.recordedLevel, report.levels.contains(level) else { return }
         do {
-            try DataDirectoryIdentity.raiseLevel(to: level, in: directory)
+            try DataDirectoryIdentity.raiseLevel(to: level, in: keyRings.seal.directory)
+            try keyRings.requireSeal(at: level)
             report.recordedLevel = max(report.recordedLevel, level)
         } catch {
             logger.log(.error, "cannot record the feature level", [.reason: LogValue("\(error)")])

@@ -56,7 +56,8 @@ enum {
 // thread-safe and reference-counted: every store opened with it holds a reference.
 typedef struct wdb_keyring wdb_keyring;
 
-wdb_keyring *wdb_keyring_new(const uint8_t store_id[16]);
+// `authenticates` selects the only file format that is read and written: version 2 or version 1.
+wdb_keyring *wdb_keyring_new(const uint8_t store_id[16], bool authenticates);
 void wdb_keyring_free(wdb_keyring *ring);
 // Adds a key, or confirms an identical one. Returns WDB_INVALID if the epoch already has a
 // different key or the key ring is full.
@@ -66,6 +67,8 @@ wdb_result wdb_keyring_set_current(wdb_keyring *ring, uint32_t epoch);
 // Removes and wipes a key. Returns WDB_INVALID for the current key.
 wdb_result wdb_keyring_remove(wdb_keyring *ring, uint32_t epoch);
 uint32_t wdb_keyring_current(const wdb_keyring *ring);
+// Converts the files of a closed database from format version 1 to version 2.
+wdb_result wdb_authenticate_files(const wdb_keyring *ring, const char *path);
 
 // MARK: opening
 

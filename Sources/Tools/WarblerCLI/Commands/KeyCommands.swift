@@ -58,15 +58,41 @@ struct KeysRotate: ParsableCommand {
     @Flag(help: "With --cluster: stop trusting the old keys, because an attacker may have them.")
     var compromised = false
     @Flag(help: "Do not ask for confirmation.") var yes = false
+    @Flag(
+        help:
+            "Rotate this node's root key. Without --new-key, generate a key and replace the key file."
+    )
+    var root = false
+    @Option(
+        help: ArgumentHelp(
+            "With --root: the new key, which you then install in the key provider. Specify - to "
+                + "read it from standard input.",
+            valueName: "file"
+        )
+    )
+    var newKey: String?
+    @Flag(help: "Print a new join secret, which you then install on every seed.")
+    var joinSecret = false
     @OptionGroup var node: NodeOptions
 
     func validate() throws {
         guard cluster || !compromised else {
             throw ValidationError("--compromised requires --cluster.")
         }
+        guard root || newKey == nil else { throw ValidationError("--new-key requires --root.") }
+        guard [cluster, root, joinSecret].count(where: { $0 }) <= 1 else {
+            throw ValidationError("Specify only one of --cluster, --root and --join-secret.")
+        }
     }
 
     func run() throws {
+        if root { return node.show(try RootKeyRotation(node: node).run(newKey: newKey)) }
+        if joinSecret {
+            let response = try node.call(\.keysRotateJoinSecret)
+            guard !node.json else { return node.show(response) }
+            Terminal.note("Store this secret in `cluster.join_secret_file` on every node.\n")
+            return Terminal.show(response.joinSecret)
+        }
         guard cluster else { return node.show(try node.call(\.keysRotate)) }
         if compromised, !yes {
             try Terminal.confirm(

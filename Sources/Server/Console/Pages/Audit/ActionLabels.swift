@@ -102,6 +102,9 @@ extension ConsoleContext {
         case "hold.export": t("Export held room", "Gesperrten Raum exportieren", "导出保留的房间")
         case "keys.rotate-cluster": t("Rotate server keys", "Serverschlüssel wechseln", "轮换服务器密钥")
         case "keys.rotate": t("Rotate key", "Schlüssel wechseln", "轮换密钥")
+        case "keys.rotate-root": t("Rotate root key", "Root-Schlüssel wechseln", "轮换根密钥")
+        case "keys.rotate-join-secret":
+            t("Create join secret", "Beitrittsgeheimnis erstellen", "创建加入密钥")
         case "keys.shred-room": t("Erase room", "Raum löschen", "清除房间")
         case "backup.start": t("Start backups", "Backups starten", "启动备份")
         case "backup.stop": t("Stop backups", "Backups stoppen", "停止备份")

@@ -1,0 +1,103 @@
+package import Encryption
+internal import Platform
+package import Primitives
+internal import Synchronization
+
+/// The two key rings of a data directory and its seal, with the operations that involve all three.
+package final class NodeKeyRings: Sendable {
+    package let node: KeyRingService<KeyRing>
+    package let cluster: KeyRingService<ClusterKeyRing>
+    package let seal: DirectorySeal
+    /// The lock that serialises the steps of root key rotations.
+    private let rootLock = Mutex(())
+
+    /// Opens the key rings of a locked data directory, and completes a rotation to `root`.
+    ///
+    /// - Parameter level: The feature level of a directory without data, in which missing key rings
+    ///   are created. Pass nil for any other directory.
+    package init(in directory: String, root: SecretKey, creatingAt level: FeatureLevel?) throws {
+        let ring = try Self.nodeRing(in: directory, root: root, creatingAt: level)
+        seal = try DirectorySeal(in: directory, ring: ring, isNew: level != nil)
+        let clusterFile = ClusterKeyRingFile(directory: directory + "/keys")
+        if level != nil, !clusterFile.exists {
+            try seal.setGeneration(0, of: .cluster)
+            _ = try clusterFile.create(root: root, milliseconds: WallTime.now.milliseconds)
+        }
+        node = try KeyRingService(seal, root: root)
+        cluster = try KeyRingService(seal, root: root)
+        try completeRootRotation { root }
+    }
+
+    /// Loads the node key ring, or creates it if it is missing and `level` is not nil.
+    package static func nodeRing(
+        in directory: String,
+        root: SecretKey,
+        creatingAt level: FeatureLevel?
+    ) throws -> KeyRing {
+        let file = KeyRingFile(directory: directory + "/keys")
+        guard let level, !file.exists else { return try file.load(root: root).ring }
+        let now = WallTime.now.milliseconds
+        var ring = KeyRing.create(root: root, milliseconds: now, random: Entropy.bytes)
+        ring.authenticatedFiles = AuthenticatedFiles(ofNewDirectoryAt: level)
+        return try file.create(ring)
+    }
+
+    /// Adapts the key ring of a node without data to the feature level of the cluster that has
+    /// admitted it, and returns the seal of its directory.
+    package static func prepareToJoin(
+        at level: FeatureLevel,
+        in directory: String,
+        root: SecretKey
+    ) throws -> DirectorySeal {
+        let ring = try KeyRingFile(directory: directory + "/keys")
+            .change(root: root, inBoth: true) {
+                $0.authenticating(AuthenticatedFiles(ofNewDirectoryAt: level))
+            }
+        let seal = try DirectorySeal(in: directory, ring: ring, isNew: true)
+        try seal.setGeneration(0, of: .cluster)
+        return seal
+    }
+
+    /// Starts to require the seal, if the directory's feature level allows it. The previous release
+    /// cannot read the key ring afterwards.
+    package func requireSeal(at level: FeatureLevel) throws {
+        guard level >= .integrations, node.ring.authenticatedFiles == .nothing else { return }
+        try seal.activate(for: node.ring.authenticating(.smallFiles))
+        _ = try node.change { $0.authenticating(.smallFiles) }
+    }
+
+    // MARK: Root key rotation
+
+    /// The root key that is in use.
+    package var root: SecretKey { node.root }
+
+    /// Whether a second root key decrypts a key ring.
+    package var isRotatingRoot: Bool {
+        node.ring.slot(.next) != nil || cluster.ring.slot(.next) != nil
+    }
+
+    /// Lets `next` decrypt both key rings, in place of the key of any unfinished rotation. The
+    /// root key in use remains valid, and passing that key cancels a rotation.
+    package func beginRootRotation(to next: SecretKey) throws {
+        try rootLock.withLock { _ in
+            try node.addRoot(next)
+            try cluster.addRoot(next)
+        }
+    }
+
+    /// Removes the old root key if the provider now supplies the new key. The key rings therefore
+    /// always accept the key with which the node would start.
+    ///
+    /// - Parameter configured: Loads the provider's key. It is called only during a rotation.
+    package func completeRootRotation(configured: () throws -> SecretKey) throws {
+        try rootLock.withLock { _ in
+            guard isRotatingRoot else { return }
+            let key = try configured()
+            guard cluster.ring.slots.contains(where: { $0.fingerprint == key.fingerprint }) else {
+                return
+            }
+            try node.switchRoot(to: key)
+            try cluster.switchRoot(to: key)
+        }
+    }
+}

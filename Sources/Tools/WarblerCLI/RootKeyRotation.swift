@@ -1,0 +1,70 @@
+import AdminDefinitions
+import AdminProtocol
+import Configuration
+import Encryption
+import Glibc
+import KeyFiles
+import Platform
+import Primitives
+
+/// The part of a root key rotation that the server cannot perform, because it may not write to its
+/// key provider.
+struct RootKeyRotation {
+    let node: NodeOptions
+
+    /// Rotates to the key in `file`, or else generates a key and replaces the node's key file.
+    func run(newKey file: String?) throws -> RootKeyRotationResponse {
+        guard try node.login() == nil else {
+            throw Outcome.fail(
+                "A root key cannot be rotated remotely. Run the command on the node.",
+                Outcome.usage
+            )
+        }
+        guard let file else { return try replaceKeyFile() }
+        let text = file == "-" ? Array((readLine() ?? "").utf8) : try readSmallFile(file)
+        guard let key = text.flatMap(RootKeyText.key) else {
+            throw Outcome.fail(
+                "\(file) does not contain a root key. Generate one with `openssl rand -hex 32`.",
+                Outcome.usage
+            )
+        }
+        return try send(key)
+    }
+
+    private func send(_ key: SecretKey) throws -> RootKeyRotationResponse {
+        try node.call(\.keysRotateRoot, .init(key: hexadecimal(key.exposedBytes)))
+    }
+
+    private func replaceKeyFile() throws -> RootKeyRotationResponse {
+        func refusal(_ reason: String) -> any Error {
+            Outcome.fail(
+                "Cannot replace the root key file: \(reason). Nothing was changed. To install a "
+                    + "key yourself, use --new-key (Specs/HowTo/RotateKeys.md).",
+                Outcome.usage
+            )
+        }
+        // The path comes from the configuration, so that the server cannot redirect root's write.
+        guard let file = node.configurationFile,
+            let configuration = try? Configuration.load(file: file, environment: environment()),
+            try configuration.adminSocketPath == node.socketPath()
+        else { throw refusal("the node's configuration is unknown; pass --config") }
+        let path = configuration.keys.path
+        var old = stat()
+        guard configuration.keys.provider == .file, lstat(path, &old) == 0,
+            old.st_mode & S_IFMT == S_IFREG
+        else { throw refusal("the key is not stored in a regular file") }
+        guard configuration.cluster.seeds.isEmpty else {
+            throw refusal("the other seeds may share \(path)")
+        }
+        let key = SecretKey(drawnBy: Entropy.bytes)
+        // The draft is locked, which excludes a concurrent rotation.
+        var draft = try FileDraft(path)
+        guard fchown(draft.descriptor, old.st_uid, old.st_gid) == 0,
+            fchmod(draft.descriptor, old.st_mode & 0o777) == 0
+        else { throw refusal("only root can give the new file the owner of \(path)") }
+        try draft.append(RootKeyText.encode(key.exposedBytes))
+        _ = try send(key)
+        try draft.publish()
+        return try send(key)
+    }
+}

@@ -1,0 +1,136 @@
+import Encryption
+import Glibc
+import KeyFiles
+import KeyValue
+import Primitives
+import Testing
+
+@Suite("The seal and the root key of a data directory")
+struct NodeKeyRingsTests {
+    private static let seals = ["seal", "keys/SEAL"]
+    private static let nodeRing = ["keys/KEYRING", "keys/KEYRING.prev"]
+    private static let clusterRing = ["keys/CLUSTER-KEYRING", "keys/CLUSTER-KEYRING.prev"]
+
+    private let directory = TemporaryDirectory()
+    private let root = SecretKey(drawnBy: Entropy.bytes)
+    private let next = SecretKey(drawnBy: Entropy.bytes)
+
+    private func open(
+        _ key: SecretKey? = nil,
+        creatingAt level: FeatureLevel? = nil
+    ) throws -> NodeKeyRings {
+        try NodeKeyRings(in: directory.path, root: key ?? root, creatingAt: level)
+    }
+
+    private func code(_ body: () throws -> Any?) -> KeyError.Code? {
+        do { _ = try body() } catch { return (error as? KeyError)?.code ?? .ringUnusable }
+        return nil
+    }
+
+    /// Returns a function that gives these files their present contents again.
+    private func save(_ names: [String]) -> () -> Void {
+        let saved = names.map { ($0, directory.read($0)) }
+        return {
+            for (name, bytes) in saved {
+                unlink(directory.file(name))
+                if let bytes { directory.write(name, bytes) }
+            }
+        }
+    }
+
+    @Test("An added, older or deleted file is detected", arguments: DirectorySeal.File.allCases)
+    func files(file: DirectorySeal.File) throws {
+        let seal = try open(creatingAt: .integrations).seal
+        directory.write(file.rawValue, [1])
+        #expect(code { try open().seal.read(file) } == .tampered)
+        try seal.write([1], to: file)
+        try seal.write([2], to: file)
+        #expect(try open().seal.read(file) == [2])
+        directory.write(file.rawValue, [1])
+        #expect(code { try open().seal.read(file) } == .tampered)
+        unlink(directory.file(file.rawValue))
+        #expect(code { try open().seal.read(file) } == .tampered)
+    }
+
+    @Test("After an interrupted write, the old and the new contents are accepted")
+    func interruptedWrite() throws {
+        let seal = try open(creatingAt: .integrations).seal
+        try seal.write([1], to: .peers)
+        try ensureDirectory(directory.file("peers.part"))
+        #expect(code { try seal.write([2], to: .peers) } != nil)
+        #expect(try open().seal.read(.peers) == [1])
+        directory.write("peers", [2])
+        #expect(try open().seal.read(.peers) == [2])
+    }
+
+    @Test("One lost copy of the seal is rewritten, and the loss of both is detected")
+    func missingSeal() throws {
+        _ = try open(creatingAt: .integrations)
+        for name in Self.seals {
+            directory.write(name, [0])
+            _ = try open()
+        }
+        for name in Self.seals { unlink(directory.file(name)) }
+        #expect(code { try open() } == .tampered)
+    }
+
+    @Test("A cache is ignored unless it was written under its own name")
+    func caches() throws {
+        let seal = try open(creatingAt: .integrations).seal
+        try seal.write([1], toCache: .alerts)
+        #expect(seal.read(cache: .alerts) == [1])
+        directory.write("closed", try #require(directory.read("alerts")))
+        #expect(seal.read(cache: .closedTimestamp) == nil)
+    }
+
+    @Test("Feature level 1 writes no seal, and level 2 cannot be undone with the older key ring")
+    func finalization() throws {
+        let log = MemoryKeyValueStore(families: [.default])
+        let rings = try open(creatingAt: .first)
+        try rings.seal.bind(to: log)
+        try rings.seal.write([1], to: .peers)
+        try rings.seal.write([2], toCache: .alerts)
+        try rings.requireSeal(at: .first)
+        #expect(directory.read("seal") == nil && directory.read("alerts") == [2])
+        let (restoreRing, deleteSeal) = (save(Self.nodeRing), save(Self.seals))
+        try rings.requireSeal(at: .integrations)
+        #expect(try open().seal.read(.peers) == [1])
+        #expect(try open().seal.read(cache: .alerts) == [2])
+        restoreRing()
+        #expect(code { try open() } == .ringRolledBack)
+        deleteSeal()
+        #expect(code { try open().seal.bind(to: log) } == .tampered)
+    }
+
+    @Test("The old root key works until the provider supplies the new key")
+    func rootRotation() throws {
+        let rings = try open(creatingAt: .integrations)
+        let abandoned = SecretKey(drawnBy: Entropy.bytes)
+        try rings.beginRootRotation(to: abandoned)
+        try rings.beginRootRotation(to: next)
+        try rings.completeRootRotation { root }
+        #expect(try open().isRotatingRoot)
+        #expect(code { try open(abandoned) } == .wrongRoot)
+        try rings.completeRootRotation { next }
+        #expect(!rings.isRotatingRoot && rings.root.isSame(as: next))
+        #expect(code { try open() } == .wrongRoot)
+        _ = try open(next)
+    }
+
+    @Test("A start with the new root key completes an interrupted rotation", arguments: 0...4)
+    func interruptedRootRotation(filesWritten: Int) throws {
+        let rings = try open(creatingAt: .integrations)
+        try rings.beginRootRotation(to: next)
+        let files = Self.nodeRing + Self.clusterRing
+        let crash = save(Array(files.dropFirst(filesWritten)) + Self.seals)
+        try rings.completeRootRotation { next }
+        crash()
+        #expect(try !open(next).isRotatingRoot)
+        for name in files {
+            let bytes = try #require(directory.read(name))
+            let preamble =
+                try (try? KeyRing.preamble(of: bytes)) ?? ClusterKeyRing.preamble(of: bytes)
+            #expect(preamble.slots.map(\.fingerprint) == [next.fingerprint], "\(name)")
+        }
+    }
+}
