@@ -36,8 +36,13 @@ extension Gateway {
 
     /// Throws `ErasureDeferred` if a held room needs the key of an account.
     func checkErasure(of account: AccountView, against holds: LegalHoldView) throws {
-        guard !reading.isErased(account), let room = try holds.room(needingKeyOf: account.userID)
-        else { return }
+        guard !reading.isErased(account) else { return }
+        let user = account.userID
+        // These rooms are erased with the user, even if the user never joined them.
+        let own = (noticeRoomIDs(of: user) + assistantRoomIDs(of: user)).first {
+            holds.contains($0)
+        }
+        guard let room = try own ?? holds.room(needingKeyOf: user) else { return }
         throw ErasureDeferred(by: room)
     }
 

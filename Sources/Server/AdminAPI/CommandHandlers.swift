@@ -89,18 +89,18 @@ package struct CommandHandlers: Sendable {
         add(\.roomList) { try $0.server.listRooms($1) }
         add(\.roomShow) { try $0.server.showRoom($1) }
         add(\.holdPlace) { try $0.server.placeHold($1) }
-        add(\.holdLift) { try $0.server.liftHold($1) }
+        add(\.holdLift) { .completed(try $0.server.liftHold($1)) }
         add(\.holdList) { try $0.server.listHolds() }
         add(\.holdExport) { .completed(try $0.server.beginHoldExport($1, by: $0.caller)) }
         add(\.holdRead) { try $0.server.readHeldContent($1, by: $0.caller) }
         add(\.retentionStatus) { try $0.server.retentionStatus($0.progress) }
         add(\.retentionPreview) { try $0.server.previewRetention($1, $0.progress) }
         add(\.retentionSet) { .completed(try $0.server.setRetention($1)) }
-        add(\.retentionResume) { try $0.server.resumeExpiry() }
+        add(\.retentionResume) { .completed(try $0.server.resumeExpiry()) }
         add(\.accessList) { try $0.server.listIPRules(by: $0.caller) }
         add(\.accessChange) { try $0.server.changeIPRules($1, by: $0.caller) }
         add(\.accessConfirm) { try $0.server.confirmIPRules(by: $0.caller) }
-        add(\.mediaList) { try $0.server.listMedia($1) }
+        add(\.mediaList) { try $0.server.listMedia($1, by: $0.caller) }
         add(\.mediaQuarantine) { try $0.server.quarantineMedia($1) }
         add(\.mediaPurge) { .completed(try $0.server.purgeMedia($1)) }
         add(\.auditList) { try $0.server.listAuditEntries($1) }

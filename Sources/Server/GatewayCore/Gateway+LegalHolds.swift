@@ -31,6 +31,16 @@ extension Gateway {
         _ = try await perform(.setLegalHold(command), in: node.map.partition(of: roomID))
     }
 
+    /// Lifts the holds that room upgrades have passed on from a room. The newest is lifted first, so
+    /// that an interrupted call can be repeated.
+    package func liftLegalHolds(inheritedFrom roomID: RoomID) async throws {
+        for replacement in try await reading.legalHolds().rooms(inheritingFrom: roomID).reversed() {
+            var event = AuditScope.event
+            event?.subject = ByteString(replacement)
+            try await AuditScope.recording(event) { try await self.liftLegalHold(on: replacement) }
+        }
+    }
+
     /// Destroys keys if the legal holds permit it.
     ///
     /// - Parameter isPermitted: Returns false or throws to keep the keys. It is called again if a

@@ -9,10 +9,10 @@ package struct AdminCommand<Request: Codable, Response: Codable>: Sendable, Rule
         _ name: String,
         _ action: AccessAction,
         _ audit: CommandRule.Audit,
+        effect: CommandRule.Effect,
         about subjects: [CommandRule.Subject] = [],
         audited: [String] = [],
         concealed: [String] = [],
-        approval: CommandRule.Approval = .never,
         opens: CommandRule.OpenedAccount? = nil,
         variant: CommandRule.Variant? = nil
     ) {
@@ -23,7 +23,7 @@ package struct AdminCommand<Request: Codable, Response: Codable>: Sendable, Rule
             auditedArguments: audited,
             concealedArguments: concealed,
             subjects: subjects,
-            approval: approval,
+            effect: effect,
             opens: opens,
             variant: variant
         )

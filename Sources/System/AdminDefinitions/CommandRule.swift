@@ -2,7 +2,7 @@ package import AdminProtocol
 package import Configuration
 package import Homeserver
 
-/// The name, the required permission, the approval rule and the audit rule of an admin command.
+/// The name, the required permission, the effect and the audit rule of an admin command.
 package struct CommandRule: Sendable {
     /// The way in which the audit log records the use of a command.
     package enum Audit: Sendable {
@@ -36,16 +36,21 @@ package struct CommandRule: Sendable {
         case fixed(String)
     }
 
-    /// The condition under which a remote caller needs two-person approval. The approval of
-    /// erasures follows from their permission instead.
-    enum Approval: Sendable {
-        case never
-        /// The request satisfies the predicate. No setting disables this approval.
-        case mandatory(@Sendable (AdminRequest) -> Bool)
-        /// `approvals.required_for` lists the action, and the argument `flag`, if any, is true.
-        case configured(Configuration.Approvals.Action, flag: String? = nil)
-
-        static var always: Approval { .mandatory { _ in true } }
+    /// What a command does to other users' content, directly or by ending a protection. The effect
+    /// determines whether a remote caller needs two-person approval.
+    enum Effect: Sendable {
+        case readOnly
+        /// The command changes something, but destroys and discloses no content.
+        case nonDestructive
+        /// Like `nonDestructive`, but the command needs approval if `approvals.required_for` lists
+        /// the action and the argument `flag`, if any, is true.
+        case sensitive(Configuration.Approvals.Action, flag: String? = nil)
+        /// A matching request gives access to content, and always needs approval.
+        case disclosesContent(when: @Sendable (AdminRequest) -> Bool = { _ in true })
+        /// A matching request irreversibly destroys content, and always needs approval.
+        case destroysContent(when: @Sendable (AdminRequest) -> Bool = { _ in true })
+        /// The command destroys a key. Its permission requires approval, and the approver runs it.
+        case erasure
     }
 
     /// The kind of account that a command lets its caller log in to.
@@ -67,7 +72,7 @@ package struct CommandRule: Sendable {
     let concealedArguments: [String]
     /// The possible subjects. The first one that a request identifies applies.
     let subjects: [Subject]
-    let approval: Approval
+    let effect: Effect
     package let opens: OpenedAccount?
     package let variant: Variant?
 
@@ -107,18 +112,20 @@ package struct CommandRule: Sendable {
 
     /// Whether the setting `approvals.required_for` determines the need for approval.
     package var hasConfigurableApproval: Bool {
-        if case .configured = approval { true } else { false }
+        if case .sensitive = effect { true } else { false }
     }
 
-    /// Returns whether a remote caller needs two-person approval for a request.
+    /// Returns whether a remote caller needs two-person approval for a request, apart from the
+    /// approval that the permission for an erasure requires.
     package func needsApproval(
         _ request: AdminRequest,
         under settings: Configuration.Approvals
     ) -> Bool {
-        switch approval {
-        case .never: false
-        case .mandatory(let applies): applies(request)
-        case .configured(let action, let flag):
+        switch effect {
+        case .readOnly, .nonDestructive: false
+        case .erasure: !action.isErasure
+        case .disclosesContent(let applies), .destroysContent(let applies): applies(request)
+        case .sensitive(let action, let flag):
             settings.requiredFor.contains(action) && (flag.map(request.flag) ?? true)
         }
     }

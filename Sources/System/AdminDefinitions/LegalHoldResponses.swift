@@ -8,6 +8,16 @@ package struct LegalHoldResponse: Codable, Sendable {
     }
 }
 
+/// The arguments of `hold.lift`.
+package struct HoldLiftRequest: Codable, Sendable {
+    package let roomID: String
+    /// Whether to also lift the holds that room upgrades have passed on from this room.
+    package let withReplacements: Bool
+    package init(roomID: String, withReplacements: Bool) {
+        (self.roomID, self.withReplacements) = (roomID, withReplacements)
+    }
+}
+
 /// The result of `hold.list`.
 package struct LegalHoldListResponse: Codable, Sendable {
     package let holds: [LegalHoldResponse]

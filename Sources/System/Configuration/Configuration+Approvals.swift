@@ -7,6 +7,7 @@ extension Configuration {
             case passwordReset = "password_reset"
             case roleChange = "role_change"
             case deactivation
+            /// A purge always needs approval. The value is accepted for existing configurations.
             case mediaPurge = "media_purge"
             case backupStop = "backup_stop"
             case nodeRemoval = "node_removal"
@@ -23,7 +24,7 @@ extension ConfigurationSchema {
     static let approvals = Section(
         name: "approvals",
         documentation: """
-            Two-person approval. An administrator's erasure of a user or room always needs it.
+            Two-person approval. A command that destroys other users' content always needs it.
             Commands on a node's local admin socket never do. See `warbler approval --help`.
             """,
         settings: [
@@ -33,7 +34,8 @@ extension ConfigurationSchema {
                     Further actions that a second administrator must approve. The values are
                     password_reset (`warbler user reset-password`, `warbler user recover` and
                     `warbler user link`), role_change (`warbler role assign`, and creating or
-                    inviting an owner), deactivation, media_purge, backup_stop and node_removal.
+                    inviting an owner), deactivation, backup_stop and node_removal. The value
+                    media_purge has no effect, because a purge always needs approval.
                     """
             ) { root, raw throws(SettingProblem) in
                 var actions: [Configuration.Approvals.Action] = []

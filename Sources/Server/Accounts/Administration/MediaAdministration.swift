@@ -22,14 +22,14 @@ package struct MediaAdministration: Sendable {
 
     /// Blocks or unblocks the download of a file.
     package func quarantine(_ uri: String, _ isQuarantined: Bool) async throws {
-        let id = try id(of: uri)
+        let id = try await id(of: uri)
         let command = QuarantineMedia(mediaID: id.text, isQuarantined: isQuarantined)
         _ = try await gateway.perform(.quarantineMedia(command), in: id.partition)
     }
 
     /// Removes a file from every node and every backup.
     package func purge(_ uri: String) async throws {
-        let id = try id(of: uri)
+        let id = try await id(of: uri)
         guard let row = try await gateway.reading.mediaRow(id) else { throw MatrixError.noMedia }
         _ = try await gateway.removeFiles([id.text], of: row.userID, ifHeld: .refuse)
     }
@@ -40,12 +40,17 @@ package struct MediaAdministration: Sendable {
         return try await gateway.removeMedia(of: user, ifHeld: .refuse)
     }
 
-    /// Parses `mxc://SERVER/ID` or a bare media ID.
-    private func id(of uri: String) throws(MatrixError) -> MediaID {
+    /// Resolves `mxc://SERVER/ID` or a bare media ID. The ID may be abbreviated.
+    private func id(of uri: String) async throws -> MediaID {
         let prefix = "mxc://\(gateway.settings.serverName)/"
-        guard let id = MediaID(uri.hasPrefix(prefix) ? String(uri.dropFirst(prefix.count)) : uri)
-        else {
-            throw .invalidParam(
+        let text = uri.hasPrefix(prefix) ? String(uri.dropFirst(prefix.count)) : uri
+        if let first = MediaID.first(abbreviatedAs: text) {
+            let matches = try await gateway.reading.mediaIDs(abbreviatedLike: first)
+            guard matches.count == 1 else { throw MatrixError.noMedia }
+            return matches[0]
+        }
+        guard let id = MediaID(text) else {
+            throw MatrixError.invalidParam(
                 "\(uri) is not a content URI of this server. Use the form \(prefix)ID."
             )
         }

@@ -74,8 +74,8 @@ extension AdminCommands {
             guard !command.subject.raw.isEmpty else {
                 throw .badArgument("The command does not name its target.")
             }
-            if rule.action == .exportHolds {
-                _ = try request.arguments.decode(RoomRequest.self).room()
+            if let roomID = request.arguments["room_id"]?.string {
+                _ = try RoomRequest(roomID: roomID).room()
             }
             let pending = try waiting {
                 try await roles.request(command.purpose, of: command.subject)

@@ -1,5 +1,6 @@
 import AdminDefinitions
 import AdminProtocol
+import AuditLog
 import Blobs
 import Encryption
 import GatewayCore
@@ -30,9 +31,12 @@ extension AdminCommands {
         return Self.response(roomID, hold)
     }
 
-    func liftHold(_ request: RoomRequest) throws(AdminFailure) -> LegalHoldResponse {
-        let roomID = try request.room()
-        try waiting { [gateway] in try await gateway.liftLegalHold(on: roomID) }
+    func liftHold(_ request: HoldLiftRequest) throws(AdminFailure) -> LegalHoldResponse {
+        let roomID = try RoomRequest(roomID: request.roomID).room()
+        try waiting { [gateway] in
+            if request.withReplacements { try await gateway.liftLegalHolds(inheritedFrom: roomID) }
+            try await gateway.liftLegalHold(on: roomID)
+        }
         return Self.response(roomID, nil)
     }
 
@@ -103,6 +107,12 @@ extension AdminCommands {
     {
         let library = nodeStatus.blobReplicator.library
         return try waiting { [gateway] in
+            // The entry of the command cannot name the file, which only the secret ticket identifies.
+            if var event = AuditScope.event {
+                event.action = "hold.read-file"
+                event.personal.append(AuditDetail("file", id.abbreviation))
+                try await gateway.record(event)
+            }
             guard let row = try await gateway.reading.mediaRow(id),
                 let view = try gateway.reading.media(id, row)
             else { return HoldReadResponse(data: nil) }

@@ -2,7 +2,9 @@ import Accounts
 import AdminDefinitions
 import AdminProtocol
 import Configuration
+import GatewayCore
 import Homeserver
+import MatrixModel
 import Primitives
 import Queries
 
@@ -10,14 +12,25 @@ import Queries
 extension AdminCommands {
     private var media: MediaAdministration { MediaAdministration(accountService) }
 
-    func listMedia(_ request: NameRequest) throws(AdminFailure) -> MediaListResponse {
+    /// Lists a user's files. A complete URI permits a download, so a remote caller receives it only
+    /// for a file that another user has reported.
+    func listMedia(
+        _ request: NameRequest,
+        by caller: AdminCaller
+    ) throws(AdminFailure) -> MediaListResponse {
+        let reported = try waiting { [gateway] () -> Set<ByteString> in
+            guard let user = caller.remoteUser else { return [] }
+            return try await gateway.reading.latestOfAll(.confirmedIfReachable)
+                .mediaIDs(reportedByOthersThan: user)
+        }
         let name = request.name
         let server = configuration.server.name
         let files = try waiting { [media] in try await media.list(name) }.compactMap {
             item -> MediaFileSummary? in
             guard case .stored(let file) = item.row.content else { return nil }
+            let mayOpen = caller.remoteUser == nil || reported.contains(ByteString(item.id.text))
             return MediaFileSummary(
-                uri: "mxc://\(server)/\(item.id.text)",
+                uri: "mxc://\(server)/\(mayOpen ? item.id.text : item.id.abbreviation)",
                 uploadedAt: Int64(item.row.createdAt.milliseconds),
                 sizeBytes: Int64(clamping: file.size),
                 quarantined: item.row.isQuarantined

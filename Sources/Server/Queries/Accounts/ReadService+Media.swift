@@ -32,6 +32,15 @@ extension ReadService {
         return try mappingErrors { try newest.reader(id.partition).media(id.text) }
     }
 
+    /// Returns the IDs of the files that have the same abbreviation as `first`.
+    package func mediaIDs(abbreviatedLike first: MediaID) async throws -> [MediaID] {
+        guard map.isShared(first.partition) else { return [] }
+        let newest = try await latest(in: first.partition)
+        return try mappingErrors {
+            try newest.reader(first.partition).mediaIDs(abbreviatedLike: first)
+        }
+    }
+
     /// Decrypts the metadata in `row`. Returns nil if the file is not stored or its owner was
     /// erased.
     package func media(_ id: MediaID, _ row: MediaRow) throws(MatrixError) -> MediaView? {

@@ -13,6 +13,32 @@ package struct LegalHoldView: Sendable {
     /// Returns whether a room is held.
     package func contains(_ roomID: RoomID) -> Bool { holds.contains { $0.name == roomID } }
 
+    /// Returns the rooms that inherited the hold on a room through upgrades, each after its
+    /// predecessor.
+    package func rooms(inheritingFrom roomID: RoomID) throws(MatrixError) -> [RoomID] {
+        guard contains(roomID) else { return [] }
+        return try view.mappingErrors {
+            var replacements: [RoomID: [RoomID]] = [:]
+            for (held, hold) in holds {
+                // Any room can claim a predecessor, but only an upgrade creates a room with a hold.
+                guard let create = try view.rows(of: held)?.currentState("m.room.create"),
+                    create.timestamp == hold.placedAt,
+                    let content = try? JSONDocument(parsing: create.content).root,
+                    let name = content["predecessor"]?["room_id"]?.string,
+                    let predecessor = RoomID(name)
+                else { continue }
+                replacements[predecessor, default: []].append(held)
+            }
+            var found: [RoomID] = []
+            var level = [roomID]
+            while !level.isEmpty {
+                level = level.flatMap { replacements.removeValue(forKey: $0) ?? [] }
+                found += level
+            }
+            return found
+        }
+    }
+
     /// Returns a held room whose content needs the key of a user, or nil if there is none.
     package func room(needingKeyOf user: UserID) throws(MatrixError) -> RoomID? {
         guard !holds.isEmpty else { return nil }
@@ -40,6 +66,10 @@ package struct LegalHoldView: Sendable {
             var found: [ByteString: RoomID] = [:]
             for (roomID, _) in holds {
                 try view.heldEvents(in: roomID, from: .zero, to: .end) { event, _ in
+                    // An invitation or a ban can contain a copy of the user's avatar URI.
+                    if event.type == "m.room.member", event.stateKey == ByteString(user) {
+                        return true
+                    }
                     for id in view.mediaIDs(in: event.members) where wanted.contains(id) {
                         found[id] = roomID
                     }
@@ -50,12 +80,22 @@ package struct LegalHoldView: Sendable {
         }
     }
 
+    /// Returns a held room that a user has ever joined or knocked on. Invitations and bans do not
+    /// count, because they would let a room's members defer the erasure of any user.
     private func room(withMember user: UserID) throws -> RoomID? {
         for (roomID, _) in holds {
             guard let rows = try view.rows(of: roomID) else { continue }
-            if try rows.reader.state("m.room.member", ByteString(user), in: rows.room) != nil {
-                return roomID
+            let history = rows.reader.keys.stateHistory(
+                rows.room.number,
+                "m.room.member",
+                ByteString(user)
+            )
+            var isMember = false
+            try rows.reader.rows(history) { _, row in
+                isMember = row.word == "join" || row.word == "knock"
+                return !isMember
             }
+            if isMember { return roomID }
         }
         return nil
     }

@@ -3,6 +3,7 @@ import Keyspace
 package import MatrixModel
 package import Primitives
 import Projections
+import Sync
 
 /// An abuse report as shown to the administrator who handles it.
 package struct ReportView: Sendable {
@@ -29,6 +30,23 @@ extension ReadView {
                 ($0.report.row.reportedAt, $0.report.row.index)
                     < ($1.report.row.reportedAt, $1.report.row.index)
             }
+        }
+    }
+
+    /// Returns the IDs of the files in the events that have an open report by another user.
+    package func mediaIDs(reportedByOthersThan user: UserID) throws(MatrixError) -> Set<ByteString>
+    {
+        try mappingErrors {
+            var found: Set<ByteString> = []
+            for partition in served {
+                for report in try reader(partition).reports() where report.userID != user {
+                    guard let eventID = report.eventID,
+                        let event = try rows(of: RoomID(trusted: report.roomID.raw))?.event(eventID)
+                    else { continue }
+                    found.formUnion(mediaIDs(in: event.members))
+                }
+            }
+            return found
         }
     }
 

@@ -14,7 +14,9 @@ struct ApprovalCommands: ParsableCommand {
             cannot approve each other's requests. If there is no eligible approver, the requester \
             can approve the request after 24 hours. A request expires after seven days.
 
-            The setting `approvals.required_for` extends this rule to other commands. After the \
+            Other commands that destroy content need approval too: `warbler media purge`, \
+            `warbler hold lift`, `warbler retention resume`, and shortening the retention or the \
+            backup window. The setting `approvals.required_for` adds further commands. After the \
             approval, the requester runs the same command again. Each approval can be used once.
 
             A user who deactivates their own account can ask for its erasure. One administrator \

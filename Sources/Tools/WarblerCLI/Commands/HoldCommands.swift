@@ -56,22 +56,27 @@ struct HoldLift: ParsableCommand {
         abstract: "Lift a legal hold, and resume the deletions that it prevented.",
         discussion: """
             The command permanently deletes the originals of the room's redacted messages. The \
-            server then expires old messages and completes the erasures that waited for the hold.
+            server then expires old messages and completes the erasures that waited for the hold. \
+            After `warbler login`, the command needs two-person approval.
             """
     )
 
     @Argument(help: "The ID of the room, which begins with an exclamation mark.") var room: String
+    @Flag(help: "Also lift the holds that room upgrades have passed on from this room.")
+    var withReplacements = false
     @Flag(help: "Do not ask for confirmation.") var yes = false
     @OptionGroup var node: NodeOptions
 
     func run() throws {
         if !yes {
             try Terminal.confirm(
-                "Lift the hold on \(room) and delete what it preserved?",
+                "Lift the hold on \(room)\(withReplacements ? " and its replacements," : "") and delete what it preserved?",
                 cancelled: "Cancelled. The hold was not lifted."
             )
         }
-        node.show(try node.call(\.holdLift, .init(roomID: room)))
+        node.show(
+            try node.call(\.holdLift, .init(roomID: room, withReplacements: withReplacements))
+        )
     }
 }
 

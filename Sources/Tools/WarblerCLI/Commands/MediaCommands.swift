@@ -24,6 +24,10 @@ struct MediaList: ParsableCommand {
             The command lists only the first 1000 files, in the order of their IDs, and cannot \
             list further files. `warbler media purge --user` also deletes the files that are not \
             listed.
+
+            After `warbler login`, a URI is abbreviated and ends with "...", unless another user \
+            has reported a message with the file. You can quarantine, release and purge a file by \
+            its abbreviated URI, but you cannot download it.
             """
     )
 
@@ -69,7 +73,8 @@ struct MediaPurge: ParsableCommand {
         discussion: """
             The command deletes the files from all nodes. Active backup targets keep them for 7 \
             more days, during which a restore with --restore-keys-as-of can bring them back. \
-            Existing snapshots and stopped backups keep their copies.
+            Existing snapshots and stopped backups keep their copies. After `warbler login`, the \
+            command needs two-person approval. Quarantine a file to block it immediately.
             """
     )
 

@@ -115,7 +115,8 @@ struct RetentionResume: ParsableCommand {
         abstract: "Resume the expiry of messages and files after a point-in-time restore.",
         discussion: """
             Run `warbler retention status` first. It shows the restored policy and how many \
-            messages expire as soon as you resume.
+            messages expire as soon as you resume. After `warbler login`, the command needs \
+            two-person approval.
             """
     )
 

@@ -135,11 +135,11 @@ package enum AccessAction: String, CaseIterable, Sendable {
         case .eraseRooms:
             "Permanently erase the contents of a room by destroying its key."
         case .manageRetention:
-            "Change how long messages are kept, and resume expiry. Shortening needs approval."
+            "Change how long messages are kept, and resume expiry. Deleting needs approval."
         case .readHolds:
             "List the rooms that are under a legal hold."
         case .manageHolds:
-            "Place and lift legal holds on rooms."
+            "Place and lift legal holds on rooms. Lifting needs approval."
         case .exportHolds:
             "Export the content of a room that is under a legal hold."
         case .readApprovals:

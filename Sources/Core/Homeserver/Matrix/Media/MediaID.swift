@@ -23,6 +23,16 @@ package struct MediaID: Hashable, Sendable {
         self.partition = partition
     }
 
+    /// The first half of the ID, followed by `...`. It identifies the file to an administrator, but
+    /// lacks 72 of the random bits that a download needs.
+    package var abbreviation: String { "\(text.prefix(Self.textCount / 2))..." }
+
+    /// Returns the lowest ID with an abbreviation, or nil if the text is not an abbreviation.
+    package static func first(abbreviatedAs text: String) -> MediaID? {
+        guard text.hasSuffix("...") else { return nil }
+        return MediaID(String(text.dropLast(3)) + String(repeating: "-", count: textCount / 2))
+    }
+
     /// Parses an ID. Returns nil if the text is not a valid media ID.
     package init?(_ text: String) {
         guard text.utf8.count == Self.textCount,

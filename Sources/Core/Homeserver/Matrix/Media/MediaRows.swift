@@ -169,6 +169,7 @@ package struct BlobChangeRow: Row {
 
 extension StateKeys {
     func media(_ id: String) -> RowKey<MediaRow> { RowKey(key(.media).last(id)) }
+    var allMedia: RowPrefix<MediaRow> { RowPrefix(key(.media)) }
     func mediaOfUser(_ user: UserID, _ id: String) -> RowKey<BareRow> {
         RowKey(key(.mediaOfUser).text(user).last(id))
     }
@@ -204,6 +205,19 @@ package struct BlobChange: Sendable, Hashable {
 
 extension StateReader {
     package func media(_ id: String) throws -> MediaRow? { try self[keys.media(id)] }
+
+    /// Returns the IDs of the files from `first` onwards that have the same abbreviation.
+    package func mediaIDs(abbreviatedLike first: MediaID) throws -> [MediaID] {
+        var found: [MediaID] = []
+        try rows(keys.allMedia, from: keys.media(first.text)) { key, _ in
+            guard let text = key.last(), let id = MediaID(text),
+                id.abbreviation == first.abbreviation
+            else { return false }
+            found.append(id)
+            return true
+        }
+        return found
+    }
 
     package func mediaUsage(of user: UserID) throws -> MediaUsageRow {
         try self[keys.mediaUsage(user)] ?? MediaUsageRow()

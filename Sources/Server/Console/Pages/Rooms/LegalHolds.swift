@@ -98,60 +98,71 @@ extension ConsolePage {
     }
 }
 
-/// The actions that place and lift a legal hold. `%` stands for the name of the room.
+/// The actions that place and lift a legal hold.
 extension ConsoleAction {
-    static let placeHold = holdChange(
+    static let placeHold = ConsoleAction(
         "rooms/place-hold",
         Text("Place legal hold", "Löschsperre setzen", "设置法律保留"),
         command: \.holdPlace,
-        effect: Text(
-            "The messages and files of “%” will be preserved. They cannot expire or be erased until the hold is lifted.",
-            "Die Nachrichten und Dateien von „%“ bleiben erhalten. Sie laufen nicht ab und lassen sich nicht löschen, bis die Sperre aufgehoben wird.",
-            "“%”的消息和文件将被保存。在解除保留之前，它们不会过期，也无法被清除。"
-        ),
-        outcome: Text(
-            "The room is under a legal hold.",
-            "Die Löschsperre wurde gesetzt.",
-            "该房间已处于法律保留状态。"
+        back: toRoom
+    ) { c in
+        let room = try c.requestedRoom().summary
+        let name = c.title(of: room)
+        return ActionForm(
+            summary: c.t(
+                "The messages and files of “\(name)” will be preserved. They cannot expire or be erased until the hold is lifted.",
+                "Die Nachrichten und Dateien von „\(name)“ bleiben erhalten. Sie laufen nicht ab und lassen sich nicht löschen, bis die Sperre aufgehoben wird.",
+                "“\(name)”的消息和文件将被保存。在解除保留之前，它们不会过期，也无法被清除。"
+            ),
+            details: c.identity(of: room)
         )
-    )
+    } perform: { c in
+        try c.run(\.holdPlace, RoomRequest(roomID: c.required("room")))
+        return .done(
+            c.t(
+                "The room is under a legal hold.",
+                "Die Löschsperre wurde gesetzt.",
+                "该房间已处于法律保留状态。"
+            )
+        )
+    }
 
-    static let liftHold = holdChange(
+    static let liftHold = ConsoleAction(
         "rooms/lift-hold",
         Text("Lift legal hold", "Löschsperre aufheben", "解除法律保留"),
         command: \.holdLift,
         isDestructive: true,
-        effect: Text(
-            "“%” will no longer be preserved. The server permanently deletes its expired messages and completes any erasure that the hold has deferred.",
-            "„%“ wird nicht mehr aufbewahrt. Der Server löscht abgelaufene Nachrichten endgültig und führt aufgeschobene Löschungen aus.",
-            "“%”将不再被保存。服务器将永久删除其中已过期的消息，并完成因保留而推迟的清除操作。"
-        ),
-        outcome: Text(
-            "The legal hold has been lifted.",
-            "Die Löschsperre wurde aufgehoben.",
-            "已解除法律保留。"
+        back: toRoom
+    ) { c in
+        let room = try c.requestedRoom().summary
+        let name = c.title(of: room)
+        let replacements = c.t(
+            "Also lift the holds that upgrades of this room inherited",
+            "Auch die Sperren aufheben, die Nachfolger dieses Raums geerbt haben",
+            "同时解除此房间升级后继承的法律保留"
         )
-    )
-
-    /// Creates an action whose only argument is a room.
-    private static func holdChange<Response>(
-        _ path: String,
-        _ title: Text,
-        command: any CommandKey<RoomRequest, Response> & Sendable,
-        isDestructive: Bool = false,
-        effect: Text,
-        outcome: Text
-    ) -> ConsoleAction where Response: Codable & Sendable {
-        ConsoleAction(path, title, command: command, isDestructive: isDestructive, back: toRoom) {
-            c in
-            let room = try c.requestedRoom().summary
-            return ActionForm(
-                summary: effect[c.language].filled(with: c.title(of: room)),
-                details: c.identity(of: room)
+        return ActionForm(
+            summary: c.t(
+                "“\(name)” will no longer be preserved. The server permanently deletes its expired messages and completes any erasure that the hold has deferred. A second administrator must approve this.",
+                "„\(name)“ wird nicht mehr aufbewahrt. Der Server löscht abgelaufene Nachrichten endgültig und führt aufgeschobene Löschungen aus. Ein zweiter Administrator muss das genehmigen.",
+                "“\(name)”将不再被保存。服务器将永久删除其中已过期的消息，并完成因保留而推迟的清除操作。此操作须经另一位管理员批准。"
+            ),
+            details: c.identity(of: room),
+            fields: [c.checkbox("with_replacements", replacements)]
+        )
+    } perform: { c in
+        let request = HoldLiftRequest(
+            roomID: try c.required("room"),
+            withReplacements: c.isChecked("with_replacements")
+        )
+        return try c.run(\.holdLift, request).result { _ in
+            .done(
+                c.t(
+                    "The legal hold has been lifted.",
+                    "Die Löschsperre wurde aufgehoben.",
+                    "已解除法律保留。"
+                )
             )
-        } perform: { c in
-            _ = try c.run(command, RoomRequest(roomID: c.required("room")))
-            return .done(outcome[c.language])
         }
     }
 

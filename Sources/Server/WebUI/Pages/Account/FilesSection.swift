@@ -101,7 +101,7 @@ extension AccountCall {
             "media.withdraw",
             actor: user.userID,
             address: request.remoteAddress.description,
-            subject: ByteString("mxc://\(settings.serverName)/\(id.text)")
+            subject: ByteString("mxc://\(settings.serverName)/\(id.abbreviation)")
         )
         let command = QuarantineMedia(mediaID: id.text, isQuarantined: true)
         try await AuditScope.recording(event) {
