@@ -98,7 +98,6 @@ package struct AdminDispatcher: Sendable {
                 if isRequest {
                     return AdminValue(encoding: try ready.requestApproval(request, rule, command))
                 }
-                try ready.recordProvisioner(request, rule)
                 return try work()
             }
         }

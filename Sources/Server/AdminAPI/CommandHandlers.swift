@@ -35,13 +35,13 @@ package struct CommandHandlers: Sendable {
         add(\.clusterAddress) { try $0.view.move($1) }
         add(\.clusterRecover) { try $0.recovery.run($1, $0.progress) }
 
-        add(\.userCreate) { .completed(try $0.server.createUser($1)) }
+        add(\.userCreate) { .completed(try $0.server.createUser($1, by: $0.caller)) }
         add(\.userInvite) { .completed(try $0.server.invite($1, by: $0.caller)) }
         add(\.userRecover) { .completed(try $0.server.recoverAccount($1, by: $0.caller)) }
         add(\.userLock) { try $0.server.lock($1, true) }
         add(\.userUnlock) { try $0.server.lock($1, false) }
-        add(\.userLink) { .completed(try $0.server.link($1, true)) }
-        add(\.userUnlink) { try $0.server.link($1, false) }
+        add(\.userLink) { .completed(try $0.server.link($1, true, by: $0.caller)) }
+        add(\.userUnlink) { try $0.server.link($1, false, by: $0.caller) }
         add(\.userSuspend) { try $0.server.suspend($1, true) }
         add(\.userUnsuspend) { try $0.server.suspend($1, false) }
         add(\.invitationList) { try $0.server.listInvitations() }

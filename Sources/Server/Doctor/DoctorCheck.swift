@@ -11,7 +11,8 @@ package struct DoctorCheck: Sendable {
     /// Returns the evidence of a problem, or nil if there is none. Throws `NotRun`.
     ///
     /// Every holder of `cluster.read` sees the evidence, so it must not contain a secret, the name
-    /// of an account or a room, or a client address.
+    /// of an account or a room, or a client address. The snapshot names administrators only to
+    /// a caller with `access.read`.
     let evidence: @Sendable (DoctorSnapshot) throws -> String?
 
     init(

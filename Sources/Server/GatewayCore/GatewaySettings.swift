@@ -51,6 +51,8 @@ package struct GatewaySettings: Sendable {
 
     /// Whether an administrator must approve the erasure that a user asks for.
     package var selfErasureNeedsApproval = true
+    /// Whether a requester without an eligible approver may approve the request after a delay.
+    package var allowsSelfApproval = true
     /// The localparts of the accounts that the role `support` cannot change.
     package var protectedUsers: Set<ByteString> = []
 

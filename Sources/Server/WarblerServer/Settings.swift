@@ -47,6 +47,7 @@ extension GatewaySettings {
         isDirectoryOpen = configuration.server.directoryWithoutLogin
         areProfilesPublic = configuration.server.publicProfiles
         selfErasureNeedsApproval = configuration.approvals.selfServiceErasure
+        allowsSelfApproval = configuration.approvals.selfApproval
         protectedUsers = Set(configuration.approvals.protectedUsers.map { ByteString($0) })
         sendsServerNotices = configuration.server.notices
         if let secret = configuration.calls.turnSecret, !configuration.calls.turnURIs.isEmpty {

@@ -53,7 +53,8 @@ package struct CommandRule: Sendable {
         case erasure
     }
 
-    /// The kind of account that a command lets its caller log in to.
+    /// The kind of account that a command lets its caller log in to. The handler must use
+    /// `RoleAdministration.provisioning`.
     package enum OpenedAccount: Sendable { case new, existing }
 
     /// The permission and audit rule that apply instead when a Boolean argument is true.

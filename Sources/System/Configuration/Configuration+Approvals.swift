@@ -14,6 +14,7 @@ extension Configuration {
         }
 
         package var requiredFor: [Action] = []
+        package var selfApproval = true
         package var selfServiceErasure = true
         /// The localparts of the accounts that the role `support` cannot change.
         package var protectedUsers: [String] = []
@@ -53,6 +54,15 @@ extension ConfigurationSchema {
             } show: {
                 "[" + $0.approvals.requiredFor.map(\.rawValue).joined(separator: ", ") + "]"
             },
+            .flag(
+                "approvals.self_approval",
+                \.approvals.selfApproval,
+                """
+                Whether a requester who has no eligible approver can approve their own request after
+                24 hours. With false, root on a node must approve such a request, and two accounts
+                that have a common provisioner can never approve each other's requests.
+                """
+            ),
             .flag(
                 "approvals.self_service_erasure",
                 \.approvals.selfServiceErasure,

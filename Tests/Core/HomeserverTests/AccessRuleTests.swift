@@ -136,17 +136,18 @@ struct AccessRuleTests {
     }
 
     @Test("Two accounts that one user could control do not satisfy two-person approval")
-    func provisionedAccounts() {
+    func provisionedAccounts() throws {
         var rows: [UserID: RoleRow] = [:]
         for (user, creator) in [("b", "a"), ("c", "b"), ("d", "a"), ("a", "c")]
             as [(UserID, UserID)]
         {
-            rows[user, default: RoleRow()].add(provisioner: creator, at: start)
+            try rows[user, default: RoleRow()].add(provisioner: creator, at: start)
         }
         rows["e"] = rows["d"]
         rows["x", default: RoleRow()].provider = "ldap"
         rows["y", default: RoleRow()].provider = "company"
-        func areTwo(_ users: UserID..., after hours: UInt64 = 25) -> Bool {
+        func areTwo(_ users: UserID..., after hours: UInt64 = 25, selfApproval: Bool = true) -> Bool
+        {
             let both = users.map { user in
                 ProvisioningChain(of: RoleHolder(user, rows[user] ?? RoleRow())) {
                     rows[$0] ?? RoleRow()
@@ -154,13 +155,22 @@ struct AccessRuleTests {
             }
             return both[0].independenceProblem(
                 about: both[1],
-                now: start.adding(milliseconds: hours * hour)
+                now: start.adding(milliseconds: hours * hour),
+                allowsSelfApproval: selfApproval
             )
                 == nil
         }
         #expect(areTwo("a", "z") && areTwo("x", "z") && areTwo("d", "e"))
         #expect(!areTwo("z", "z") && !areTwo("a", "d") && !areTwo("d", "b") && !areTwo("x", "y"))
         #expect(!areTwo("d", "e", after: 23))
+        #expect(!areTwo("d", "e", selfApproval: false) && areTwo("a", "z", selfApproval: false))
+
+        // A full list keeps its oldest entry, and taints the accounts that its owner provisioned.
+        for number in 0..<40 {
+            try? rows["b"]?.add(provisioner: UserID(trusted: "p\(number)"), at: start)
+        }
+        #expect(rows["b"]?.provisioners.first == "a")
+        #expect(!areTwo("b", "z") && !areTwo("z", "c"))
     }
 
     @Test(

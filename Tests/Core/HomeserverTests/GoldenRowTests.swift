@@ -16,7 +16,8 @@ extension RoleRow {
         var row = RoleRow(role: .support)
         (row.revision, row.roleGeneration, row.provider) = (2, 1, "p")
         (row.expiresAt, row.departingUntil) = (300, 4)
-        row.add(provisioner: alice, at: 3)
+        row.provisioners = [alice]
+        row.provisionedAt = 3
         return row
     }
 }

@@ -56,7 +56,8 @@ struct ErasureTests {
             let alice = try await server.user("alice")
             let olga = try await server.user("olga", as: .owner)
             let roles = RoleAdministration(server.accounts, by: UserID(trusted: olga.id))
-            try await roles.recordProvisioner("alice", by: .supportUsers, isNew: false)
+            try await roles.provisioning(UserID(trusted: alice.id), by: .supportUsers, isNew: false)
+            {}
             try await askForErasure(alice, "alice").expect(200)
             let pending = try #require(try await roles.approvals().first)
             await #expect(throws: PermissionDenied.self) {

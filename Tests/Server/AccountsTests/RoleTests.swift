@@ -97,9 +97,31 @@ struct RoleTests {
             for (role, expected) in [(Role.owner, Role.operator), (.support, .user)] {
                 let user = UserID(trusted: try await server.user("by-\(role.name)").id)
                 try await RoleAdministration(server.accounts, by: olga, tokenRole: role)
-                    .recordProvisioner(user.raw, by: .supportUsers, isNew: false)
+                    .provisioning(user, by: .supportUsers, isNew: false) {}
                 try await server.gateway.syncGroupRole("ldap", giving: "operator", to: user)
                 #expect(try await server.gateway.holder(user).role == expected)
+            }
+        }
+    }
+
+    @Test(
+        "A provisioner is withdrawn after a rejection, but not after an unknown outcome or a concurrent success"
+    )
+    func failedProvisioning() async throws {
+        try await TestServer.run { server in
+            let olga = UserID(trusted: try await server.user("olga", as: .owner).id)
+            let roles = RoleAdministration(server.accounts, by: olga)
+            for name in ["rejected", "unknown", "concurrent"] {
+                let user = UserID(trusted: try await server.user(name).id)
+                try? await roles.provisioning(user, by: .supportUsers, isNew: false) {
+                    if name == "unknown" { throw MatrixError.internalError }
+                    if name == "concurrent" {
+                        try await roles.provisioning(user, by: .supportUsers, isNew: false) {}
+                    }
+                    throw MatrixError.forbidden("rejected")
+                }
+                let provisioners = try await server.gateway.holder(user).row.provisioners
+                #expect(provisioners.isEmpty == (name == "rejected"), "\(name)")
             }
         }
     }

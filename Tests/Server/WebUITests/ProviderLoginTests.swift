@@ -88,11 +88,8 @@ struct ProviderLoginTests: ProviderVisiting {
                 #expect(try await role(in: "owner", "IT") == .user)
                 let sam = try await server.user("sam", as: .support)
                 try await RoleAdministration(server.accounts, by: UserID(trusted: sam.id))
-                    .recordProvisioner(
-                        "ada",
-                        by: .supportUsers,
-                        isNew: false
-                    )
+                    .provisioning(root.holder(named: "ada").userID, by: .supportUsers, isNew: false)
+                {}
                 #expect(try await role(in: "it") == .user)
                 _ = try await root.assign(.user, to: "ada")
                 #expect(try await role(in: "it") == .user)

@@ -43,7 +43,9 @@ extension AccountAdministration {
             ),
             for: lifetime
         )
-        try await setInvitation(of: user, to: row)
+        try await roles.provisioning(user, by: .manageUsers, isNew: true) {
+            try await setInvitation(of: user, to: row)
+        }
         return text
     }
 
@@ -81,10 +83,7 @@ extension AccountAdministration {
         by creator: UserID? = nil,
         serviceToken: String? = nil
     ) async throws -> String? {
-        let account = try await find(name)
-        guard !account.isDeactivated else {
-            throw MatrixError.notFound("This account is deactivated and cannot be recovered.")
-        }
+        let account = try await findLoginAccount(name)
         try await resetCredentials(of: account, passwordHash: "")
         accounts.notify(account.userID, .rescued)
         guard let oauth = gateway.settings.oauth else { return nil }
@@ -150,7 +149,7 @@ extension AccountAdministration {
         _ subject: String,
         _ isLinked: Bool
     ) async throws -> AccountView {
-        let account = try await find(name)
+        let account = try await isLinked ? findLoginAccount(name) : find(name)
         let user = account.userID
         try MatrixError.checkKey(provider, "A provider name")
         let providers =
@@ -182,7 +181,11 @@ extension AccountAdministration {
         }
         do {
             if isLinked {
-                try await accounts.link(identity, to: user, byUser: false, by: change)
+                try await accounts.link(identity, to: user, byUser: false) { link in
+                    try await roles.provisioning(user, by: .manageUsers, isNew: false) {
+                        try await change(link)
+                    }
+                }
             } else {
                 try await accounts.unlink(identity, from: user, by: change)
                 // The state of the external identity no longer applies to this account.

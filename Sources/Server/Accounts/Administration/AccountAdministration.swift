@@ -11,10 +11,16 @@ package import Queries
 /// They use the same path as client requests: commands are retried under their IDs, and reads wait
 /// for the read barrier.
 package struct AccountAdministration: Sendable {
-    package let accounts: AccountService
+    /// The administrator who acts, and who becomes a provisioner by gaining access to an account.
+    let roles: RoleAdministration
+    package var accounts: AccountService { roles.accounts }
     package var gateway: Gateway { accounts.gateway }
 
-    package init(_ accounts: AccountService) { self.accounts = accounts }
+    /// Creates the operations of the server itself or of the local socket.
+    package init(_ accounts: AccountService) { roles = RoleAdministration(accounts, by: nil) }
+
+    /// Creates the operations of an administrator.
+    package init(as roles: RoleAdministration) { self.roles = roles }
 
     /// Creates an account and returns its user ID.
     ///
@@ -45,17 +51,19 @@ package struct AccountAdministration: Sendable {
         let user = try userID(name)
         try gateway.settings.checkProfile(displayName: displayName)
         let partition = gateway.node.map.partition(of: user)
-        _ = try await gateway.perform(
-            .createAccount(
-                CreateAccount(
-                    userID: user,
-                    passwordHash: hash,
-                    isAdministrator: isAdministrator,
-                    device: nil
-                )
-            ),
-            in: partition
-        )
+        try await roles.provisioning(user, by: .manageUsers, isNew: true) {
+            _ = try await gateway.perform(
+                .createAccount(
+                    CreateAccount(
+                        userID: user,
+                        passwordHash: hash,
+                        isAdministrator: isAdministrator,
+                        device: nil
+                    )
+                ),
+                in: partition
+            )
+        }
         if let displayName {
             _ = try await gateway.perform(
                 .setProfile(SetProfile(userID: user, displayName: displayName, avatarURL: nil)),
@@ -67,7 +75,7 @@ package struct AccountAdministration: Sendable {
 
     /// Sets a password and revokes the account's other credentials. Returns the user ID.
     package func resetPassword(of name: String, to password: String) async throws -> UserID {
-        let account = try await find(name)
+        let account = try await findLoginAccount(name)
         try gateway.settings.checkNewPassword(password)
         guard try gateway.mayResetPassword(of: account) else {
             throw MatrixError.forbidden(
@@ -119,10 +127,12 @@ package struct AccountAdministration: Sendable {
             passwordHash: passwordHash,
             resetsFactors: true
         )
-        _ = try await gateway.perform(
-            .revokeCredentials(revocation),
-            in: gateway.node.map.partition(of: user)
-        )
+        try await roles.provisioning(user, by: .supportUsers, isNew: false) {
+            _ = try await gateway.perform(
+                .revokeCredentials(revocation),
+                in: gateway.node.map.partition(of: user)
+            )
+        }
         // A role that a provider's groups granted ends with the last link to that provider. Roles are
         // stored in another partition, so this step is separate; a repeated command completes it.
         let provider = try await gateway.holder(user).row.provider
@@ -161,6 +171,21 @@ package struct AccountAdministration: Sendable {
         let user = try userID(name)
         guard let account = try await gateway.account(user) else {
             throw MatrixError.notFound("User \(user) does not exist.")
+        }
+        return account
+    }
+
+    /// Returns an account that may receive credentials. Throws if nobody could log in with them.
+    func findLoginAccount(_ name: String) async throws -> AccountView {
+        let account = try await find(name)
+        guard !account.isDeactivated else {
+            throw MatrixError.notFound("This account is deactivated and cannot be recovered.")
+        }
+        guard !account.isIntegration, !account.isBridged else {
+            throw MatrixError.forbidden(
+                "\(account.userID) belongs to an integration and cannot have login credentials. "
+                    + "Manage it with `warbler integration`."
+            )
         }
         return account
     }

@@ -26,7 +26,7 @@ extension Gateway {
         try await retryingOnConflict {
             let next = try await holder(user)
             var row = next.row
-            row.add(provisioner: earlier, at: time)
+            try row.add(provisioner: earlier, at: time)
             try await updateRoleMetadata(SetRole(next, to: row))
         }
     }
@@ -48,9 +48,10 @@ extension Gateway {
             // A provisioner who set the account's password or linked it would otherwise gain the
             // higher role too.
             if !holder.role.includes(role),
-                !row.provisioners.allSatisfy({
-                    ($0.serviceTokenRole ?? self.role(of: $0)).includes(role)
-                })
+                row.hasFullProvisionerList
+                    || !row.provisioners.allSatisfy({
+                        ($0.serviceTokenRole ?? self.role(of: $0)).includes(role)
+                    })
             {
                 role = .user
             }

@@ -97,6 +97,49 @@ extension RoleAdministration {
         return found
     }
 
+    /// Returns whether a user who has no eligible approver may approve a request after the delay.
+    package func mayApproveOwnRequests(_ user: UserID) async throws -> Bool {
+        let holder = try await gateway.holder(user)
+        guard gateway.settings.allowsSelfApproval,
+            decide(.remoteCLI(holder), .decideApprovals).outcome == .yes
+        else { return false }
+        // A user could otherwise exclude all approvers by filling their own list of provisioners.
+        let view = try await gateway.reading.latestAccess()
+        return try !ProvisioningChain(of: holder, rows: view.roleRow).isIncomplete
+    }
+
+    /// Returns the active administrators who can request the destruction of content, but have no
+    /// eligible approver for it. It reads only the local replicas, so it needs no quorum.
+    package func usersWithoutApprover() throws -> [UserID] {
+        let view = gateway.reading.localAccess()
+        let users = try gateway.privilegedUsers.map { user in
+            let holder = try gateway.localHolder(user).afterReauthentication
+            let actions = [AccessAction.eraseUsers, .eraseRooms].filter {
+                decide(.remoteCLI(holder), $0).outcome != .no
+            }
+            let chain = try ProvisioningChain(of: holder, rows: view.roleRow)
+            return (id: user, actions: Set(actions), chain: chain)
+        }
+        return users.filter { user in
+            !user.actions.isEmpty
+                && !users.contains {
+                    $0.actions.isSuperset(of: user.actions)
+                        && independenceProblem(between: $0.chain, and: user.chain) == nil
+                }
+        }.map { $0.id }
+    }
+
+    private func independenceProblem(
+        between approver: ProvisioningChain,
+        and requester: ProvisioningChain
+    ) -> String? {
+        approver.independenceProblem(
+            about: requester,
+            now: gateway.time,
+            allowsSelfApproval: gateway.settings.allowsSelfApproval
+        )
+    }
+
     /// Approves a request and returns its new state. For an erasure, which can then no longer be
     /// cancelled, the caller must call `execute`.
     ///
@@ -121,6 +164,11 @@ extension RoleAdministration {
                         You cannot approve your own request. Ask one of these approvers: \
                         \(others.map(\.raw).joined(separator: ", ")).
                         """
+                )
+            }
+            guard try await mayApproveOwnRequests(approver.userID) else {
+                throw PermissionDenied(
+                    reason: "You cannot approve your own request. Ask root on a node to approve it."
                 )
             }
         } else if let approver, let conflict = try await conflictOfInterest(about: approver, row) {
@@ -254,12 +302,12 @@ extension RoleAdministration {
         let view = try await gateway.reading.latestAccess()
         let requester = try await ProvisioningChain(of: gateway.holder(user), rows: view.roleRow)
         guard row.purpose == .selfErasure else {
-            return try ProvisioningChain(of: holder, rows: view.roleRow)
-                .independenceProblem(about: requester, now: gateway.time)
+            let approver = try ProvisioningChain(of: holder, rows: view.roleRow)
+            return independenceProblem(between: approver, and: requester)
         }
         // An administrator could otherwise reset a password, make the request as the user, and
         // approve it at once.
-        guard requester.provisioners.contains(holder.userID),
+        guard requester.isIncomplete || requester.provisioners.contains(holder.userID),
             try await !gateway.mayEraseItself(user)
         else { return nil }
         return "you granted access to this account, which was last provisioned within 24 hours"

@@ -107,11 +107,10 @@ package struct RoleAdministration: Sendable {
             row.role = role ?? .user
             row.provider = role == nil ? RoleRow.anyProvider : ""
             row.expiresAt = .zero
-            // An assignment through the local socket is trusted, so it clears the account's
-            // provisioners.
-            if actorHolder == nil { row.provisioners = [] }
+            // Root vouches for an account by giving it a role. A demotion vouches for nothing.
+            if actorHolder == nil, role?.isPrivileged != false { row.provisioners = [] }
             if let actor, actor != subject.userID, !subject.role.includes(role ?? .user) {
-                row.add(provisioner: actor, at: gateway.time)
+                try row.add(provisioner: actor, at: gateway.time)
             }
             var others = role == .owner ? [] : try await gateway.remainingOwners(of: subject)
             if let actorHolder { others.append(actorHolder) }
@@ -123,29 +122,45 @@ package struct RoleAdministration: Sendable {
         return try await holder(named: name)
     }
 
-    /// Records the actor as a provisioner of an account to which the actor is about to gain access.
+    /// Records the actor as a provisioner of an account, and runs the command that gives the actor
+    /// access to it.
+    ///
+    /// The record comes first, so that no crash can leave the access without it. The record is
+    /// withdrawn if the command is rejected, and remains if the outcome is unknown.
     ///
     /// - Parameter isNew: Whether the actor is creating the account, which fails if it already
     ///   exists.
-    package func recordProvisioner(
-        _ name: String,
+    /// - Parameter grant: Performs exactly one replicated command, whose arguments are validated.
+    package func provisioning(
+        _ user: UserID,
         by action: AccessAction,
-        isNew: Bool
+        isNew: Bool,
+        _ grant: () async throws -> Void
     ) async throws {
-        guard let actor else { return }
+        guard let actor, actor != user else { return try await grant() }
+        var previous: RoleHolder?
         try await gateway.retryingOnConflict {
-            let subject = try await holder(named: name)
-            guard subject.userID != actor, isNew == (subject.restriction == .missing) else {
-                return
-            }
+            let subject = try await gateway.holder(user)
+            guard !isNew || subject.restriction == .missing else { return }
             try await require(action, on: subject)
             var row = subject.row
-            row.add(provisioner: actor, at: gateway.time)
+            try row.add(provisioner: actor, at: gateway.time)
             if let tokenRole, tokenRole != gateway.role(of: actor) {
                 let token = UserID.serviceToken(of: tokenRole, createdBy: actor)
-                row.add(provisioner: token, at: gateway.time)
+                try row.add(provisioner: token, at: gateway.time)
             }
             try await gateway.updateRoleMetadata(SetRole(subject, to: row))
+            previous = subject
+        }
+        do {
+            try await grant()
+        } catch let error as MatrixError where [400, 403, 404].contains(error.status) {
+            guard let previous else { throw error }
+            var row = previous.row
+            row.revision += 1
+            // This update is rejected if a concurrent command has written its own record since.
+            try? await gateway.updateRoleMetadata(SetRole(previous, to: row))
+            throw error
         }
     }
 }

@@ -158,10 +158,7 @@ extension AdminCommands {
             return response
         }
         let approvers = try waiting { try await roles.approvers(for: row) }
-        let mayDecide = try waiting {
-            let holder = try await roles.holder(named: requester.raw)
-            return roles.decide(.remoteCLI(holder), .decideApprovals).outcome == .yes
-        }
+        let mayDecide = try waiting { try await roles.mayApproveOwnRequests(requester) }
         let instruction =
             if !approvers.isEmpty {
                 "One of the approvers must run"

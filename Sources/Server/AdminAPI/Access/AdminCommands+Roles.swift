@@ -98,15 +98,6 @@ extension AdminCommands {
         }
     }
 
-    /// Records a remote caller as a provisioner, before a command that gives the caller access to
-    /// an account.
-    func recordProvisioner(_ request: AdminRequest, _ rule: CommandRule) throws(AdminFailure) {
-        guard let account = rule.opens, request.remoteUser != nil else { return }
-        let (roles, name) = (roles(request.caller), try request.text("name"))
-        let isNew = account == .new
-        try waiting { try await roles.recordProvisioner(name, by: rule.action, isNew: isNew) }
-    }
-
     func assignRole(
         _ request: RoleAssignRequest,
         by caller: AdminCaller

@@ -16,6 +16,11 @@ import Queries
 extension AdminCommands {
     private var accounts: AccountAdministration { AccountAdministration(accountService) }
 
+    /// Returns the account operations for a command that gives its caller access to an account.
+    private func administration(by caller: AdminCaller) -> AccountAdministration {
+        AccountAdministration(as: roles(caller))
+    }
+
     /// Blocks until an asynchronous gateway operation finishes, and converts its error to an
     /// `AdminFailure`.
     func waiting<Value: Sendable>(
@@ -51,12 +56,15 @@ extension AdminCommands {
         try waiting { [gateway] in try await gateway.perform(action, in: partition) }
     }
 
-    func createUser(_ request: UserCreateRequest) throws(AdminFailure) -> AccountResponse {
+    func createUser(
+        _ request: UserCreateRequest,
+        by caller: AdminCaller
+    ) throws(AdminFailure) -> AccountResponse {
         let name = request.name
         let password = try password(request.password, generate: request.generatePassword)
         let displayName = request.displayName == "" ? nil : request.displayName
         let isAdministrator = request.admin
-        let user = try waiting { [accounts] in
+        let user = try waiting { [accounts = administration(by: caller)] in
             try await accounts.create(
                 name,
                 password: password,
@@ -87,7 +95,7 @@ extension AdminCommands {
         let name = request.name
         try checkReset(of: name, by: caller)
         let password = try password(request.password, generate: request.generatePassword)
-        let user = try waiting { [accounts] in
+        let user = try waiting { [accounts = administration(by: caller)] in
             try await accounts.resetPassword(of: name, to: password)
         }
         return AccountResponse(
@@ -144,7 +152,7 @@ extension AdminCommands {
     ) throws(AdminFailure) -> InvitationResponse {
         let name = request.name
         let isAdministrator = request.admin
-        let link = try waiting { [accounts] in
+        let link = try waiting { [accounts = administration(by: caller)] in
             try await accounts.invite(
                 name,
                 isAdministrator: isAdministrator,
@@ -193,7 +201,7 @@ extension AdminCommands {
     ) throws(AdminFailure) -> AccountRecoveryResponse {
         let name = request.name
         try checkReset(of: name, by: caller)
-        if let link = try waiting({ [accounts] in
+        if let link = try waiting({ [accounts = administration(by: caller)] in
             try await accounts.recover(
                 name,
                 by: caller.remoteUser,
@@ -208,7 +216,7 @@ extension AdminCommands {
         }
         if let ssoUser { return AccountRecoveryResponse(userID: ssoUser) }
         let password = generatedPassword()
-        let user = try waiting { [accounts] in
+        let user = try waiting { [accounts = administration(by: caller)] in
             try await accounts.resetPassword(of: name, to: password)
         }
         return AccountRecoveryResponse(userID: user.raw, password: password)
@@ -224,12 +232,15 @@ extension AdminCommands {
         )
     }
 
-    func link(_ request: UserLinkRequest, _ isLinked: Bool) throws(AdminFailure) -> UserLinkResponse
-    {
+    func link(
+        _ request: UserLinkRequest,
+        _ isLinked: Bool,
+        by caller: AdminCaller
+    ) throws(AdminFailure) -> UserLinkResponse {
         let name = request.name
         let provider = request.provider
         let subject = request.subject
-        let account = try waiting { [accounts] in
+        let account = try waiting { [accounts = administration(by: caller)] in
             try await accounts.link(name, provider, subject, isLinked)
         }
         let factors = try waiting { try account.factors() }

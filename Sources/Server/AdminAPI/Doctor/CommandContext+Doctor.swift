@@ -1,3 +1,4 @@
+import Accounts
 import AdminDefinitions
 import BackupService
 import Configuration
@@ -5,6 +6,7 @@ import Doctor
 import GatewayCore
 import HTTPService
 import Homeserver
+import MatrixModel
 import NodeRuntime
 import Primitives
 import Queries
@@ -24,7 +26,7 @@ extension CommandContext {
             snapshot.cluster = collect("the cluster status") { try Self.cluster(seenBy: view) }
         }
         if let ready {
-            snapshot.accounts = collect("the accounts") { try ready.administratorCounts() }
+            snapshot.accounts = collect("the accounts") { try ready.administratorCounts(for: role) }
             snapshot.backups = collect("the backup targets") { try ready.backupSummaries() }
             snapshot.servedCertificate = ready.nodeStatus.server.certificateDates.map {
                 DoctorSnapshot.Validity(beginSeconds: $0.begin, endSeconds: $0.end)
@@ -83,7 +85,7 @@ extension CommandContext {
 }
 
 extension AdminCommands {
-    fileprivate func administratorCounts() throws -> DoctorSnapshot.Accounts {
+    fileprivate func administratorCounts(for role: Role) throws -> DoctorSnapshot.Accounts {
         let view = gateway.reading.localView()
         var counts = DoctorSnapshot.Accounts()
         for user in gateway.privilegedUsers {
@@ -99,6 +101,9 @@ extension AdminCommands {
                 counts.activeOwners += 1
             }
         }
+        let users = try roles(nil).usersWithoutApprover()
+        counts.withoutApprover = users.count
+        if role.has(.readAccess) { counts.namesWithoutApprover = users.map(\.raw) }
         return counts
     }
 

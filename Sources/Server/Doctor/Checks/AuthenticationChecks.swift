@@ -59,6 +59,22 @@ extension DoctorCheck {
                 + "can approve the requests and recover the account of the other."
         },
         DoctorCheck(
+            "auth-approvers",
+            .warning,
+            "Every administrator has an eligible approver",
+            fix: """
+                As root on a node, invite a second person with `warbler user invite NAME --admin`. \
+                If an existing administrator is a different person and has sole control of the \
+                account, confirm that there with `warbler role assign NAME ROLE`.
+                """
+        ) { snapshot in
+            let accounts = try snapshot.accounts.get()
+            guard accounts.withoutApprover > 0 else { return nil }
+            let label = "Administrators whose requests no other user can approve"
+            return accounts.namesWithoutApprover.listed(as: label)
+                ?? "\(label): \(accounts.withoutApprover)."
+        },
+        DoctorCheck(
             "auth-password-hashing",
             .warning,
             "Password hashes are expensive to crack",

@@ -16,7 +16,16 @@ extension Gateway {
         // The role row must be read before the account, because `keepingAnOwner` relies on that
         // order.
         let row = try await reading.latestAccess().roleRow(of: user)
-        guard let account = try await account(user) else {
+        return holder(user, row, try await account(user))
+    }
+
+    /// Like `holder`, but reads the local replicas, which may be out of date.
+    package func localHolder(_ user: UserID) throws -> RoleHolder {
+        try holder(user, reading.localAccess().roleRow(of: user), reading.localView().account(user))
+    }
+
+    private func holder(_ user: UserID, _ row: RoleRow, _ account: AccountView?) -> RoleHolder {
+        guard let account else {
             return RoleHolder(user, row, restriction: .missing)
         }
         let obstacle: RoleHolder.RoleRestriction? =

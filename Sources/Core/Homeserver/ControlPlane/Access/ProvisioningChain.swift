@@ -8,20 +8,29 @@ package import Primitives
 package struct ProvisioningChain: Sendable {
     private let holder: RoleHolder
     package private(set) var provisioners: Set<UserID> = []
+    /// Whether the account or one of its provisioners may have provisioners that are not recorded.
+    package private(set) var isIncomplete: Bool
 
     package init(of holder: RoleHolder, rows: (UserID) throws -> RoleRow) rethrows {
         self.holder = holder
+        isIncomplete = holder.row.hasFullProvisionerList
         var unvisited = holder.row.provisioners
         while let next = unvisited.popLast() {
             // A service token counts as its creator, who is recorded beside it.
-            guard next.serviceTokenRole == nil else { continue }
-            if provisioners.insert(next).inserted { unvisited += try rows(next).provisioners }
+            guard next.serviceTokenRole == nil, provisioners.insert(next).inserted else { continue }
+            let row = try rows(next)
+            isIncomplete = isIncomplete || row.hasFullProvisionerList
+            unvisited += row.provisioners
         }
     }
 
     /// Returns the reason why the two accounts might belong to one user, or nil if they count as
     /// independent.
-    package func independenceProblem(about other: ProvisioningChain, now: WallTime) -> String? {
+    package func independenceProblem(
+        about other: ProvisioningChain,
+        now: WallTime,
+        allowsSelfApproval: Bool
+    ) -> String? {
         let (one, two) = (holder, other.holder)
         guard one.userID != two.userID else {
             return "the approver and the requester are the same account"
@@ -30,14 +39,17 @@ package struct ProvisioningChain: Sendable {
         where provisioned.provisioners.contains(provisioner) {
             return "\(provisioned.holder.userID) was provisioned by \(provisioner)"
         }
-        // Creating two accounts to approve a request must be no faster than waiting for
-        // self-approval.
-        let latest = max(one.row.provisionedAt, two.row.provisionedAt)
-        if let shared = provisioners.intersection(other.provisioners).min(),
-            now < latest.adding(milliseconds: ApprovalRow.waitMilliseconds)
-        {
-            return
-                "both accounts were provisioned by \(shared), one of them in the last 24 hours"
+        if let unknown = [self, other].first(where: \.isIncomplete) {
+            return "\(unknown.holder.userID) has too many provisioners to verify"
+        }
+        if let shared = provisioners.intersection(other.provisioners).min() {
+            // Creating two accounts to approve a request must be no easier than self-approval.
+            guard allowsSelfApproval else { return "both accounts were provisioned by \(shared)" }
+            let latest = max(one.row.provisionedAt, two.row.provisionedAt)
+            if now < latest.adding(milliseconds: ApprovalRow.waitMilliseconds) {
+                return
+                    "both accounts were provisioned by \(shared), one of them in the last 24 hours"
+            }
         }
         let providers = Set([one.row.provider, two.row.provider])
         guard providers.count == 1 || providers.contains("") else {

@@ -53,9 +53,9 @@ package struct RestoredRoles: Sendable {
         var row = restored
         for laterRow in later[user] ?? [] {
             // Later provisioners are kept, because a restore also keeps the newest passwords and
-            // second factors.
+            // second factors. A full list counts as incomplete, so an overflow grants nothing.
             for provisioner in laterRow.provisioners {
-                row.add(provisioner: provisioner, at: laterRow.provisionedAt)
+                try? row.add(provisioner: provisioner, at: laterRow.provisionedAt)
             }
             guard let role = laterRow.role else { continue }
             let currentRole = Role(assigned: row.role, isInitialOwner: initialOwners.contains(user))

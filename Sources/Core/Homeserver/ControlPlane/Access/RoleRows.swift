@@ -35,10 +35,21 @@ package struct RoleRow: Row {
 
     package init(role: Role? = nil) { self.role = role }
 
-    package mutating func add(provisioner: UserID, at time: WallTime) {
-        provisioners = Array(
-            (provisioners.filter { $0 != provisioner } + [provisioner]).suffix(Self.provisionersMax)
-        )
+    /// Whether no further provisioner fits. A full list may be incomplete, because a restore or an
+    /// earlier release can have met more provisioners.
+    package var hasFullProvisionerList: Bool { provisioners.count >= Self.provisionersMax }
+
+    /// Records a provisioner.
+    ///
+    /// - Throws: `MatrixError.forbidden` if the list is full. No provisioner is ever dropped.
+    package mutating func add(provisioner: UserID, at time: WallTime) throws(MatrixError) {
+        guard !hasFullProvisionerList || provisioners.contains(provisioner) else {
+            throw .forbidden(
+                "The account already has \(Self.provisionersMax) provisioners. Ask one of them, or "
+                    + "root on a node, to run this command."
+            )
+        }
+        provisioners = provisioners.filter { $0 != provisioner } + [provisioner]
         provisionedAt = time
     }
 
