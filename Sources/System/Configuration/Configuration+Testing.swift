@@ -21,6 +21,7 @@ extension Configuration {
         package var backupDaySeconds = 86_400
         package var backupCheckSeconds = 86_400
         package var expiryIntervalSeconds = 60
+        package var roomRetentionDelaySeconds = 86_400
         package var commandResultSeconds = 86_400
         package var searchIndex = true
         package var searchIndexQuietSeconds = 5
@@ -114,6 +115,12 @@ extension ConfigurationSchema {
                 \.testing.expiryIntervalSeconds,
                 1...Configuration.Testing().expiryIntervalSeconds,
                 "The interval at which a leader deletes expired messages, tokens and command results."
+            ),
+            .integer(
+                "testing.room_retention_delay_seconds",
+                \.testing.roomRetentionDelaySeconds,
+                1...Configuration.Testing().roomRetentionDelaySeconds,
+                "The time after which a shorter lifetime that a room has chosen takes effect."
             ),
             .flag(
                 "testing.search_index",

@@ -38,7 +38,11 @@ extension Simulation {
         if let redaction = anyRedaction(in: room) { submit(.sendEvent(redaction), in: room) }
         let time = process.node.time.wall()
         retention.cutoff = max(retention.cutoff, time.subtracting(milliseconds: lifetime))
-        let planner = ExpiryPlanner(policy: RetentionPolicy(defaultLifetime: lifetime), now: time)
+        let planner = ExpiryPlanner(
+            policy: RetentionPolicy(defaultLifetime: lifetime),
+            now: time,
+            delayMilliseconds: 0
+        )
         let view = process.node.view()
         for partition in map.all where !view.withheld.contains(partition) {
             for command in try planner.commands(in: view.reader(partition)) {

@@ -66,7 +66,9 @@ struct RetentionTests {
         at now: WallTime = .distantFuture,
         _ leader: Leader
     ) throws -> [ExpireEvents] {
-        try ExpiryPlanner(policy: policy, now: now).commands(in: leader.reader)
+        try ExpiryPlanner(policy: policy, now: now, delayMilliseconds: 0).commands(
+            in: leader.reader
+        )
     }
 
     private func rowCount(_ table: Table, _ leader: Leader) throws -> Int {
@@ -156,6 +158,30 @@ struct RetentionTests {
         }
     }
 
+    @Test(
+        "Repeated changes, backdating and redactions do not avoid the delay of a shorter lifetime",
+        arguments: [false, true]
+    )
+    func delay(redacts: Bool) throws {
+        var leader = try leader()
+        let policy = RetentionPolicy(defaultLifetime: 1, bounds: .init(min: 1, max: nil))
+        func set(_ lifetime: Int) -> Command.Action {
+            event("m.room.retention", key: "", #"{"max_lifetime":\#(lifetime)}"#)
+        }
+        let long = try send(set(999_999), &leader)
+        #expect(try leader.run(event("m.room.redaction", redacts: long)).rejection != nil)
+        let first = try #require(try stored(send(set(2), &leader), leader)).originServerTimestamp
+        if case .sendEvent(let second) = set(1) {
+            try send(.sendBackdatedEvent(SendBackdatedEvent(second, at: .zero)), &leader)
+        }
+        if redacts { try send(event("m.room.redaction", redacts: long), &leader) }
+        for elapsed in [59_999, 60_000] as [UInt64] {
+            let now = first.adding(milliseconds: elapsed)
+            let planner = ExpiryPlanner(policy: policy, now: now, delayMilliseconds: 60_000)
+            #expect(try planner.commands(in: leader.reader).isEmpty == (elapsed < 60_000))
+        }
+    }
+
     @Test("A legal hold stops a planned expiry")
     func hold() throws {
         var leader = try leader()
@@ -235,7 +261,12 @@ struct RetentionTests {
         for (hours, isDue) in [(0, false), (50, false), (95, true)] as [(UInt64, Bool)] {
             let sample = UptimeSample(hours: hours, time: hours == 0 ? sent : .distantFuture)
             _ = try audit.run(sample.command)
-            let planner = ExpiryPlanner(policy: policy, now: .distantFuture, audit: audit.reader)
+            let planner = ExpiryPlanner(
+                policy: policy,
+                now: .distantFuture,
+                delayMilliseconds: 0,
+                audit: audit.reader
+            )
             #expect(try planner.commands(in: leader.reader).isEmpty != isDue)
         }
     }

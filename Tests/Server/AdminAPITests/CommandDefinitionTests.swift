@@ -66,6 +66,21 @@ struct CommandDefinitionTests {
         }
     }
 
+    @Test(
+        "A remote command that needs approval is audited, names a target and can return a request"
+    )
+    func approvals() {
+        let arguments: AdminValue = ["shorten": true, "broad": true, "name": "a", "room_id": "b"]
+        for (name, signature) in CommandSignature.all where signature.rule.action != .exportData {
+            let (rule, request) = (
+                signature.rule, AdminRequest(command: name, arguments: arguments)
+            )
+            guard rule.needsApproval(request, under: Configuration().approvals) else { continue }
+            #expect(signature.isApprovable && rule.audit != .unaudited, "\(name)")
+            #expect(rule.subject(of: request)?.name != nil, "\(name)")
+        }
+    }
+
     @Test("An audit entry contains the listed arguments and no secret")
     func auditedArguments() {
         let request = UserCreateRequest(name: "alice", admin: true, password: "secret")

@@ -13,7 +13,7 @@ package struct ExpireEvents: CommandPayload {
 
     package var roomID: RoomID
     package var policy: RetentionPolicy
-    /// The room's lifetime in milliseconds, for which `cutoff` was calculated.
+    /// The lifetime in milliseconds that the room had chosen when `cutoff` was calculated.
     package var lifetime: UInt64
     /// The time before which events have expired.
     package var cutoff: WallTime
@@ -47,7 +47,7 @@ package struct ExpireEvents: CommandPayload {
 
     package func decide(in decider: inout Decider, _ context: DecisionContext) throws -> Decision {
         let unchanged = Decision.repeated(.done, after: .zero)
-        let slot = StateSlot("m.room.retention")
+        let slot = RoomRetention.slot
         // The decider's head includes a change of the room's lifetime that is still in flight.
         guard try decider.rows.legalHold(on: roomID) == nil,
             let head = try decider.head(roomID, loading: [slot]),

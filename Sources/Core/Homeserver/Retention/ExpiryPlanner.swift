@@ -8,17 +8,25 @@ package import Projections
 package struct ExpiryPlanner: Sendable {
     private let policy: RetentionPolicy
     private let now: WallTime
+    private let delayMilliseconds: UInt64
     private let audit: StateReader?
 
     /// Creates a planner.
     ///
     /// - Parameter now: A time at or before the moment at which `policy` was read. A delayed
     ///   command then deletes only messages that expired while the policy was in force.
+    /// - Parameter delayMilliseconds: The time after which a room's shorter lifetime takes effect.
     /// - Parameter audit: The rows of the audit partition. If they are given, a message expires
     ///   only when the cluster's uptime confirms its age.
-    package init(policy: RetentionPolicy, now: WallTime, audit: StateReader? = nil) {
+    package init(
+        policy: RetentionPolicy,
+        now: WallTime,
+        delayMilliseconds: UInt64,
+        audit: StateReader? = nil
+    ) {
         self.policy = policy
         self.now = now
+        self.delayMilliseconds = delayMilliseconds
         self.audit = audit
     }
 
@@ -40,11 +48,19 @@ package struct ExpiryPlanner: Sendable {
         _ room: RoomRow,
         in rows: StateReader
     ) throws -> ExpireEvents? {
-        let event = try rows.state("m.room.retention", in: room)?.event
-        guard let lifetime = policy.lifetime(under: event), try rows.legalHold(on: roomID) == nil
+        let current = try rows.state(RoomRetention.type, in: room)
+        let start = now.subtracting(milliseconds: delayMilliseconds)
+        guard let lifetime = policy.lifetime(under: current?.event),
+            try rows.legalHold(on: roomID) == nil,
+            let longest = try rows.longestLifetime(
+                of: room,
+                upTo: current,
+                since: start,
+                under: policy
+            )
         else { return nil }
-        var cutoff = now.subtracting(milliseconds: lifetime)
-        if let audit { cutoff = min(cutoff, try audit.uptimeCutoff(milliseconds: lifetime)) }
+        var cutoff = now.subtracting(milliseconds: longest)
+        if let audit { cutoff = min(cutoff, try audit.uptimeCutoff(milliseconds: longest)) }
         var isDue = false
         try rows.events(of: room, before: cutoff) { _, _, _ in
             isDue = true

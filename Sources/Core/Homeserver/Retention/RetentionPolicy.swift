@@ -46,8 +46,7 @@ package struct RetentionPolicy: Row, Hashable {
 
     /// Returns the lifetime of the messages in a room whose `m.room.retention` event is `event`.
     package func lifetime(under event: StoredEvent?) -> UInt64? {
-        let content = event.flatMap { try? JSONDocument(parsing: $0.clear).root }
-        return lifetime(requested: content?["max_lifetime"]?.integer.flatMap(UInt64.init(exactly:)))
+        lifetime(requested: RoomRetention.requestedLifetime(in: event?.clear))
     }
 
     package func encode(into writer: inout ByteWriter) {

@@ -66,7 +66,7 @@ extension AdminCommands {
         // The barrier covers every partition, so that the count is never too low.
         let partitions = node.map.all
         try waiting { [gateway] in _ = try await gateway.reading.latestOfAll() }
-        let planner = ExpiryPlanner(policy: policy, now: gateway.time)
+        let planner = ExpiryPlanner(policy: policy, now: gateway.time, delayMilliseconds: 0)
         var total = RetentionDeletion()
         var nextReport = MonotonicTime.now.adding(milliseconds: 1_000)
         for partition in partitions {
@@ -125,14 +125,18 @@ extension RetentionRequest {
         guard !ignoreRooms else {
             throw .badArgument("Specify either bounds for rooms or --ignore-rooms, but not both.")
         }
-        var bounds = old.bounds ?? RetentionPolicy.Bounds(min: Lifetime.day, max: nil)
+        var (lower, upper) = (old.bounds?.min, old.bounds?.max)
+        if let roomMax { upper = try Lifetime.parse(roomMax) }
         if let roomMin {
-            guard let lifetime = try Lifetime.parse(roomMin) else {
-                throw .badArgument("--room-min must be a finite lifetime, such as `1d`.")
-            }
-            bounds.min = lifetime
+            lower = try Lifetime.parse(roomMin)
+        } else if lower == nil {
+            // A maximum alone must not permit rooms to delete messages earlier.
+            lower = [policy.defaultLifetime, upper].compactMap { $0 }.min()
         }
-        if let roomMax { bounds.max = try Lifetime.parse(roomMax) }
+        guard let lower else {
+            throw .badArgument("--room-min must be a finite lifetime, such as `1d`.")
+        }
+        let bounds = RetentionPolicy.Bounds(min: lower, max: upper)
         guard bounds.min <= bounds.max ?? .max else {
             throw .badArgument(
                 "The minimum for rooms (\(Lifetime.text(bounds.min))) is longer than the maximum "

@@ -103,6 +103,9 @@ extension Call {
             } catch {
                 throw MatrixError.badJSON(error.description)
             }
+        // A delayed event is sent without an audit entry.
+        case "m.room.retention" where delay != nil:
+            throw MatrixError.forbidden("m.room.retention cannot be sent as a delayed event")
         case "m.room.redaction":
             throw MatrixError.badJSON("A redaction cannot be sent as a state event")
         default: break

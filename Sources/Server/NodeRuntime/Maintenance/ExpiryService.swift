@@ -27,6 +27,7 @@ package final class ExpiryService: @unchecked Sendable {
     private let intervalMilliseconds: UInt64
     /// The interval between searches for expired command results, which read a large table.
     private let resultIntervalMilliseconds: UInt64
+    private let delayMilliseconds: UInt64
     private let timer = EverySecond("wbl-expiry")
     private var clock = ExpiryClock()
     private var nextPass = MonotonicTime.zero
@@ -44,6 +45,7 @@ package final class ExpiryService: @unchecked Sendable {
         self.gateway = gateway
         self.logger = logger
         intervalMilliseconds = UInt64(settings.expiryIntervalSeconds) * 1_000
+        delayMilliseconds = UInt64(settings.roomRetentionDelaySeconds) * 1_000
         resultIntervalMilliseconds = UInt64(settings.commandResultSeconds) * 1_000 / 24
     }
 
@@ -128,7 +130,12 @@ package final class ExpiryService: @unchecked Sendable {
             try await gateway.reading.latestRetention()
         }
         guard isPaused else {
-            return ExpiryPlanner(policy: policy, now: now, audit: node.view().reader(.audit))
+            return ExpiryPlanner(
+                policy: policy,
+                now: now,
+                delayMilliseconds: delayMilliseconds,
+                audit: node.view().reader(.audit)
+            )
         }
         if MonotonicTime.now >= nextReminder {
             nextReminder = MonotonicTime.now.adding(milliseconds: Self.reminderMilliseconds)

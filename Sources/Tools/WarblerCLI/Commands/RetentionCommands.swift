@@ -36,7 +36,8 @@ struct RetentionSet: ParsableCommand {
             h (hours), d (days) and y (365 days). Options that you omit stay unchanged.
 
             A room can choose its own lifetime with `max_lifetime` in its `m.room.retention` state \
-            event. That event has no effect until you set --room-min or --room-max.
+            event. That event has no effect until you set --room-min or --room-max. Shortening \
+            it needs power level 100, and takes effect after 24 hours.
 
             If the change can shorten the lifetime in any room, the command shows how many \
             messages it deletes and asks for confirmation. After `warbler login`, such a change \
@@ -51,7 +52,7 @@ struct RetentionSet: ParsableCommand {
     var defaultLifetime: String?
     @Option(
         help: ArgumentHelp(
-            "The shortest lifetime that a room can choose. It is 1d if you set only --room-max.",
+            "The shortest lifetime that a room can choose. Initially, it is the default lifetime or --room-max, whichever is shorter.",
             valueName: "lifetime"
         )
     )

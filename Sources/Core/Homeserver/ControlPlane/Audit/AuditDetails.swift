@@ -62,6 +62,8 @@ extension Command.Action {
                 command.isLocked ? "ldap.lock" : "ldap.unlock",
                 subject: command.userID
             )
+        case .sendEvent(let command): return command.auditEvent
+        case .sendBackdatedEvent(let command): return command.send.auditEvent
         case .destroyKeys: return AuditEvent("keys.destroy")
         case .upgradeRoom(let command):
             // Only the leader knows whether the room is held. It omits the entry otherwise.
@@ -71,6 +73,19 @@ extension Command.Action {
             return event
         default: return nil
         }
+    }
+}
+
+extension SendEvent {
+    fileprivate var auditEvent: AuditEvent? {
+        guard draft.setsRetention else { return nil }
+        let lifetime = RoomRetention.requestedLifetime(in: draft.content)
+        return AuditEvent(
+            "retention.set-room",
+            actor: sender,
+            subject: roomID,
+            details: [AuditDetail("max_lifetime", lifetime.map { String($0) } ?? "default")]
+        )
     }
 }
 

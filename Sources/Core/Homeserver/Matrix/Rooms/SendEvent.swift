@@ -133,6 +133,32 @@ package struct SendEvent: CommandPayload {
             && draft.redacts == nil && draft.relation == nil
     }
 
+    /// The state events from which a redaction can remove a rule of the room.
+    private static let policySlots = [
+        "m.room.retention", "m.room.power_levels", "m.room.join_rules", "m.room.encryption",
+        "m.room.server_acl", "m.room.tombstone",
+    ].map { StateSlot($0) }
+
+    /// Returns an error if a redaction would change a rule without the checks of that change.
+    private func refusal(
+        toRedact target: EventID,
+        at slot: StateSlot,
+        in decider: inout Decider
+    ) throws -> MatrixError? {
+        guard Self.policySlots.contains(slot), let head = try decider.head(roomID, loading: [slot]),
+            head.event(at: slot)?.eventID == target
+        else { return nil }
+        if slot == RoomRetention.slot {
+            return .forbidden(
+                "The current m.room.retention event cannot be redacted. Replace it first"
+            )
+        }
+        guard head.power?.permits(sender, sending: slot.type, isState: true) != true else {
+            return nil
+        }
+        return .forbidden("Your power level is too low to change \(slot.type) by redacting it")
+    }
+
     private func check(
         _ head: RoomHead,
         in decider: inout Decider
@@ -155,6 +181,20 @@ package struct SendEvent: CommandPayload {
                     .forbidden("The m.room.create event cannot be redacted in this room version")
                 )
             }
+            if let slot = event.slot,
+                let error = try refusal(toRedact: target, at: slot, in: &decider)
+            {
+                return .refused(error)
+            }
+        }
+        if draft.setsRetention, let head = try decider.head(roomID, loading: [RoomRetention.slot]),
+            !RoomRetention.permits(sender, toSet: draft.content, in: head)
+        {
+            return .refused(
+                .forbidden(
+                    "You need power level 100 for a change that can shorten message retention"
+                )
+            )
         }
         // Up to room version 5, the rules accept this type from any user of the server in the state
         // key, regardless of power level.
