@@ -63,7 +63,10 @@ def create_room(client, visibility="shared", **options):
 
 
 def expire_messages(node, creator, room):
-    """Makes the present messages of a room expire, but not later ones. `testing.expiry_interval_seconds` must be 1."""
+    """Makes the present messages of a room expire, but not later ones.
+
+    `testing.expiry_interval_seconds` and `testing.room_retention_delay_seconds` must be 1.
+    """
     creator.set_state(room, "m.room.retention", {"max_lifetime": 1})
     node.cli("retention", "set", "--room-min", "1s", "--yes")
     eventually(lambda: all("state_key" in event for event in page_to_start(creator, room)), "the messages have expired")

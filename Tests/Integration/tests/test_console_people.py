@@ -225,6 +225,10 @@ def test_rooms_reports_files_and_legal_holds(context):
     owner.open("rooms/holds")
     assert HOSTILE in owner.rows[0]
     owner.check("holds")
+    assert "Waiting for approval" in owner.act("Lift legal hold")
+    (request,) = show(console, "approval", "list")["approvals"]
+    console.node.cli("approval", "approve", request["id"], room)
+    owner.open("rooms/holds")
     owner.act("Lift legal hold")
     assert show(console, "hold", "list")["holds"] == []
 
@@ -238,11 +242,11 @@ def test_rooms_reports_files_and_legal_holds(context):
     owner.open("rooms/media")
     assert "No matches" in owner.submit(name="nobody")
     owner.submit(name="mallory")
-    owner.act("Quarantine", row=file)
+    owner.act("Quarantine", row=file[:-12] + "...")
     assert refusal(media.download, anna, file).status == 404
     owner.follow("Done")
     owner.check("files")
-    owner.act("Release", row=file)
+    owner.act("Release", row=file[:-12] + "...")
     assert media.download(anna, file) == b"content"
 
     console.node.cli("retention", "set", "--default", "90d", "--yes")

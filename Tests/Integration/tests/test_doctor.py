@@ -359,7 +359,15 @@ def _(site):
     site.node.cli("role", "assign", "sam", "user")
 
 
-@seed("auth-owners", "only one")
+@seed("auth-approvers", "@olga:")
+def _(site):
+    site.node.cli("role", "assign", "otto", "user")
+    site.owners[0].cli("role", "assign", "otto", "owner")
+    yield
+    site.node.cli("role", "assign", "otto", "owner")
+
+
+@seed("auth-owners", "only one", also=["auth-approvers"])
 def _(site):
     site.node.cli("user", "lock", "otto")
     yield

@@ -141,9 +141,10 @@ def test_bridged_user_cannot_log_in_after_a_password_reset(context):
     service = registration("irc")
     add_service(context, node, service)
     ghost = as_user(node, service).register_user("irc_a")
-    node.cli("user", "reset-password", "irc_a", input="a long password\n")
+    for command in ("reset-password", "recover"):
+        assert "belongs to an integration" in node.cli("user", command, "irc_a", input="a long password\n", check=False).stderr
 
-    with pytest.raises(Refused, match="belongs to an integration"):
+    with pytest.raises(Refused, match="M_FORBIDDEN"):
         Client.login(node.port, ghost.user, "a long password")
     node.stop()
 
@@ -152,10 +153,11 @@ def test_bridged_user_cannot_log_in_after_a_password_reset(context):
 def test_bot_cannot_log_in_after_a_password_reset(context):
     node = context.node(settings=FEW).start()
     _, _, hook = _hook_in_new_room(node)
-    node.cli("user", "reset-password", "alerts", input="a long password\n")
+    for command in ("reset-password", "recover"):
+        assert "belongs to an integration" in node.cli("user", command, "alerts", input="a long password\n", check=False).stderr
     node.cli("user", "unlock", "alerts", check=False)
 
-    with pytest.raises(Refused, match="M_USER_LOCKED"):
+    with pytest.raises(Refused, match="M_FORBIDDEN"):
         Client.login(node.port, hook["account"], "a long password")
 
     assert _status(node, hook) == 200

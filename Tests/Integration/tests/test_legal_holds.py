@@ -129,6 +129,7 @@ def test_export_needs_approval_and_erasure_waits_for_the_hold(context, tmp_path)
     assert _exported(tmp_path / "held")[event]["content"]["body"] == "evidence"
     assert olga.json("hold", "export", room, str(tmp_path / "twice"))["state"] == "pending"
 
+    olga.cli("approval", "approve", otto.json("hold", "lift", room, "--yes")["id"], room)
     otto.cli("hold", "lift", room, "--yes")
     eventually(lambda: _content(anna, room, event) == {}, "the deferred erasure is completed", 60)
     eventually(lambda: _json(first, "media", "list", "bert")["files"] == [], "the erased user's files are removed", 60)

@@ -55,7 +55,7 @@ def test_user_withdraws_only_their_own_upload_on_the_account_page(context):
     for _ in range(2):
         assert browser.send(do="withdrawFile", file=f"mxc://{own}").status == 200
     assert [_status(ben, media) for media in (own, kept, foreign)] == [404, 200, 200]
-    line(node, "media.withdraw", actor=anna.user, subject=f"mxc://{own}", after="quarantined")
+    line(node, "media.withdraw", actor=anna.user, subject=f"mxc://{own[:-12]}...", after="quarantined")
     node.cli("media", "release", f"mxc://{own}")
     assert _status(ben, own) == 200
 

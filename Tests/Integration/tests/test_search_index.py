@@ -28,7 +28,7 @@ class Chat:
     """A node with one room, whose first message is the only one that contains the word `needle`."""
 
     def __init__(self, context, testing=search.CURRENT_INDEX):
-        testing = {"search_work_limit": 1, "expiry_interval_seconds": 1, **testing}
+        testing = {"search_work_limit": 1, "expiry_interval_seconds": 1, "room_retention_delay_seconds": 1, **testing}
         self.node = context.node(settings={"partitions": {"count": 2}, "testing": testing}).start()
         self.directory = self.node.data / search.INDEX_DIRECTORY
         self.anna = Client.register(self.node.port, "anna")

@@ -210,7 +210,7 @@ def _make_cases(users, rooms, ignored):
 @pytest.mark.timeout(600)
 def test_results_on_three_nodes_equal_the_oracle_with_a_stale_complete_deleted_and_rebuilt_index(context):
     corpus = search_corpus.load()
-    settings = {"partitions": {"count": 4}, "testing": {"expiry_interval_seconds": 1} | search.CURRENT_INDEX}
+    settings = {"partitions": {"count": 4}, "testing": {"expiry_interval_seconds": 1, "room_retention_delay_seconds": 1} | search.CURRENT_INDEX}
     cluster = Cluster(context, 3, settings)
     nodes = list(cluster.nodes.values())
     users = [Client.register(nodes[0].port, name) for name in NAMES]

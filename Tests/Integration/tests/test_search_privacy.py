@@ -138,7 +138,7 @@ def _check_indistinguishable(reader, scenes):
 @pytest.mark.timeout(300)
 @pytest.mark.parametrize("work_limit", [1, 300, None], ids=["smallest limit", "small limit", "default limit"])
 def test_hidden_word_and_absent_word_give_identical_responses(context, work_limit):
-    testing = {"expiry_interval_seconds": 1} | search.CURRENT_INDEX | ({"search_work_limit": work_limit} if work_limit else {})
+    testing = {"expiry_interval_seconds": 1, "room_retention_delay_seconds": 1} | search.CURRENT_INDEX | ({"search_work_limit": work_limit} if work_limit else {})
     node = context.node(settings={"partitions": {"count": 4}, "testing": testing}).start()
     owner, reader, author = clients = [Client.register(node.port, name) for name in ("owner", "reader", "author")]
     scenes = [kind(node, clients, word) for word, kind in SCENES.items()]
