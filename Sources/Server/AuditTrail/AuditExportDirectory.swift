@@ -46,7 +46,7 @@ package struct AuditExportDirectory: Sendable {
         self.path = path
         checkpoint = page.checkpoint
         key = page.key
-        try ensureDirectory(path)
+        try ensureOwnDirectory(path)
         var tiles = Tiles()
         var (auditEntries, entryKeys): ([[UInt8]], [[UInt8]]) = ([], [])
         while tiles.tree.size < checkpoint.size, !page.items.isEmpty {

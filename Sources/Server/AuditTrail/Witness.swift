@@ -38,8 +38,8 @@ package struct Witness: Sendable {
     /// If it is inconsistent with the stored checkpoint, this method saves it as
     /// `conflicting-checkpoint` and throws. The two signed checkpoints prove the inconsistency.
     package func follow(_ fetch: AuditPage.Fetch) throws {
-        try ensureDirectory(directory)
-        let file = open(hashesFile, O_WRONLY | O_CREAT | O_APPEND | O_CLOEXEC, 0o600)
+        try ensureOwnDirectory(directory)
+        let file = open(hashesFile, O_WRONLY | O_CREAT | O_APPEND | O_NOFOLLOW | O_CLOEXEC, 0o600)
         try check(file >= 0)
         defer { close(file) }
         try check(flock(file, LOCK_EX) == 0)

@@ -89,9 +89,9 @@ package struct BackupChain: Hashable, Sendable {
 
     init(_ kind: BackupTarget.Kind, from reader: inout ByteReader) throws(DecodeError) {
         self.kind = kind
-        first = try reader.varint()
-        last = try reader.varint()
-        guard first > 0, last < .max - 1, last + 1 >= first else {
+        first = try reader.counter()
+        last = try reader.counter()
+        guard first > 0, last + 1 >= first else {
             throw .invalid("object range \(first) to \(last)")
         }
         for _ in 0..<(try reader.count(limit: reader.remaining)) {

@@ -46,9 +46,12 @@ package struct BackupCheckState: Hashable, Sendable {
     init(from reader: inout ByteReader) throws(DecodeError) {
         position = try reader.string()
         completedAt = try reader.wallTime()
-        foundCount = try reader.varint()
+        foundCount = try reader.counter()
         for kind in Self.kinds {
             let numbers = try reader.ranges()
+            guard numbers.isSubset(of: RangeSet(0..<1 << 56)) else {
+                throw .invalid("lost objects")
+            }
             if !numbers.isEmpty { lost[kind] = numbers }
         }
     }

@@ -1,3 +1,4 @@
+import Blobs
 import Encryption
 import Homeserver
 import Keyspace
@@ -18,8 +19,8 @@ struct BackupFiles {
     /// Purges after this time are undone if the target still has the file.
     private let undoAfter: WallTime?
     private let stored: Set<Digest>
-    /// The blob of each media ID.
-    private var blobs: [ByteString: Digest] = [:]
+    /// The blob and the plaintext size of each media ID.
+    private var blobs: [ByteString: (blob: Digest, size: UInt64)] = [:]
     /// The purges after the restore point, which the restore applies again.
     private(set) var laterPurges: [PartitionID: [Fact]] = [:]
     /// The number of files whose purge has been undone.
@@ -32,14 +33,19 @@ struct BackupFiles {
         self.stored = stored
     }
 
-    var needed: Set<Digest> { Set(blobs.values) }
+    /// The needed files, with their sizes in the target.
+    var needed: [Digest: Int] {
+        blobs.values.reduce(into: [:]) {
+            $0[$1.blob] = BlobDirectory.fileSize(of: Int(clamping: $1.size))
+        }
+    }
 
     mutating func take(chunk: [UInt8]) throws {
         try snapshotRows(in: chunk) { table, key, value in
             guard table == .media, let id = key.last(),
                 case .stored(let media) = try MediaRow(Array(value)).content
             else { return }
-            blobs[ByteString(id)] = media.blob
+            blobs[ByteString(id)] = (media.blob, media.size)
         }
     }
 
@@ -63,7 +69,7 @@ struct BackupFiles {
             var facts = try entry.facts
             for (position, fact) in facts.enumerated() {
                 if case .mediaStored(let file) = fact, isRestored {
-                    blobs[ByteString(file.mediaID)] = file.blob
+                    blobs[ByteString(file.mediaID)] = (file.blob, file.size)
                 }
                 if case .mediaPurgeDeferred = fact, !isRestored,
                     entry.clock.wallTime <= undoAfter ?? .distantFuture
@@ -89,7 +95,9 @@ struct BackupFiles {
         let isUndone = undoAfter.map { $0 < time } ?? false
         var kept = purge
         if isUndone {
-            kept.mediaIDs.removeAll { blobs[ByteString($0)].map(stored.contains) == true }
+            kept.mediaIDs.removeAll {
+                blobs[ByteString($0)].map { stored.contains($0.blob) } == true
+            }
         }
         revivedCount += purge.mediaIDs.count - kept.mediaIDs.count
         for id in kept.mediaIDs { blobs[ByteString(id)] = nil }

@@ -5,6 +5,8 @@ import Primitives
 extension BackupManifest {
     private static let magic = Array("WBLBACK1".utf8)
     private static let version: UInt16 = 10
+    /// The limit on listed objects, which bounds the memory that a short manifest can claim.
+    private static let objectsMax: UInt64 = 1 << 21
 
     /// Throws if `bytes` is a manifest of an older version. The signature is not checked, so that
     /// an older backup of another cluster is also recognised.
@@ -118,6 +120,9 @@ extension BackupManifest {
         }
         check = try BackupCheckState(from: &reader)
         try reader.expectEnd()
+        guard chains.reduce(0, { $0 + min($1.count, Self.objectsMax) }) < Self.objectsMax else {
+            throw .invalid("too many objects")
+        }
     }
 
     private init(timelineFrom reader: inout ByteReader) throws(DecodeError) {
@@ -136,11 +141,11 @@ extension BackupManifest {
             state,
             lineage: lineage,
             term: try reader.varint(),
-            number: try reader.varint(),
+            number: try reader.counter(),
             recipient: KeyFingerprint(try reader.raw(KeyFingerprint.count)),
             writtenAt: try reader.wallTime()
         )
-        windowDays = try reader.varint()
+        windowDays = UInt64(try reader.count(limit: Int(UInt32.max)))
         expiryTime = try reader.wallTime()
         for _ in 0..<(try reader.count(limit: reader.remaining)) {
             bases.append(try BaseBackup(from: &reader))
@@ -150,13 +155,13 @@ extension BackupManifest {
         keys = try BackupChain(.keys, from: &reader)
         mergedEnds = try reader.positions()
         ends = try reader.positions()
-        logBytes = try reader.varint()
+        logBytes = try reader.counter()
         interruption = try BackupInterruption.decode(from: &reader)
-        writerSummary.keys = try reader.varint()
+        writerSummary.keys = try reader.counter()
         for _ in 0..<(try reader.count(limit: reader.remaining)) {
             writerSummary.clocks[PartitionID(try reader.u16())] = HybridTimestamp(try reader.u64())
         }
-        files.waiting = try reader.varint()
+        files.waiting = try reader.counter()
         files.since = try reader.wallTime()
         checkpoint = try reader.string()
         stall = BackupStall(try reader.partitions(), othersUntil: HybridTimestamp(try reader.u64()))

@@ -1,3 +1,4 @@
+import KeyFiles
 package import Primitives
 
 /// A file in a backup target that contains keys, log entries or a part of a base backup. Each
@@ -9,6 +10,10 @@ package struct BackupObject: Hashable, Sendable {
 
     /// The path within the target.
     package var name: String { BackupTarget.object(kind, number, term: writer.term) }
+
+    /// The size above which the object is corrupt, in bytes. A reader holds an object in memory
+    /// until it has verified the signature. Only key objects are not split at 32 MiB.
+    package var bytesMax: Int { kind == .keys ? 1 << 30 : 128 << 20 }
 
     /// The text that the object's signature covers.
     package var signedName: String { "\(name) \(writer.id)" }
@@ -77,18 +82,17 @@ extension BackupTarget {
         prefetching next: BackupObject? = nil
     ) throws -> BackupObjectContents {
         do {
-            return try storage.get(object.name) { path in
-                var archive = try ArchiveReader(path, as: object.signedName, with: credentials)
-                if let next { storage.prefetch(next.name) }
-                var contents = BackupObjectContents(byteCount: archive.count)
-                while let frame = try archive.next() {
-                    if archive.canDecrypt { contents.frames.append(frame) }
-                }
-                if let last = contents.frames.popLast() {
-                    contents.summary = try BackupObjectSummary(last)
-                }
-                return contents
+            let file = try storage.open(object.name, bytesMax: object.bytesMax)
+            var archive = try ArchiveReader(file, as: object.signedName, with: credentials)
+            if let next { storage.prefetch(next.name, bytesMax: next.bytesMax) }
+            var contents = BackupObjectContents(byteCount: archive.count)
+            while let frame = try archive.next() {
+                if archive.canDecrypt { contents.frames.append(frame) }
             }
+            if let last = contents.frames.popLast() {
+                contents.summary = try BackupObjectSummary(last)
+            }
+            return contents
         } catch let error as RcloneError where !error.message.contains("not found") {
             throw ArchiveError.unreachable("\(object.name): \(error)")
         } catch { throw ArchiveError.corrupt("\(object.name): \(error)") }
@@ -106,11 +110,14 @@ extension ByteWriter {
 }
 
 extension ByteReader {
+    /// Reads a varint that is small enough for sums and increments not to overflow.
+    mutating func counter() throws(DecodeError) -> UInt64 { UInt64(try count(limit: 1 << 56)) }
+
     mutating func positions() throws(DecodeError) -> [PartitionID: LogIndex] {
         var ends: [PartitionID: LogIndex] = [:]
         for _ in 0..<(try count(limit: remaining)) {
             let partition = PartitionID(try u16())
-            ends[partition] = LogIndex(try varint())
+            ends[partition] = LogIndex(try counter())
         }
         return ends
     }

@@ -22,9 +22,11 @@ extension BackupReader {
     ) throws -> FileDamage {
         // A failed transfer fails the whole restore, which is then retried. A corrupt file must not
         // prevent everything else from being restored.
-        try checkFiles(progress) { blob, isListed in
-            try isListed && target.copy(blob, to: directory)
-                || otherTargets.contains { (try? $0.copy(blob, to: directory)) == true }
+        try checkFiles(progress) { blob, bytes, isListed in
+            try isListed && target.copy(blob, bytes: bytes, to: directory)
+                || otherTargets.contains {
+                    (try? $0.copy(blob, bytes: bytes, to: directory)) == true
+                }
         }
     }
 
@@ -32,25 +34,25 @@ extension BackupReader {
     package func verifyFiles(
         _ progress: (_ percent: Int) -> Void
     ) throws -> (count: Int, damage: FileDamage) {
-        let damage = try checkFiles(progress) { blob, isListed in
-            try isListed && target.isIntact(blob)
+        let damage = try checkFiles(progress) { blob, bytes, isListed in
+            try isListed && target.isIntact(blob, bytes: bytes)
         }
         return (files.needed.count, damage)
     }
 
     private func checkFiles(
         _ progress: (_ percent: Int) -> Void,
-        _ read: (_ blob: Digest, _ isListed: Bool) throws -> Bool
+        _ read: (_ blob: Digest, _ bytes: Int, _ isListed: Bool) throws -> Bool
     ) throws -> FileDamage {
         let (listing, needed) = (try target.media(), files.needed)
-        let totalBytes = needed.reduce(1) { $0 + (listing[$1] ?? 0) }
+        let totalBytes = needed.values.reduce(1, +)
         var (done, damage) = (0, FileDamage())
-        for blob in needed {
-            if try !read(blob, listing[blob] != nil) {
+        for (blob, bytes) in needed {
+            if try !read(blob, bytes, listing[blob] != nil) {
                 if listing[blob] == nil { damage.missing += 1 } else { damage.corrupt += 1 }
                 damage.example = BackupTarget.name(of: blob)
             }
-            done += listing[blob] ?? 0
+            done += bytes
             progress(done * 100 / totalBytes)
         }
         return damage

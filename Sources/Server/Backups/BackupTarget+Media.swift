@@ -27,7 +27,7 @@ extension BackupTarget {
         for (name, _) in try storage.files(in: Self.purged) {
             let parts = name.split(separator: "-", omittingEmptySubsequences: false)
             guard parts.count == 2, let digest = hexadecimalBytes(parts[0]),
-                digest.count == Digest.count, let time = UInt64(parts[1])
+                digest.count == Digest.count, let time = UInt64(parts[1]), time <= Int64.max
             else { continue }
             found[Digest(digest)] = WallTime(milliseconds: time)
         }
@@ -63,8 +63,7 @@ extension BackupTarget {
     /// corrupt.
     package func put(_ blob: Digest, from directory: BlobDirectory) throws {
         let file = try directory.file(blob)
-        try storage.put(Self.name(of: blob)) { path in
-            var draft = try FileDraft(path)
+        try storage.put(Self.name(of: blob)) { (draft: consuming FileDraft) in
             guard try file.digest({ try draft.append($0) }) == blob else {
                 throw BlobError(
                     .corrupt,
@@ -76,10 +75,29 @@ extension BackupTarget {
     }
 
     /// Reads a file from the target and returns whether it exists and matches its digest.
-    package func isIntact(_ blob: Digest) throws -> Bool {
+    ///
+    /// - Parameter bytes: The size that the file must have in the target.
+    package func isIntact(_ blob: Digest, bytes: Int) throws -> Bool {
+        var digest = DigestBuilder()
         do {
-            return try storage.get(Self.name(of: blob)) { try BlobFile($0).digest() == blob }
-        } catch is BlobError {
+            guard try read(blob, bytes: bytes, { digest.update($0) }) else { return false }
+        } catch is SystemFailure { return false }
+        return digest.finish() == blob
+    }
+
+    /// Passes a file to `body` in chunks. Returns false if it is missing or has the wrong size.
+    private func read(_ blob: Digest, bytes: Int, _ body: ([UInt8]) throws -> Void) throws -> Bool {
+        do {
+            var file = try storage.open(Self.name(of: blob), bytesMax: bytes)
+            while case let left = bytes - file.position, left > 0 {
+                let chunk = try file.read(min(left, Self.chunkBytes))
+                guard !chunk.isEmpty else { return false }
+                try body(chunk)
+            }
+            return true
+        } catch ArchiveError.corrupt {
+            return false
+        } catch let error as SystemFailure where error.code == ENOENT || error.code == EIO {
             return false
         } catch let error as RcloneError where error.message.contains("not found") { return false }
     }
@@ -95,22 +113,12 @@ extension BackupTarget {
 
     /// Copies a file from the target. Returns false and stores nothing if the file is missing or
     /// corrupt there.
-    package func copy(_ blob: Digest, to directory: BlobDirectory) throws -> Bool {
+    package func copy(_ blob: Digest, bytes: Int, to directory: BlobDirectory) throws -> Bool {
         do {
-            try storage.get(Self.name(of: blob)) { path in
-                var stream = try FileStream(path)
-                var copy = try directory.copy(blob)
-                while stream.position < stream.count {
-                    try copy.append(try stream.read(Self.chunkBytes))
-                }
-                try copy.finish()
-            }
+            var copy = try directory.copy(blob)
+            guard try read(blob, bytes: bytes, { try copy.append($0) }) else { return false }
+            try copy.finish()
             return true
-        } catch let error as BlobError where error.cause == .corrupt {
-            return false
-        } catch let error as SystemFailure where error.code == ENOENT || error.code == EIO {
-            // Errors of the destination are of the type `BlobError`.
-            return false
-        } catch let error as RcloneError where error.message.contains("not found") { return false }
+        } catch let error as BlobError where error.cause == .corrupt { return false }
     }
 }

@@ -21,6 +21,7 @@ package struct BackupTarget: Sendable {
     package let storage: any BackupStorage
 
     private static let retainedManifests = 16
+    private static let identityDigitsMax = 32
     package static let identity = "backup-id"
     package static let manifestCopy = "manifest-copy"
 
@@ -78,7 +79,9 @@ package struct BackupTarget: Sendable {
 
     func readIdentity() throws -> [UInt8]? {
         try storage.read(Self.identity).flatMap {
-            hexadecimalBytes(String(decoding: $0, as: UTF8.self).filter { !$0.isNewline })
+            let digits = $0.filter { !"\r\n".utf8.contains($0) }
+            return (1...Self.identityDigitsMax).contains(digits.count)
+                ? hexadecimalBytes(digits) : nil
         }
     }
 
@@ -176,7 +179,9 @@ package struct BackupTarget: Sendable {
         try storage.write(bytes, as: Self.manifestCopy)
         // Prune only occasionally, because remote targets are slow.
         guard manifest.number.isMultiple(of: UInt64(Self.retainedManifests)) else { return }
-        for name in try manifestNames().dropLast(Self.retainedManifests) {
+        // Planted files with later names must not displace the real manifests.
+        let own = Self.name(of: manifest)
+        for name in try manifestNames().filter({ $0 <= own }).dropLast(Self.retainedManifests) {
             try removeIfPresent(name)
         }
     }
@@ -226,7 +231,9 @@ package struct BackupTarget: Sendable {
     package var size: Int {
         get throws {
             try Kind.allCases.reduce(0) { sum, kind in
-                try storage.files(in: kind.rawValue).reduce(sum) { $0 + $1.bytes }
+                try storage.files(in: kind.rawValue).reduce(sum) {
+                    $0 + min($1.bytes, Int.max - $0)
+                }
             }
         }
     }

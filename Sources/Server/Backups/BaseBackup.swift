@@ -46,9 +46,9 @@ package struct BaseBackup: Hashable, Sendable {
         chain = try BackupChain(.base, from: &reader)
         earliest = HybridTimestamp(try reader.u64())
         takenAt = try reader.wallTime()
-        firstMerged = try reader.varint()
-        byteCount = try reader.varint()
-        logBytes = try reader.varint()
+        firstMerged = try reader.counter()
+        byteCount = try reader.counter()
+        logBytes = try reader.counter()
         interruption = try BackupInterruption.decode(from: &reader)
     }
 }

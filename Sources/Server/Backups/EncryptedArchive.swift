@@ -291,7 +291,14 @@ package struct ArchiveReader: ~Copyable {
 
     package init(_ path: String, as name: String = "", with credentials: ArchiveCredentials) throws
     {
-        var stream = try FileStream(path)
+        try self.init(FileStream(path), as: name, with: credentials)
+    }
+
+    init(
+        _ stream: consuming FileStream,
+        as name: String,
+        with credentials: ArchiveCredentials
+    ) throws {
         let prefix = try stream.read(ArchiveFormat.prefixCount)
         var reader = ByteReader(prefix)
         guard (try? reader.raw(8)).map(Array.init) == ArchiveFormat.magic,
@@ -364,7 +371,8 @@ package struct ArchiveReader: ~Copyable {
         )
         guard let size = try? header.u32() else { throw corruption }
         let (isLast, count) = (size & ArchiveFormat.lastFlag != 0, size & ~ArchiveFormat.lastFlag)
-        guard count <= ArchiveFormat.frameMax else { throw corruption }
+        let available = min(ArchiveFormat.frameMax, file.count - file.position)
+        guard count >= Cipher.tagCount, count <= available else { throw corruption }
         let sealed = try file.read(Int(count))
         guard sealed.count == Int(count) else { throw corruption }
         var opened: [UInt8] = []

@@ -1,4 +1,5 @@
 import Encryption
+import KeyFiles
 import Primitives
 
 /// The file that an administrator keeps for restores. It contains the recovery key and the public
@@ -13,6 +14,7 @@ package struct RecoveryFile: Sendable {
     /// The sections of rclone's configuration, by remote name.
     private var remotes: [ByteString: String] = [:]
 
+    private static let bytesMax = 256 << 20
     private static let signerPrefix = "signer "
     private static let targetPrefix = "target "
     private static let remotePrefix = "remote "
@@ -20,6 +22,12 @@ package struct RecoveryFile: Sendable {
     package init(_ key: RecoveryKey, signer: BackupSigner.PublicKey?) {
         self.key = key
         self.signer = signer
+    }
+
+    /// Returns the text of the recovery file at `path`, or nil if there is no such file. Throws if
+    /// another user could have written it, because that user would then know the recovery key.
+    package static func text(at path: String) throws -> String? {
+        try readOwnFile(path, limit: bytesMax).map { String(decoding: $0, as: UTF8.self) }
     }
 
     package func text(for serverName: String) -> String {
@@ -63,7 +71,7 @@ package struct RecoveryFile: Sendable {
 
     package func open(_ target: String) throws -> BackupTarget {
         guard let (name, path) = Self.remote(of: target) else {
-            return BackupTarget(DirectoryStorage(target))
+            return BackupTarget(DirectoryStorage(try resolvingOwnLinks(target)))
         }
         guard let section = remotes[ByteString(name)] ?? Rclone.section(of: name) else {
             throw ArchiveError.unrecognized(
@@ -72,7 +80,7 @@ package struct RecoveryFile: Sendable {
             )
         }
         return BackupTarget(
-            RemoteStorage(Rclone(section: section), path: path, spool: try Spool())
+            RemoteStorage(section: section, path: path, spool: try Spool())
         )
     }
 

@@ -79,11 +79,11 @@ package struct SnapshotManifest: Hashable, Sendable {
             partitions: try reader.u16(),
             mode: try reader.string(),
             cluster: ClusterID(high: try reader.u64(), low: try reader.u64()),
-            timelineNumber: try reader.varint(),
+            timelineNumber: try reader.counter(),
             history: try reader.u64(),
             clock: HybridTimestamp(try reader.u64()),
             lastNode: NodeID(try reader.u32()),
-            keyLogEnd: LogIndex(try reader.varint()),
+            keyLogEnd: LogIndex(try reader.counter()),
             nextKeyID: try reader.varint(),
             wrapEpoch: try reader.u32()
         )
@@ -265,7 +265,7 @@ package enum SnapshotItem: Sendable {
 
     private static func records(from reader: inout ByteReader) throws(DecodeError) -> SnapshotItem {
         let partition = PartitionID(try reader.u16())
-        var index = LogIndex(try reader.varint())
+        var index = LogIndex(try reader.counter())
         var entries: [LogEntry] = []
         for _ in 0..<(try reader.count(limit: reader.remaining)) {
             let term = Term(try reader.varint())

@@ -29,6 +29,8 @@ package final class EgressClient: Sendable {
         package var responseBytesMax = 64 << 10
         /// PEM certificates that replace the system's trust roots.
         package var authorities: [UInt8]?
+        /// The client certificate and its private key for mutual TLS, in PEM format.
+        package var identity: (certificate: [UInt8], privateKey: [UInt8])?
         /// A blocking function that returns all addresses of a host name.
         package var resolve: @Sendable (String) -> [IPAddress] = { EgressClient.lookUp($0) }
         package init() {}
@@ -71,6 +73,14 @@ package final class EgressClient: Sendable {
             if !verifiesHost { configuration.certificateVerification = .noHostnameVerification }
             if let own = settings.authorities {
                 configuration.trustRoots = .certificates(try NIOSSLCertificate.fromPEMBytes(own))
+            }
+            if let (certificate, key) = settings.identity {
+                configuration.certificateChain = [
+                    .certificate(try NIOSSLCertificate(bytes: certificate, format: .pem))
+                ]
+                configuration.privateKey = .privateKey(
+                    try NIOSSLPrivateKey(bytes: key, format: .pem)
+                )
             }
             let made = try NIOSSLContext(configuration: configuration)
             tls[verifiesHost] = made

@@ -5,14 +5,19 @@ package struct SystemFailure: Error, CustomStringConvertible {
     let call: String
     let path: String
     package let code: Int32
+    /// The explanation to show instead of the system's text for `code`.
+    private let reason: String?
 
-    init(_ call: String, _ path: String, code: Int32 = errno) {
+    init(_ call: String, _ path: String, code: Int32 = errno, reason: String? = nil) {
+        self.reason = reason
         self.call = call
         self.path = path
         self.code = code
     }
 
-    package var description: String { "\(call) \(path): \(String(cString: strerror(code)))" }
+    package var description: String {
+        "\(call) \(path): \(reason ?? String(cString: strerror(code)))"
+    }
 }
 
 /// An open file that closes itself.
@@ -22,6 +27,16 @@ struct OpenFile: ~Copyable, Sendable {
 
     init(_ path: String, _ flags: Int32, mode: mode_t = 0o600) throws(SystemFailure) {
         let opened = retrying { open(path, flags | O_CLOEXEC, mode) }
+        guard opened >= 0 else { throw SystemFailure("open", path) }
+        descriptor = opened
+        self.path = path
+    }
+
+    /// Opens an entry of a directory. Throws if the entry is a symbolic link.
+    init(_ name: String, in directory: OpenDirectory, _ flags: Int32) throws(SystemFailure) {
+        let path = directory.path(of: name)
+        let flags = flags | O_NOFOLLOW | O_NONBLOCK | O_NOCTTY | O_CLOEXEC
+        let opened = retrying { openat(directory.descriptor, name, flags, 0o600) }
         guard opened >= 0 else { throw SystemFailure("open", path) }
         descriptor = opened
         self.path = path
@@ -148,8 +163,16 @@ enum Files {
 
     /// Returns the directory that contains `path`.
     static func parent(of path: String) -> String {
-        guard let slash = path.lastIndex(of: "/") else { return "." }
-        return slash == path.startIndex ? "/" : String(path[..<slash])
+        guard let slash = path.utf8.lastIndex(of: UInt8(ascii: "/")) else { return "." }
+        return slash == path.startIndex ? "/" : String(decoding: path.utf8[..<slash], as: UTF8.self)
+    }
+
+    /// Returns the last component of `path`.
+    static func name(of path: String) -> String { components(of: path).last ?? "" }
+
+    /// Splits a path at the same bytes as the kernel does.
+    static func components(of path: String) -> [String] {
+        path.utf8.split(separator: UInt8(ascii: "/")).map { String(decoding: $0, as: UTF8.self) }
     }
 
     /// Nil when there is no such file.

@@ -5,36 +5,47 @@ internal import Glibc
 package struct FileDraft: ~Copyable, Sendable {
     private let file: OpenFile
     /// The final name, or nil if another process owns the draft and renames it.
-    private let path: String?
+    private let destination: (directory: OpenDirectory, name: String)?
     package private(set) var count = 0
     private var isPublished = false
 
-    private static func draft(of path: String) -> String { path + ".part" }
+    private static func draft(of name: String) -> String { name + ".part" }
 
-    /// Creates the draft, overwriting any leftover from an earlier attempt. Throws if another
-    /// writer holds it.
+    /// Creates the draft of the file at `path`, replacing any leftover from an earlier attempt.
     package init(_ path: String) throws(SystemFailure) {
-        self.path = path
-        let draft = Self.draft(of: path)
-        let opened = try OpenFile(draft, O_WRONLY | O_CREAT)
-        guard flock(opened.descriptor, LOCK_EX | LOCK_NB) == 0 else {
-            throw SystemFailure("another process is writing", path)
-        }
-        guard ftruncate(opened.descriptor, 0) == 0, fchmod(opened.descriptor, 0o600) == 0 else {
-            throw SystemFailure("truncate", draft)
-        }
-        file = opened
+        try self.init(Files.name(of: path), in: OpenDirectory.containing(path))
     }
 
-    /// Creates a draft for a file that must not exist yet.
+    /// Creates the draft, replacing any leftover from an earlier attempt. Throws if another writer
+    /// holds it.
     ///
-    /// An existing draft is never reused, because another user may have placed it, or a link, in a
-    /// shared directory.
+    /// A leftover is never written to, because it may be a link or a file of another user.
+    package init(_ name: String, in directory: OpenDirectory) throws(SystemFailure) {
+        let (draft, path) = (Self.draft(of: name), directory.path(of: name))
+        func lock(_ file: borrowing OpenFile, _ kind: Int32) throws(SystemFailure) {
+            guard flock(file.descriptor, kind | LOCK_NB) == 0 else {
+                throw SystemFailure("another process is writing", path)
+            }
+        }
+        if try directory.status(of: draft) != nil {
+            if let leftover = try? directory.regularFile(draft) { try lock(leftover, LOCK_SH) }
+            try directory.remove(draft)
+        }
+        let opened = try OpenFile(draft, in: directory, O_WRONLY | O_CREAT | O_EXCL)
+        try lock(opened, LOCK_EX)
+        file = opened
+        destination = (directory, name)
+    }
+
+    /// Creates a draft for a file that must not exist yet. Throws if the draft exists, or if the
+    /// path leads through a link of another user.
     package init(new path: String) throws(SystemFailure) {
+        let directory = try OpenDirectory.withoutLinks(resolvingOwnLinks(Files.parent(of: path)))
+        let name = Files.name(of: path)
         var status = stat()
         guard lstat(path, &status) != 0 else { throw SystemFailure("create", path, code: EEXIST) }
-        file = try OpenFile(Self.draft(of: path), O_WRONLY | O_CREAT | O_EXCL)
-        self.path = path
+        file = try OpenFile(Self.draft(of: name), in: directory, O_WRONLY | O_CREAT | O_EXCL)
+        destination = (directory, name)
     }
 
     /// Writes to a draft that another process has created and will publish.
@@ -42,7 +53,7 @@ package struct FileDraft: ~Copyable, Sendable {
     /// - Parameter name: The name of the file in errors.
     package init(writingTo descriptor: Int32, name: String) throws(SystemFailure) {
         file = try OpenFile(duplicating: descriptor, name)
-        path = nil
+        destination = nil
     }
 
     /// The descriptor through which another process can write the draft. It is valid for the
@@ -59,13 +70,17 @@ package struct FileDraft: ~Copyable, Sendable {
 
     package consuming func publish() throws(SystemFailure) {
         try file.sync()
-        guard let path else { return }
-        try Files.rename(Self.draft(of: path), to: path)
+        guard let (directory, name) = destination else { return }
+        try directory.rename(Self.draft(of: name), to: name)
         isPublished = true
-        try Files.syncDirectory(Files.parent(of: path))
+        try directory.sync()
     }
 
-    deinit { if !isPublished, let path { try? Files.remove(Self.draft(of: path)) } }
+    deinit {
+        if !isPublished, let (directory, name) = destination {
+            try? directory.remove(Self.draft(of: name))
+        }
+    }
 }
 
 /// A large file that is read sequentially.
@@ -75,7 +90,14 @@ package struct FileStream: ~Copyable, Sendable {
     package let count: Int
 
     package init(_ path: String) throws(SystemFailure) {
-        let opened = try OpenFile(path, O_RDONLY)
+        let opened = try OpenFile(path, O_RDONLY | O_NONBLOCK | O_NOCTTY)
+        count = Int(try opened.status().st_size)
+        file = opened
+    }
+
+    /// Opens a regular file. Any other entry causes `ENOENT`, like a missing one.
+    package init(_ name: String, in directory: OpenDirectory) throws(SystemFailure) {
+        let opened = try directory.regularFile(name)
         count = Int(try opened.status().st_size)
         file = opened
     }
@@ -134,6 +156,11 @@ package func fileNames(in path: String) throws(SystemFailure) -> [String] {
         if errno == ENOENT { return [] }
         throw SystemFailure("opendir", path)
     }
+    return names(closing: listing).sorted()
+}
+
+/// Reads all names from a directory stream, and closes it.
+func names(closing listing: OpaquePointer) -> [String] {
     defer { closedir(listing) }
     var names: [String] = []
     while let entry = readdir(listing) {
@@ -142,7 +169,7 @@ package func fileNames(in path: String) throws(SystemFailure) -> [String] {
         }
         if name != ".", name != ".." { names.append(name) }
     }
-    return names.sorted()
+    return names
 }
 
 /// Returns the size in bytes, or 0 if the file no longer exists.

@@ -62,7 +62,7 @@ package struct Subprocess: Sendable {
     ///   - preservedSignals: Signals that the child ignores if the parent ignores them.
     ///   - diesWithThread: Whether the kernel kills the child when the calling thread ends. This
     ///     runs the program through `setpriv`, so a missing program causes a nonzero exit status
-    ///     instead of an error.
+    ///     instead of an error. Such a child also inherits no ambient capabilities.
     package init(
         _ arguments: [String],
         environment: [String]? = nil,
@@ -73,7 +73,9 @@ package struct Subprocess: Sendable {
         diesWithThread: Bool = false
     ) throws(Failure) {
         precondition(!arguments.isEmpty, "the first argument must name the program")
-        let arguments = (diesWithThread ? ["setpriv", "--pdeathsig", "KILL"] : []) + arguments
+        // The kernel clears the ambient capabilities together with the inheritable ones.
+        let wrapper = ["setpriv", "--pdeathsig", "KILL", "--inh-caps=-all"]
+        let arguments = (diesWithThread ? wrapper : []) + arguments
         func check(_ code: Int32) throws(Failure) {
             guard code == 0 else { throw Failure(arguments[0], code: code) }
         }

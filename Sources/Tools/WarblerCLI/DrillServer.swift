@@ -53,6 +53,9 @@ final class DrillServer {
 
     /// Deletes the directory of an earlier drill, unless a running process holds the lock in it.
     private static func removeIfAbandoned(_ directory: String) {
+        // Any user can create such a name in a shared directory.
+        var status = stat()
+        guard lstat(directory, &status) == 0, status.st_uid == geteuid() else { return }
         let lock = open(directory + "/data/lock", O_RDWR | O_CLOEXEC)
         defer { if lock >= 0 { close(lock) } }
         guard lock >= 0, flock(lock, LOCK_EX | LOCK_NB) == 0 else { return }

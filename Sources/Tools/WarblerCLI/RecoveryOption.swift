@@ -22,12 +22,12 @@ struct RecoveryOption: ParsableArguments {
     var path = "warbler-recovery.txt"
 
     func read() throws -> RecoveryFile? {
-        let text: [UInt8]?
-        do { text = try readSmallFile(path) } catch {
+        let text: String?
+        do { text = try RecoveryFile.text(at: path) } catch {
             throw Outcome.fail("\(error)", Outcome.refused)
         }
         guard let text else { return nil }
-        guard let file = RecoveryFile(String(decoding: text, as: UTF8.self)) else {
+        guard let file = RecoveryFile(text) else {
             throw Outcome.fail(
                 "\(path) does not contain a valid recovery key. A recovery key "
                     + "consists of 14 groups of four letters and digits. Check the file for "
@@ -80,7 +80,7 @@ struct RecoveryOption: ParsableArguments {
     /// file.
     func recordTarget(_ target: String, section: String?) throws {
         do {
-            let text = String(decoding: try readSmallFile(path) ?? [], as: UTF8.self)
+            let text = try RecoveryFile.text(at: path) ?? ""
             let changed = RecoveryFile.text(text, naming: target, section: section)
             if changed != text { try replaceFile(Array(changed.utf8), at: path) }
         } catch { throw Outcome.fail("\(error)", Outcome.refused) }

@@ -7,6 +7,8 @@ import Testing
 /// Tests that blobs are backed up unchanged and that corrupt blobs are not backed up or restored.
 @Suite("Uploaded files in a backup")
 struct BackupMediaTests {
+    private let stored = BlobDirectory.fileSize(of: 3_000_000)
+
     @Test("Blobs are backed up unchanged, and a corrupt copy is not restored")
     func roundTrip() throws {
         let path = NSTemporaryDirectory() + "/media-\(UUID().uuidString)"
@@ -25,16 +27,18 @@ struct BackupMediaTests {
             names.append(name)
         }
         let restored = try BlobDirectory(path + "/restored")
-        for name in names { #expect(try target.copy(name, to: restored)) }
+        for (name, bytes) in try target.media() {
+            #expect(try target.copy(name, bytes: bytes, to: restored))
+        }
         #expect(names.allSatisfy { restored.has($0) })
         try target.remove(names[0])
         try target.remove(names[0])
         #expect(try Array(target.media().keys) == [names[1]])
-        #expect(try target.isIntact(names[1]))
+        #expect(try target.isIntact(names[1], bytes: stored))
         try Data([1]).write(to: URL(fileURLWithPath: "\(path)/target/media/\(names[1])"))
-        #expect(try !target.isIntact(names[1]))
+        #expect(try !target.isIntact(names[1], bytes: stored))
         let other = try BlobDirectory(path + "/other")
-        #expect(try !target.copy(names[1], to: other))
+        #expect(try !target.copy(names[1], bytes: stored, to: other))
         #expect(!other.has(names[1]))
     }
 
@@ -61,7 +65,7 @@ struct BackupMediaTests {
         #expect(try node.file(name).digest() != name)
         let error = #expect(throws: BlobError.self) { try target.put(name, from: node) }
         #expect(error?.cause == .corrupt)
-        #expect(try target.isIntact(name))
+        #expect(try target.isIntact(name, bytes: stored))
         try target.remove(name)
         #expect(throws: BlobError.self) { try target.put(name, from: node) }
         #expect(try target.media().isEmpty)

@@ -136,12 +136,8 @@ extension AdminCommands {
         _ access: String
     ) throws(AdminFailure) -> (target: String, id: [UInt8]) {
         do {
-            let id = try source.open(given, access: access).prepare(id: Entropy.bytes(16))
-            guard access.isEmpty else { return (given, id) }
-            guard let path = resolvedPath(given) else {
-                throw ArchiveError.unrecognized(String(cString: strerror(errno)))
-            }
-            return (path, id)
+            let name = access.isEmpty ? try resolvingOwnLinks(given) : given
+            return (name, try source.open(name, access: access).prepare(id: Entropy.bytes(16)))
         } catch {
             throw AdminFailure(
                 code: ArchiveError.versionCode(of: error) ?? "E-BACKUP-TARGET",
@@ -202,7 +198,8 @@ extension AdminCommands {
         let state = found.newest?.check ?? BackupCheckState()
         return .init(
             target: target,
-            lastCheckAt: state.completedAt > .zero ? Int64(state.completedAt.milliseconds) : nil,
+            lastCheckAt: state.completedAt > .zero
+                ? Int64(clamping: state.completedAt.milliseconds) : nil,
             damagedFilesFound: Int64(clamping: state.foundCount),
             lostObjects: Int64(state.lostCount)
         )

@@ -42,7 +42,7 @@ struct DrillMediaCheck {
             try checkNotStopped()
             read += bytes
             do {
-                if try !target.isIntact(blob) { wrong.append(blob) }
+                if try !target.isIntact(blob, bytes: bytes) { wrong.append(blob) }
             } catch {
                 // The file was deleted meanwhile, both locally and in the backup.
                 guard source.media.has(blob) else { continue }

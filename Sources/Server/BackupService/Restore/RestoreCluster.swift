@@ -85,8 +85,8 @@ package struct RestoreCluster {
     }
 
     private func readKey() throws -> RecoveryFile {
-        let text: [UInt8]?
-        do { text = try readSmallFile(recoveryFile) } catch {
+        let text: String?
+        do { text = try RecoveryFile.text(at: recoveryFile) } catch {
             throw StartFailure("E-SNAPSHOT-KEY", "\(error)", exitStatus: 78)
         }
         guard text != nil else {
@@ -96,7 +96,7 @@ package struct RestoreCluster {
                 exitStatus: 78
             )
         }
-        guard let text, let recovery = RecoveryFile(String(decoding: text, as: UTF8.self)) else {
+        guard let text, let recovery = RecoveryFile(text) else {
             throw StartFailure(
                 "E-SNAPSHOT-KEY",
                 "\(recoveryFile) does not contain a valid recovery key. A recovery key "

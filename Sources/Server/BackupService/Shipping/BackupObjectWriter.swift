@@ -1,5 +1,6 @@
 import Backups
 import Encryption
+import KeyFiles
 import MessageLog
 import MultiRaft
 import NodeRuntime
@@ -91,9 +92,9 @@ struct BackupObjectWriter {
         _ object: BackupObject,
         _ body: (inout ArchiveWriter) throws -> BackupObjectSummary
     ) throws -> UInt64 {
-        try target.storage.put(object.name) { path in
+        try target.storage.put(object.name) { (draft: consuming FileDraft) in
             var archive = try ArchiveWriter(
-                path,
+                draft,
                 as: object.signedName,
                 for: recipient,
                 and: object.kind == .keys ? nil : source.recordsKey,

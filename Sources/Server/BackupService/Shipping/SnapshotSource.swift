@@ -76,11 +76,7 @@ package struct SnapshotSource: Sendable {
         }
         try ensureDirectory(spool)
         return BackupTarget(
-            RemoteStorage(
-                Rclone(section: access),
-                path: remote.path,
-                spool: try Spool(in: spool)
-            )
+            RemoteStorage(section: access, path: remote.path, spool: try Spool(in: spool))
         )
     }
 

@@ -124,7 +124,7 @@ final class TargetCheck: @unchecked Sendable {
         }
         var files: [(name: String, bytes: Int, file: File)] = []
         for object in manifest.restorableObjects where !manifest.check.isLost(object) {
-            guard let bytes = sizes[ByteString(object.name)] else {
+            guard let bytes = sizes[ByteString(object.name)], bytes <= object.bytesMax else {
                 report(.object(object))
                 continue
             }
@@ -170,7 +170,7 @@ final class TargetCheck: @unchecked Sendable {
             let isIntact =
                 switch file {
                 case .object(let object): try target.isIntact(object, with: source.opener)
-                case .blob(let blob): try target.isIntact(blob)
+                case .blob(let blob): try target.isIntact(blob, bytes: bytes - Self.requestBytes)
                 }
             if !isIntact { report(file) }
             if unread.isEmpty { endPass() }

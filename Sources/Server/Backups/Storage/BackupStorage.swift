@@ -1,8 +1,9 @@
 import Glibc
-import KeyFiles
+package import KeyFiles
+import Primitives
 
 /// A file store that holds a backup target. Names have at most one directory component, and files
-/// are written atomically.
+/// are written atomically. The names, sizes and types of the stored files are untrusted.
 package protocol BackupStorage: Sendable {
     /// Creates the directories, if the store requires them.
     func prepare(_ directories: [String]) throws
@@ -12,72 +13,121 @@ package protocol BackupStorage: Sendable {
     func remove(_ name: String) throws
     /// Removes partial files left by a process that was killed while writing.
     func removeLeftovers(in directories: [String]) throws
-    /// Lists the files of a directory in name order, with their sizes. Returns an empty array if
-    /// the directory does not exist.
-    func files(in directory: String) throws -> [(name: String, bytes: Int)]
+    /// Lists the regular files of a directory as the store reports them. Use `files(in:)` instead.
+    func uncheckedFiles(in directory: String) throws -> [(name: String, bytes: Int)]
     /// Announces that a large file will be read next, so that it can be downloaded in the
     /// background.
-    func prefetch(_ name: String)
-    /// Stores a large file that `body` writes to a local path. The upload may still be in flight
+    func prefetch(_ name: String, bytesMax: Int)
+    /// Stores a large file that `body` writes and publishes. The upload may still be in flight
     /// when this method returns. The next read or write waits for the upload and throws if it
     /// failed.
-    func put<Result>(_ name: String, _ body: (_ path: String) throws -> Result) throws -> Result
-    /// Calls `body` with a local path from which it can read a large file.
-    func get<Result>(_ name: String, _ body: (_ path: String) throws -> Result) throws -> Result
+    func put<Result>(
+        _ name: String,
+        _ body: (consuming FileDraft) throws -> Result
+    ) throws -> Result
+    /// Opens a large file.
+    ///
+    /// - Throws: `ArchiveError.corrupt` if the file is larger than `bytesMax`.
+    func open(_ name: String, bytesMax: Int) throws -> FileStream
     /// Returns the same store for use on another thread.
     func forAnotherThread() throws -> any BackupStorage
 }
 
+extension BackupStorage {
+    /// The maximum size of a file that `read` returns completely.
+    static var smallBytesMax: Int { 1 << 20 }
+    private static var listedBytesMax: Int { 1 << 40 }
+    private static var nameBytesMax: Int { 128 }
+
+    /// Lists the files of a directory in name order, with sizes from 0 to 1 TiB. It omits names
+    /// that no file of a backup has. Returns an empty array if the directory does not exist.
+    package func files(in directory: String) throws -> [(name: String, bytes: Int)] {
+        let files = try uncheckedFiles(in: directory).filter { name, _ in
+            name.utf8.count <= Self.nameBytesMax
+                && name.utf8.allSatisfy { hexDigit($0) != nil || $0 == UInt8(ascii: "-") }
+        }
+        return files.sorted { $0.name < $1.name }.map { ($0, min(max($1, 0), Self.listedBytesMax)) }
+    }
+
+    func put(_ bytes: [UInt8], as name: String) throws {
+        try put(name) { (draft: consuming FileDraft) in
+            try draft.append(bytes)
+            try draft.publish()
+        }
+    }
+
+    func sizeError(_ bytesMax: Int) -> ArchiveError {
+        .corrupt("the file is larger than \(bytesMax) bytes")
+    }
+}
+
 /// Backup storage in a local or mounted directory.
+///
+/// A file server controls the links in a mounted directory, but they resolve on this machine. No
+/// symbolic link is therefore followed, neither in the directory nor in its path.
 package struct DirectoryStorage: BackupStorage {
     package let path: String
 
     package init(_ path: String) { self.path = path }
 
-    package func prepare(_ directories: [String]) throws {
-        try writing {
-            try ensureDirectory(path)
-            for directory in directories { try ensureDirectory("\(path)/\(directory)") }
+    /// Opens the directory that contains a file, and returns the file's name in it.
+    private func locate(_ name: String) throws -> (directory: OpenDirectory, name: String) {
+        var parts = name.split(separator: "/").map(String.init)
+        let last = parts.removeLast()
+        return (try .withoutLinks(([path] + parts).joined(separator: "/")), last)
+    }
+
+    private func ifPresent<Result>(_ body: () throws -> Result) throws -> Result? {
+        do { return try body() } catch let failure as SystemFailure where failure.code == ENOENT {
+            return nil
         }
     }
 
-    package func write(_ bytes: [UInt8], as name: String) throws {
-        try writing { try replaceFile(bytes, at: "\(path)/\(name)") }
-    }
-
-    package func read(_ name: String) throws -> [UInt8]? { try readSmallFile("\(path)/\(name)") }
-    package func remove(_ name: String) throws { try removeFile("\(path)/\(name)") }
-
-    package func prefetch(_ name: String) {}
-    package func forAnotherThread() -> any BackupStorage { self }
-
-    package func removeLeftovers(in directories: [String]) throws {
-        for directory in directories {
-            for name in try fileNames(in: "\(path)/\(directory)")
-            where name.hasSuffix(".part") && Self.size(of: "\(path)/\(directory)/\(name)") != nil {
-                try removeFile("\(path)/\(directory)/\(name)")
+    package func prepare(_ directories: [String]) throws {
+        for directory in [""] + directories {
+            _ = try writing {
+                try OpenDirectory.withoutLinks("\(path)/\(directory)", creating: true)
             }
         }
     }
 
-    package func files(in directory: String) throws -> [(name: String, bytes: Int)] {
-        try fileNames(in: "\(path)/\(directory)").filter { !$0.hasSuffix(".part") }
-            .compactMap { name in Self.size(of: "\(path)/\(directory)/\(name)").map { (name, $0) } }
+    package func write(_ bytes: [UInt8], as name: String) throws { try put(bytes, as: name) }
+
+    package func read(_ name: String) throws -> [UInt8]? {
+        try ifPresent {
+            var file = try open(name, bytesMax: .max)
+            return try file.read(Self.smallBytesMax)
+        }
     }
 
-    /// Returns the size of a regular file, or nil for any other entry, such as a directory that a
-    /// file server has added.
-    private static func size(of path: String) -> Int? {
-        var status = stat()
-        // A file whose metadata cannot be read is listed, so that reading it reports the error.
-        guard stat(path, &status) == 0 else { return errno == ENOENT ? nil : 0 }
-        return status.st_mode & S_IFMT == S_IFREG ? Int(status.st_size) : nil
+    package func remove(_ name: String) throws {
+        guard let place = try ifPresent({ try locate(name) }) else { return }
+        try place.directory.remove(place.name)
+    }
+
+    package func prefetch(_ name: String, bytesMax: Int) {}
+    package func forAnotherThread() -> any BackupStorage { self }
+
+    package func removeLeftovers(in directories: [String]) throws {
+        for directory in directories {
+            for (name, _) in try uncheckedFiles(in: directory) where name.hasSuffix(".part") {
+                try OpenDirectory.withoutLinks("\(path)/\(directory)").remove(name)
+            }
+        }
+    }
+
+    package func uncheckedFiles(in directory: String) throws -> [(name: String, bytes: Int)] {
+        try ifPresent { try OpenDirectory.withoutLinks("\(path)/\(directory)").regularFiles() }
+            ?? []
     }
 
     package func put<Result>(
         _ name: String,
-        _ body: (_ path: String) throws -> Result
-    ) throws -> Result { try writing { try body("\(path)/\(name)") } }
+        _ body: (consuming FileDraft) throws -> Result
+    ) throws -> Result {
+        let place = try locate(name)
+        return try writing { try body(FileDraft(place.name, in: place.directory)) }
+    }
 
     /// Runs `body`, and adds the remedy to the error if the directory is read-only.
     private func writing<Result>(_ body: () throws -> Result) throws -> Result {
@@ -86,10 +136,12 @@ package struct DirectoryStorage: BackupStorage {
         }
     }
 
-    package func get<Result>(
-        _ name: String,
-        _ body: (_ path: String) throws -> Result
-    ) throws -> Result { try body("\(path)/\(name)") }
+    package func open(_ name: String, bytesMax: Int) throws -> FileStream {
+        let place = try locate(name)
+        let file = try FileStream(place.name, in: place.directory)
+        guard file.count <= bytesMax else { throw sizeError(bytesMax) }
+        return file
+    }
 }
 
 /// The error for a backup directory that is read-only, which is the default in a hardened service.

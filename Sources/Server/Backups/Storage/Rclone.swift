@@ -12,24 +12,34 @@ package struct RcloneError: Error, CustomStringConvertible {
     package var description: String { message }
 }
 
-/// An rclone process for one remote, controlled over HTTP on the loopback interface. Its
+/// An rclone process for one remote, controlled over HTTPS on the loopback interface. Its
 /// configuration is passed in the environment and is never written to a file.
+///
+/// Every local user can connect to a loopback port or bind it first, and rclone 1.60 has no Unix
+/// sockets. Both sides therefore prove with mutual TLS that they have this process's key. The
+/// password alone is not enough: rclone does not check it for `OPTIONS` requests.
 package final class Rclone: Sendable {
     /// The name of the remote within the rclone process.
     static let remote = "target:"
     private static let startSeconds = 20
-    /// The amount of error output that a startup error includes.
-    private static let errorBytesMax = 500
+    private static let probeMilliseconds = 2_000
+    /// The amount of rclone's text that an error includes.
+    private static let errorBytesMax = 2_000
+    /// The maximum size of a response, which fits a listing of about five million files.
+    private static let responseBytesMax = 1 << 30
+
+    private static let identity = Result { try LoopbackCertificate() }
 
     /// The HTTP client for all rclone processes. It calls only the loopback interface.
-    private static let client = {
+    private static let client = identity.map { identity -> EgressClient in
         var settings = EgressClient.Settings()
         // rclone's own timeouts for the remote are shorter.
         settings.timeoutMilliseconds = 600_000
-        // A directory listing grows with the backup.
-        settings.responseBytesMax = .max
+        settings.responseBytesMax = responseBytesMax
+        settings.authorities = identity.certificate
+        settings.identity = (identity.certificate, identity.privateKey)
         return EgressClient(settings)
-    }()
+    }
 
     private struct Process {
         var child: Subprocess
@@ -39,12 +49,15 @@ package final class Rclone: Sendable {
 
     /// The `key = value` lines of the remote's section.
     private let settings: [(key: String, value: String)]
+    private let spool: Spool
     private let process = Mutex<Process?>(nil)
 
     /// Creates an instance. The process starts on first use.
     ///
     /// - Parameter section: The remote's configuration, as printed by `rclone config show NAME`.
-    package init(section: String) {
+    /// - Parameter spool: A private directory for the certificate.
+    init(section: String, spool: Spool) {
+        self.spool = spool
         settings = section.split(whereSeparator: \.isNewline).compactMap { line in
             guard !line.hasPrefix("["), !line.hasPrefix("#"), let equals = line.firstIndex(of: "=")
             else { return nil }
@@ -89,7 +102,9 @@ package final class Rclone: Sendable {
         let response = try? AdminValue(parsing: body)
         guard status == 200, let response else {
             let reason = response?["error"]?.string ?? "rclone returned HTTP status \(status)"
-            throw RcloneError(message: reason)
+            // The remote chooses this text.
+            let start = reason.utf8.prefix(Self.errorBytesMax).map { max($0, UInt8(ascii: " ")) }
+            throw RcloneError(message: String(decoding: start, as: UTF8.self))
         }
         return response
     }
@@ -97,19 +112,23 @@ package final class Rclone: Sendable {
     private func send(
         _ process: Process,
         _ command: String,
-        _ body: String
+        _ body: String,
+        timeoutMilliseconds: Int? = nil
     ) throws -> (status: Int, body: [UInt8]) {
-        guard let url = EgressURL("http://127.0.0.1:\(process.port)/\(command)") else {
+        guard let url = EgressURL("https://127.0.0.1:\(process.port)/\(command)") else {
             throw RcloneError(message: "\(command) is not a valid rclone command")
         }
         var request = EgressRequest(.post(Array(body.utf8), type: "application/json"), url)
         request.allowsPrivateAddress = true
+        // Every command is safe to repeat.
+        request.reusesConnection = true
+        request.timeoutMilliseconds = timeoutMilliseconds
         let key = Base64.encode(Array("warbler:\(process.password)".utf8))
         request.headers = [("Authorization", "Basic \(key)")]
         // A callback, unlike a task, does not depend on a free thread in the cooperative pool.
         let result = Mutex<Result<EgressResponse, EgressFailure>>(.failure(.stopped))
         let isDone = Semaphore()
-        Self.client.call(request) { outcome in
+        try Self.client.get().call(request) { outcome in
             result.withLock { $0 = outcome }
             isDone.signal()
         }
@@ -128,13 +147,25 @@ package final class Rclone: Sendable {
         // The length of `warbler:<password>` must be a multiple of three, because `Base64.encode`
         // adds no padding.
         let password = hexadecimal(Entropy.bytes(17))
+        let identity = try Self.identity.get()
+        let certificate = spool.path + "/certificate.pem"
+        try replaceFile(identity.certificate, at: certificate)
+        defer { try? removeFile(certificate) }
+        // The key is much smaller than the buffer of a pipe.
+        let key = try Subprocess.makePipe()
+        defer { close(key.reader) }
+        _ = write(key.writer, identity.privateKey, identity.privateKey.count)
+        close(key.writer)
         let commandLine = [
             "rclone", "rcd", "--rc-addr", "127.0.0.1:\(port)",
+            "--rc-cert", certificate, "--rc-client-ca", certificate, "--rc-key", "/dev/stdin",
             "--rc-user", "warbler", "--config", "/dev/null", "--contimeout", "10s", "--timeout",
             "30s", "--retries", "1", "--low-level-retries", "2", "--transfers", "1",
             "--buffer-size", "1M", "--log-level", "ERROR",
             // An object that is encrypted again has the same size but different content.
             "--ignore-times",
+            // A size that the remote claims must not reserve space on the local disk.
+            "--multi-thread-streams", "0", "--local-no-preallocate",
         ]
         var variables = ["RCLONE_RC_PASS=\(password)", "RCLONE_S3_NO_CHECK_BUCKET=true"]
         for name in ["PATH", "HOME", "SSH_AUTH_SOCK"] {
@@ -154,6 +185,7 @@ package final class Rclone: Sendable {
             let child = try? Subprocess(
                 commandLine,
                 environment: variables,
+                input: .descriptor(key.reader),
                 error: .descriptor(errors.writer),
                 preservedSignals: [SIGHUP],
                 diesWithThread: true
@@ -178,10 +210,15 @@ package final class Rclone: Sendable {
             )
         }
         let process = Process(child: child, port: port, password: password)
-        for _ in 0..<(Self.startSeconds * 20) {
-            if let (status, _) = try? send(process, "rc/noop", "{}"), status == 200 {
-                return process
-            }
+        let end = MonotonicTime.now.adding(milliseconds: UInt64(Self.startSeconds) * 1_000)
+        while MonotonicTime.now < end {
+            let probe = try? send(
+                process,
+                "rc/noop",
+                "{}",
+                timeoutMilliseconds: Self.probeMilliseconds
+            )
+            if probe?.status == 200 { return process }
             if let report = exitReport.withLock({ $0 }) {
                 throw RcloneError(
                     message: "rclone \(report); check that rclone is installed "

@@ -1,5 +1,5 @@
 import AdminProtocol
-import KeyFiles
+package import KeyFiles
 
 /// Backup storage on an rclone remote, such as an S3-compatible store, SFTP or WebDAV.
 ///
@@ -15,7 +15,12 @@ package struct RemoteStorage: BackupStorage {
     /// Creates the storage.
     ///
     /// - Parameter path: The path within the remote, such as a bucket and a directory in it.
-    package init(_ rclone: Rclone, path: String, spool: Spool) {
+    /// - Parameter section: The remote's configuration, as printed by `rclone config show NAME`.
+    package init(section: String, path: String, spool: Spool) {
+        self.init(Rclone(section: section, spool: spool), path: path, spool: spool)
+    }
+
+    private init(_ rclone: Rclone, path: String, spool: Spool) {
         self.rclone = rclone
         self.path = path
         self.spool = spool
@@ -40,12 +45,12 @@ package struct RemoteStorage: BackupStorage {
 
     package func put<Result>(
         _ name: String,
-        _ body: (_ path: String) throws -> Result
+        _ body: (consuming FileDraft) throws -> Result
     ) throws -> Result {
         let file = spoolPath(of: name)
         let result: Result
         do {
-            result = try body(file)
+            result = try body(FileDraft(file))
             try transfers.finish()
         } catch {
             try? removeFile(file)
@@ -77,34 +82,42 @@ package struct RemoteStorage: BackupStorage {
         }
     }
 
-    package func prefetch(_ name: String) {
-        transfers.begin(name) { [self] in try download(name) }
+    package func prefetch(_ name: String, bytesMax: Int) {
+        transfers.begin(name) { [self] in try download(name, bytesMax: bytesMax) }
     }
 
-    private func download(_ name: String) throws {
-        _ = try rclone.call(
-            "operations/copyfile",
-            [
-                "srcFs": remote, "srcRemote": .string(name),
-                "dstFs": .string(spool.path),
-                "dstRemote": .string(String(spoolPath(of: name).dropFirst(spool.path.count + 1))),
-                "_config": Self.settings,
-            ]
-        )
+    private func download(_ name: String, bytesMax: Int) throws {
+        // A remote can send more than it lists, and the spool is on the data disk. rclone counts
+        // both attempts of a transfer.
+        let limit = AdminValue.integer(2 * Int64(bytesMax) + 1)
+        do {
+            _ = try rclone.call(
+                "operations/copyfile",
+                [
+                    "srcFs": remote, "srcRemote": .string(name),
+                    "dstFs": .string(spool.path),
+                    "dstRemote": .string(
+                        String(spoolPath(of: name).dropFirst(spool.path.count + 1))
+                    ),
+                    "_config": ["IgnoreChecksum": true, "MaxTransfer": limit],
+                ]
+            )
+        } catch let error as RcloneError where error.message.contains("transfer limit reached") {
+            throw sizeError(bytesMax)
+        }
     }
 
-    package func get<Result>(
-        _ name: String,
-        _ body: (_ path: String) throws -> Result
-    ) throws -> Result {
-        let file = spoolPath(of: name)
-        defer { try? removeFile(file) }
-        if try transfers.finish() != name { try download(name) }
-        return try body(file)
+    package func open(_ name: String, bytesMax: Int) throws -> FileStream {
+        let path = spoolPath(of: name)
+        defer { try? removeFile(path) }
+        if try transfers.finish() != name { try download(name, bytesMax: bytesMax) }
+        let file = try FileStream(path)
+        guard file.count <= bytesMax else { throw sizeError(bytesMax) }
+        return file
     }
 
     package func write(_ bytes: [UInt8], as name: String) throws {
-        try put(name) { try replaceFile(bytes, at: $0) }
+        try put(bytes, as: name)
         try transfers.finish()
     }
 
@@ -112,7 +125,13 @@ package struct RemoteStorage: BackupStorage {
         try transfers.finish()
         let found = try rclone.call("operations/stat", ["fs": remote, "remote": .string(name)])
         guard found["item"]?.object != nil else { return nil }
-        return try get(name) { try readSmallFile($0) }
+        do {
+            var file = try open(name, bytesMax: Self.smallBytesMax)
+            return try file.read(Self.smallBytesMax)
+        } catch ArchiveError.corrupt {
+            // Every caller treats an empty file as corrupt.
+            return []
+        }
     }
 
     package func remove(_ name: String) throws {
@@ -124,7 +143,7 @@ package struct RemoteStorage: BackupStorage {
     /// partial uploads.
     package func removeLeftovers(in directories: [String]) {}
 
-    package func files(in directory: String) throws -> [(name: String, bytes: Int)] {
+    package func uncheckedFiles(in directory: String) throws -> [(name: String, bytes: Int)] {
         let options: AdminValue = ["noModTime": true, "noMimeType": true, "filesOnly": true]
         let found: AdminValue
         do {
@@ -137,6 +156,6 @@ package struct RemoteStorage: BackupStorage {
         }
         return (found["list"]?.array ?? []).compactMap { item in
             item["Name"]?.string.map { ($0, Int(item["Size"]?.integer ?? 0)) }
-        }.sorted { $0.0 < $1.0 }
+        }
     }
 }

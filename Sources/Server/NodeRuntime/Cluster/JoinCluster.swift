@@ -212,8 +212,8 @@ package struct JoinCluster {
         _ snapshot: (path: String, recoveryFile: String)
     ) throws -> SnapshotReader {
         do {
-            guard let text = try readSmallFile(snapshot.recoveryFile),
-                let recovery = RecoveryFile(String(decoding: text, as: UTF8.self))
+            guard let text = try RecoveryFile.text(at: snapshot.recoveryFile),
+                let recovery = RecoveryFile(text)
             else {
                 throw ArchiveError.unrecognized(
                     "\(snapshot.recoveryFile) does not contain a recovery key"

@@ -105,7 +105,7 @@ struct HoldExport: ParsableCommand {
                     Outcome.refused
                 )
             }
-            try ensureDirectory(directory)
+            try ensureOwnDirectory(directory)
             switch try node.call(\.holdExport, .init(roomID: room)) {
             case .pending(let approval): node.show(approval)
             case .completed(let export): try write(export.ticket)
@@ -119,7 +119,7 @@ struct HoldExport: ParsableCommand {
     private func write(_ ticket: String) throws {
         let progress = ProgressLine(isShown: !node.json)
         defer { progress.end() }
-        try ensureDirectory("\(directory)/files")
+        try ensureOwnDirectory("\(directory)/files")
         var events = try FileDraft("\(directory)/events.jsonl")
         var (eventCount, fileCount): (Int64, Int64) = (0, 0)
         var seen: Set<String> = []

@@ -116,7 +116,7 @@ extension Installation {
     /// Returns an error with the end of the log and the remedy for its last error code.
     private func startFailure() -> SetupError {
         if usesSystemd { _ = try? runTool(["journalctl", "--sync"]) }
-        let lines = ((try? runTool(logCommand(lines: 10))) ?? "").split(separator: "\n")
+        let lines = ((try? lastLogLines()) ?? "").split(separator: "\n")
         let words = lines.joined(separator: " ").split { !$0.isLetter && !$0.isNumber && $0 != "-" }
         let entry = words.reversed().lazy.compactMap { ErrorCatalogue.entry(for: String($0)) }.first
         return SetupError(
@@ -148,13 +148,33 @@ extension Installation {
     private func logCommand(lines: Int) -> [String] {
         usesSystemd
             ? ["journalctl", "--unit=warbler", "--no-pager", "--output=cat", "--lines=\(lines)"]
-            : ["tail", "--lines=\(lines)", logFile]
+            : ["tail", "--lines=\(lines)"]
+    }
+
+    /// Opens the input of `logCommand`. The service account can replace the log file with a link.
+    private func openLog() throws -> Int32 {
+        let log = open(usesSystemd ? "/dev/null" : logFile, O_RDONLY | O_NOFOLLOW | O_NONBLOCK)
+        guard log >= 0 else { throw SetupError(cannot: "open the log file \(logFile)") }
+        return log
+    }
+
+    private func lastLogLines() throws -> String {
+        let log = try openLog()
+        defer { close(log) }
+        let (child, output) = try Subprocess.startPiped(
+            logCommand(lines: 10),
+            input: .descriptor(log),
+            includingErrors: true
+        )
+        defer { child.wait() }
+        return readToEnd(output)
     }
 
     /// Replaces this process with a program that shows the log.
     func showLog() throws {
-        let follow = isatty(STDOUT_FILENO) == 1 ? [usesSystemd ? "--follow" : "-F"] : []
+        let follow = isatty(STDOUT_FILENO) == 1 ? ["--follow"] : []
         let command = logCommand(lines: 100) + follow
+        dup2(try openLog(), STDIN_FILENO)
         _ = withCStrings(command) { execvp(command[0], $0) }
         throw SetupError(cannot: "run \(command[0])")
     }
