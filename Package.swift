@@ -581,6 +581,7 @@ let package = Package(
             dependencies: [
                 "Primitives", "MatrixModel", "Sync", "Encryption", "Homeserver", "Partitions",
                 "PeerLinks", "AdminProtocol", "HTTPService", "Identity", "Providers",
+                "Backups", "KeyFiles",
                 .product(name: "NIOCore", package: "swift-nio"),
                 .product(name: "NIOEmbedded", package: "swift-nio"),
                 .product(name: "NIOHTTP1", package: "swift-nio"),

@@ -6,16 +6,16 @@ package struct ArchiveCredentials: Sendable {
     package enum Key: Sendable {
         /// The recovery key, which decrypts everything.
         case recovery(RecoveryKey)
-        /// The server's key, which decrypts the log entries that the nodes already hold, but not
+        /// The server's keys, which decrypt the log entries that the nodes already hold, but not
         /// the backed-up keys.
-        case servers(SecretKey)
+        case servers([SecretKey])
     }
 
     package var key: Key
     /// The expected signer, or nil to skip signature verification.
-    package var signer: BackupSigner.PublicKey?
+    package var signer: BackupTrust?
 
-    package init(_ key: Key, signer: BackupSigner.PublicKey?) {
+    package init(_ key: Key, signer: BackupTrust?) {
         self.key = key
         self.signer = signer
     }

@@ -77,16 +77,16 @@ extension BackupManifest {
     /// Verifies and decodes a manifest.
     ///
     /// - Parameter signer: The expected signer, or nil to skip signature verification.
-    package init(_ bytes: [UInt8], signedBy signer: BackupSigner.PublicKey?) throws {
-        let body = Array(bytes.dropLast(BackupSigner.signatureCount))
-        let signature = Array(bytes.suffix(BackupSigner.signatureCount))
+    package init(_ bytes: [UInt8], signedBy signer: BackupTrust?) throws {
+        let (body, signature) = BackupSigner.split(bytes)
         guard body.starts(with: Self.magic) else {
             throw ArchiveError.unrecognized("the file is not a backup manifest")
         }
         if let signer, !signer.isSignature(signature, of: body) {
             throw ArchiveError.unrecognized(
                 "the signature of the manifest is invalid: the manifest is corrupt or "
-                    + "belongs to another cluster"
+                    + "belongs to another cluster, or the recovery file needs `warbler backup "
+                    + "reissue`"
             )
         }
         var header = ByteReader(Array(body.dropFirst(Self.magic.count).prefix(3)))

@@ -1,3 +1,4 @@
+import Encryption
 import KeyFiles
 package import Primitives
 
@@ -68,6 +69,8 @@ package struct BackupObjectContents: Sendable {
     package var summary = BackupObjectSummary()
     /// The size of the object, in bytes.
     package var byteCount = 0
+    /// The message that the signature covers.
+    var signedMessage: [UInt8] = []
 }
 
 extension BackupTarget {
@@ -92,6 +95,7 @@ extension BackupTarget {
             if let last = contents.frames.popLast() {
                 contents.summary = try BackupObjectSummary(last)
             }
+            contents.signedMessage = archive.digest.bytes
             return contents
         } catch let error as RcloneError where !error.message.contains("not found") {
             throw ArchiveError.unreachable("\(object.name): \(error)")

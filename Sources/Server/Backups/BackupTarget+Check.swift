@@ -28,11 +28,10 @@ extension BackupTarget {
     /// the key set of `manifest`.
     package func erasedKeys(
         of manifest: BackupManifest,
-        signedBy signer: BackupSigner.PublicKey?
+        signedBy signer: BackupTrust?
     ) throws -> RangeSet<UInt64>? {
         guard let bytes = try storage.read(Self.erasedKeysName) else { return nil }
-        let body = Array(bytes.dropLast(BackupSigner.signatureCount))
-        let signature = Array(bytes.suffix(BackupSigner.signatureCount))
+        let (body, signature) = BackupSigner.split(bytes)
         guard body.starts(with: Self.erasedKeysMagic),
             signer?.isSignature(signature, of: body) != false
         else { return nil }
@@ -43,16 +42,23 @@ extension BackupTarget {
 
     /// Returns the names of the corrupt manifests. It includes `newest` and its copy if they are
     /// missing.
+    ///
+    /// - Parameter earlier: The signers of the manifests before `newest`, if they differ.
     package func damagedManifests(
         upTo newest: BackupManifest,
-        signedBy signer: BackupSigner.PublicKey?
+        signedBy signer: BackupTrust?,
+        earlier: BackupTrust? = nil
     ) throws -> [String] {
         let names = try manifestNames()
         let own = Self.name(of: newest)
         var damaged = names.contains { $0 >= own } ? [] : [own]
         for name in names + [Self.manifestCopy] {
             do {
-                let found = try manifest(named: name, signedBy: signer)
+                let isEarlier = name < own && name != Self.manifestCopy
+                let found = try manifest(
+                    named: name,
+                    signedBy: isEarlier ? earlier ?? signer : signer
+                )
                 // An older manifest may have been pruned since it was listed.
                 let isMissing = found == nil && (name == Self.manifestCopy || name == own)
                 if isMissing { damaged.append(name) }
@@ -66,7 +72,7 @@ extension BackupTarget {
     package func repairIdentity(
         _ id: [UInt8],
         lineage: [BackupManifest.RestorePoint],
-        signedBy signer: BackupSigner.PublicKey
+        signedBy signer: BackupTrust
     ) throws -> Bool {
         if let found = try readIdentity(), found.count == id.count {
             // A takeover assigns a random ID, which shares hardly any bytes with the previous one.

@@ -104,7 +104,7 @@ package struct BackupTarget: Sendable {
     /// - Parameter isStrict: Whether to throw instead of falling back to an older manifest, which
     ///   would omit the newest data.
     package func newestManifest(
-        signedBy signer: BackupSigner.PublicKey?,
+        signedBy signer: BackupTrust?,
         isStrict: Bool = false
     ) throws -> BackupManifest? {
         var corrupt: (name: String, error: ArchiveError)?
@@ -163,7 +163,7 @@ package struct BackupTarget: Sendable {
     /// - Throws: `ArchiveError` if the manifest is invalid.
     func manifest(
         named name: String,
-        signedBy signer: BackupSigner.PublicKey?
+        signedBy signer: BackupTrust?
     ) throws
         -> BackupManifest?
     {

@@ -285,7 +285,7 @@ package struct ArchiveReader: ~Copyable {
     private let content: SecretKey?
     private var frames: UInt64 = 0
     private var isAtEnd = false
-    private let signer: BackupSigner.PublicKey?
+    private let signer: BackupTrust?
     /// The digest of the data read so far. At the end, it is the signed digest.
     package private(set) var digest: Encryption.Digest
 
@@ -340,14 +340,16 @@ package struct ArchiveReader: ~Copyable {
                 )
                 content = try ArchiveFormat.contentKey(recipient)
             } catch { throw corruption }
-        case .servers(let key):
+        case .servers(let keys):
             guard !shared.isEmpty else {
                 content = nil
                 break
             }
-            do { content = try ArchiveFormat.open(shared[...], with: key, in: prefix) } catch {
-                throw corruption
+            let opened = keys.lazy.compactMap {
+                try? ArchiveFormat.open(shared[...], with: $0, in: prefix)
             }
+            guard let key = opened.first else { throw corruption }
+            content = key
         }
         file = stream
         signer = credentials.signer
@@ -395,8 +397,10 @@ package struct ArchiveReader: ~Copyable {
     }
 
     private mutating func checkEnd() throws {
-        let signature = try file.read(BackupSigner.signatureCount)
-        guard signature.count == BackupSigner.signatureCount, file.position == file.count else {
+        let (extra, signature) = BackupSigner.split(try file.read(BackupSigner.endorsedCount))
+        guard extra.isEmpty, signature.count >= BackupSigner.signatureCount,
+            file.position == file.count
+        else {
             throw ArchiveError.corrupt(
                 "the signature at the end of the file is truncated or is followed by extra "
                     + "data"

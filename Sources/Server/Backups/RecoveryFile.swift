@@ -1,4 +1,4 @@
-import Encryption
+package import Encryption
 import KeyFiles
 import Primitives
 
@@ -9,6 +9,10 @@ package struct RecoveryFile: Sendable {
     /// The key that verifies backups, or nil if only the recovery key was entered from a printed
     /// copy.
     package var signer: BackupSigner.PublicKey?
+    /// The signers that a thief has. A restore replaces the server keys that they belong to.
+    package var stolen: Set<BackupSigner.PublicKey> = []
+    /// The hashes of the manifests and objects that earlier signers wrote.
+    package var pins: Set<Digest> = []
     /// The locations of the backups.
     package private(set) var targets: [String] = []
     /// The sections of rclone's configuration, by remote name.
@@ -16,6 +20,8 @@ package struct RecoveryFile: Sendable {
 
     private static let bytesMax = 256 << 20
     private static let signerPrefix = "signer "
+    private static let stolenPrefix = "stolen "
+    private static let pinPrefix = "pin "
     private static let targetPrefix = "target "
     private static let remotePrefix = "remote "
 
@@ -31,7 +37,7 @@ package struct RecoveryFile: Sendable {
     }
 
     package func text(for serverName: String) -> String {
-        var text = """
+        let text = """
             # Warbler recovery file for \(serverName).
             # This file is secret. Anyone who has the recovery key can decrypt the backups and
             # snapshots of this server. Without the key, they cannot be restored.
@@ -42,8 +48,18 @@ package struct RecoveryFile: Sendable {
             \(key.words)
 
             """
-        if let signer { text += "\(Self.signerPrefix)\(hexadecimal(signer.bytes))\n" }
-        return text
+        return replacingTrust(in: text)
+    }
+
+    /// Returns the text of a recovery file with the signers and pins of this value.
+    package func replacingTrust(in text: String) -> String {
+        let prefixes = [Self.signerPrefix, Self.stolenPrefix, Self.pinPrefix]
+        var lines = text.split(whereSeparator: \.isNewline).map(String.init)
+        lines.removeAll { line in prefixes.contains { line.hasPrefix($0) } }
+        if let signer { lines.append(Self.signerPrefix + hexadecimal(signer.bytes)) }
+        lines += stolen.map { Self.stolenPrefix + hexadecimal($0.bytes) }.sorted()
+        lines += pins.map { Self.pinPrefix + hexadecimal($0.bytes) }.sorted()
+        return lines.joined(separator: "\n") + "\n"
     }
 
     /// Returns the file's text with `target` added and the settings of its remote replaced by
@@ -65,8 +81,11 @@ package struct RecoveryFile: Sendable {
         return (String(target[..<colon]), String(target[target.index(after: colon)...]))
     }
 
+    /// The rule that verifies backups, or nil if the file has no signer.
+    package var trust: BackupTrust? { signer.map { BackupTrust([$0], pins: pins) } }
+
     package var credentials: ArchiveCredentials {
-        ArchiveCredentials(.recovery(key), signer: signer)
+        ArchiveCredentials(.recovery(key), signer: trust)
     }
 
     package func open(_ target: String) throws -> BackupTarget {
@@ -102,14 +121,19 @@ package struct RecoveryFile: Sendable {
                 remotes[ByteString(String(words[0])), default: ""] += words[1] + "\n"
                 continue
             }
-            guard line.hasPrefix(Self.signerPrefix) else {
+            let prefixes = [Self.signerPrefix, Self.stolenPrefix, Self.pinPrefix]
+            guard let prefix = prefixes.first(where: { line.hasPrefix($0) }) else {
                 words += line
                 continue
             }
-            let digits = line.dropFirst(Self.signerPrefix.count)
-            guard let bytes = hexadecimalBytes(digits), let signer = BackupSigner.PublicKey(bytes)
+            guard let bytes = hexadecimalBytes(line.dropFirst(prefix.count)),
+                let key = BackupSigner.PublicKey(bytes)
             else { return nil }
-            self.signer = signer
+            switch prefix {
+            case Self.signerPrefix: signer = key
+            case Self.stolenPrefix: stolen.insert(key)
+            default: pins.insert(Digest(bytes))
+            }
         }
         guard let key = RecoveryKey(words) else { return nil }
         self.key = key

@@ -11,7 +11,7 @@ package enum SignedReport {
     }
 
     /// Returns whether the report has a valid signature from `signer`.
-    package static func isGenuine(_ report: String, of signer: BackupSigner.PublicKey) -> Bool {
+    package static func isGenuine(_ report: String, of signer: BackupTrust) -> Bool {
         // The line endings may have been converted in transit.
         let report = report.filter { $0 != "\r" }.replacingLineEnds
         guard let start = report.ranges(of: signaturePrefix).last else { return false }

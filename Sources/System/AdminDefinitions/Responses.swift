@@ -36,7 +36,10 @@ package struct LDAPResponse: Codable, Sendable {
 package struct SignerResponse: Codable, Sendable {
     package let serverName: String
     package let signer: String
-    package init(serverName: String, signer: String) {
+    /// The public keys of the compromised server key generations, if there are any.
+    package let stolenSigners: [String]?
+    package init(serverName: String, signer: String, stolenSigners: [String]?) {
+        self.stolenSigners = stolenSigners
         (self.serverName, self.signer) = (serverName, signer)
     }
 }

@@ -51,22 +51,21 @@ struct RecoveryOption: ParsableArguments {
     /// data is encrypted with its key.
     func readOrCreate(for node: NodeOptions) throws -> RecoveryFile {
         let cluster = try node.call(\.backupSigner)
-        let name = cluster.serverName
-        let signer = hexadecimalBytes(cluster.signer).flatMap { BackupSigner.PublicKey($0) }
         if let known = try read() {
-            guard known.signer == nil || known.signer == signer else {
+            try checkServer(of: known, is: cluster)
+            guard known.signer == nil || known.signer == cluster.current else {
                 throw Outcome.fail(
-                    "The recovery file \(path) belongs to another server and cannot be "
-                        + "used to restore \(name). Specify a different file with "
-                        + "--recovery-file.",
+                    "The recovery file \(path) predates the replacement of stolen server keys. Use "
+                        + "the reissued file, or run `warbler backup reissue`.",
                     Outcome.refused
                 )
             }
             return known
         }
         do {
-            let made = RecoveryFile(try RecoveryKey(), signer: signer)
-            try createPrivateFile(Array(made.text(for: name).utf8), to: path)
+            var made = RecoveryFile(try RecoveryKey(), signer: cluster.current)
+            made.stolen = cluster.stolen
+            try createPrivateFile(Array(made.text(for: cluster.serverName).utf8), to: path)
             Terminal.note(
                 "Created a new recovery key in \(path). Backups and snapshots cannot "
                     + "be decrypted without this key. Store the file separately from the "
@@ -74,6 +73,18 @@ struct RecoveryOption: ParsableArguments {
             )
             return made
         } catch { throw Outcome.fail("\(error)", Outcome.refused) }
+    }
+
+    /// Throws if a recovery file has no signer in common with the cluster.
+    func checkServer(of file: RecoveryFile, is cluster: SignerResponse) throws {
+        guard let signer = file.signer, signer != cluster.current,
+            cluster.stolen.isDisjoint(with: file.stolen.union([signer]))
+        else { return }
+        throw Outcome.fail(
+            "The recovery file \(path) belongs to another server and cannot be used to restore "
+                + "\(cluster.serverName). Specify a different file with --recovery-file.",
+            Outcome.refused
+        )
     }
 
     /// Writes the location of a backup target and its current rclone configuration to the recovery
@@ -84,6 +95,15 @@ struct RecoveryOption: ParsableArguments {
             let changed = RecoveryFile.text(text, naming: target, section: section)
             if changed != text { try replaceFile(Array(changed.utf8), at: path) }
         } catch { throw Outcome.fail("\(error)", Outcome.refused) }
+    }
+}
+
+extension SignerResponse {
+    var current: BackupSigner.PublicKey? { Self.key(signer) }
+    var stolen: Set<BackupSigner.PublicKey> { Set((stolenSigners ?? []).compactMap(Self.key)) }
+
+    private static func key(_ digits: String) -> BackupSigner.PublicKey? {
+        hexadecimalBytes(digits).flatMap { BackupSigner.PublicKey($0) }
     }
 }
 

@@ -2,7 +2,7 @@
 ///
 /// The raw value is also the name of the target's directory in `Tests/Fuzz/Corpus`.
 package enum FuzzTarget: String, CaseIterable, Sendable {
-    case json, http, tokens, peer
+    case json, http, tokens, peer, backup
 
     /// Passes one input to the parsers. A parser may reject the input, but must not crash.
     ///
@@ -13,6 +13,7 @@ package enum FuzzTarget: String, CaseIterable, Sendable {
         case .http: try HTTPTarget.check(input)
         case .tokens: try TokenTarget.check(input)
         case .peer: try PeerTarget.check(input)
+        case .backup: try BackupReaderTarget.check(input)
         }
     }
 }

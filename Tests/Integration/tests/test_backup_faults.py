@@ -339,15 +339,13 @@ def test_every_node_reports_why_a_backup_is_stalled(context):
     a.stop()
     a.start()
     # A read-only check of the target finds no problem; only writes fail.
-    log = (target / "log").rename(context.scratch / "log")
-    # A missing directory would be created again.
-    (target / "log").symlink_to(context.scratch / "nowhere")
+    obstacle = target / "manifest-copy.part"
+    eventually(lambda: subprocess.run(["mkdir", obstacle]).returncode == 0, "no draft has that name")
     anna.send(room, "away", "while it is away")
     for node in (a, c):
-        _await_backup_error(node, "No such file")
+        _await_backup_error(node, "Is a directory")
         assert not _status(node)["healthy"]
-    (target / "log").unlink()
-    log.rename(target / "log")
+    obstacle.rmdir()
     for node in (a, c):
         _shipped(node)
     # One node out of three leads no partition, so no node runs the backup.

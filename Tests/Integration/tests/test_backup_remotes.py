@@ -25,6 +25,7 @@ boto3 = LazyModule("boto3")
 
 def _configure(context, **settings):
     """Writes an rclone configuration with one remote, for the commands that the test runs."""
+    program("rclone")
     file = context.scratch / "rclone.conf"
     lines = [f"{name} = {value}" for name, value in settings.items()]
     file.write_text("\n".join(["[away]", *lines]) + "\n")

@@ -54,6 +54,16 @@ def test_owner_link_is_printed_until_the_server_has_an_owner(checkout):
     assert "ready" in _succeeds(checkout.run("--logs"))
 
 
+def test_logs_option_follows_no_link(checkout):
+    _succeeds(checkout.run("--listen", f"127.0.0.1:{free_port()}"))
+    (log,) = checkout.home.rglob("warbler*.log")
+    (checkout.home / "private").write_text("a private file\n")
+    log.unlink()
+    log.symlink_to(checkout.home / "private")
+    result = checkout.run("--logs")
+    assert "a private file" not in result.stdout and result.returncode != 0
+
+
 def test_rerun_replaces_neither_lost_data_nor_a_lost_root_key(checkout):
     _succeeds(checkout.run("--listen", f"127.0.0.1:{free_port()}"))
     _fails(checkout.run("--server-name", "example.org"), "Cannot change the server name")

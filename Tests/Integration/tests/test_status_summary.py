@@ -10,6 +10,8 @@ import pytest
 from harness.cluster import Cluster
 from harness.eventually import eventually
 
+from .test_backup_remotes import _configure
+
 SIZE = r"(\d+ B|\d+\.\d [KMGT]iB)"
 DURATION = r"(\d+m)? ?(\d+s)?"
 TIME = r"\d{4}-\d\d-\d\d \d\d:\d\d:\d\d UTC"
@@ -81,10 +83,11 @@ def test_status_reports_a_failed_node_and_a_lost_quorum(context):
 def test_hung_backup_targets_do_not_hide_the_state_of_another_target(context):
     node = context.node(settings=SETTINGS).start()
     targets = [context.scratch / name for name in "abc"]
+    _configure(context, type="local")
     for target in targets:
-        node.cli("backup", "start", str(target), "--recovery-file", str(context.scratch / "recovery"))
+        node.cli("backup", "start", f"away:{target}", "--recovery-file", str(context.scratch / "recovery"))
     eventually(lambda: node.status()["backup"]["healthy"], "all backups are healthy")
-    # Opening a FIFO blocks, as opening a file on an unresponsive network file system does.
+    # rclone blocks when it opens a FIFO, as it does when a remote is unresponsive.
     for target in targets[:2]:
         os.mkfifo(target / "fifo")
         (target / "fifo").rename(target / "backup-id")

@@ -29,11 +29,11 @@ final class BackupDamageTests {
     deinit { try? FileManager.default.removeItem(atPath: path) }
 
     private func read(isStrict: Bool = true) throws -> BackupManifest? {
-        try target.newestManifest(signedBy: signer.publicKey, isStrict: isStrict)
+        try target.newestManifest(signedBy: signer.trust, isStrict: isStrict)
     }
 
     private func damaged() throws -> [String] {
-        try target.damagedManifests(upTo: newest, signedBy: signer.publicKey)
+        try target.damagedManifests(upTo: newest, signedBy: signer.trust)
     }
 
     @Test("Stray files and directories are ignored")
@@ -67,7 +67,7 @@ final class BackupDamageTests {
     @Test("A corrupt or missing ID is repaired, but not the ID from a takeover")
     func identity() throws {
         func repair() throws -> Bool {
-            try target.repairIdentity(id, lineage: [], signedBy: signer.publicKey)
+            try target.repairIdentity(id, lineage: [], signedBy: signer.trust)
         }
         try target.take(over: [0] + id.dropFirst())
         #expect(try repair())
@@ -78,7 +78,7 @@ final class BackupDamageTests {
         try target.take(over: [UInt8](101...116))
         #expect(try !repair())
         let unmounted = BackupTarget(DirectoryStorage(path + "/empty"))
-        #expect(try !unmounted.repairIdentity(id, lineage: [], signedBy: signer.publicKey))
+        #expect(try !unmounted.repairIdentity(id, lineage: [], signedBy: signer.trust))
     }
 
     @Test("A manifest of a higher feature level is refused, and no earlier manifest replaces it")
@@ -88,7 +88,7 @@ final class BackupDamageTests {
         manifest.state.level = FeatureLevel(.max)
         try target.write(manifest, signedBy: signer)
         let error = try #require(throws: ArchiveError.self) {
-            try target.newestManifest(signedBy: signer.publicKey)
+            try target.newestManifest(signedBy: signer.trust)
         }
         #expect(ArchiveError.versionCode(of: error) == "E-BACKUP-VERSION")
     }
@@ -97,10 +97,10 @@ final class BackupDamageTests {
     func erasedKeys() throws {
         let ids = RangeSet<UInt64>([4..<5, 1 << 50..<(1 << 50) + 3])
         try target.writeErasedKeys(ids, keySet: 1, signedBy: signer)
-        #expect(try target.erasedKeys(of: newest, signedBy: signer.publicKey) == ids)
+        #expect(try target.erasedKeys(of: newest, signedBy: signer.trust) == ids)
         var later = newest
         later.keys = BackupChain(.keys, from: 2)
-        #expect(try target.erasedKeys(of: later, signedBy: signer.publicKey) == nil)
+        #expect(try target.erasedKeys(of: later, signedBy: signer.trust) == nil)
     }
 
     @Test("A lost object counts as damage until a base backup supersedes it")

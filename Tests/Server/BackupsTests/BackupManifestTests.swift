@@ -53,7 +53,7 @@ struct BackupManifestTests {
         written.checkpoint = "a signed note"
         written.stall = stall(until: 20_000)
         let bytes = try written.signed(by: signer)
-        let read = try BackupManifest(bytes, signedBy: signer.publicKey)
+        let read = try BackupManifest(bytes, signedBy: signer.trust)
         #expect(read == written)
     }
 
@@ -66,6 +66,6 @@ struct BackupManifestTests {
         #expect(body[9] == 10)
         body[9] = version
         let bytes = try body + signer.signature(of: body)
-        #expect(throws: ArchiveError.self) { try BackupManifest(bytes, signedBy: signer.publicKey) }
+        #expect(throws: ArchiveError.self) { try BackupManifest(bytes, signedBy: signer.trust) }
     }
 }

@@ -30,7 +30,7 @@ struct SealedArchiveTests {
     private func frames(_ path: String, _ key: ArchiveCredentials.Key) throws -> [[UInt8]] {
         var reader = try ArchiveReader(
             path,
-            with: ArchiveCredentials(key, signer: signer.publicKey)
+            with: ArchiveCredentials(key, signer: signer.trust)
         )
         var found: [[UInt8]] = []
         while let frame = try reader.next() { found.append(frame) }
@@ -49,9 +49,9 @@ struct SealedArchiveTests {
         let recovery = try RecoveryKey()
         try write(for: recovery, and: Self.servers) { path in
             try expect(path, .recovery(recovery), [[1, 2, 3], [4]])
-            try expect(path, .servers(Self.servers), [[1, 2, 3], [4]])
+            try expect(path, .servers([Self.servers]), [[1, 2, 3], [4]])
             #expect(throws: ArchiveError.self) {
-                _ = try frames(path, .servers(SecretKey([UInt8](repeating: 3, count: 32))))
+                _ = try frames(path, .servers([SecretKey([UInt8](repeating: 3, count: 32))]))
             }
             let other = try RecoveryKey()
             #expect(throws: ArchiveError.self) { _ = try frames(path, .recovery(other)) }
@@ -63,14 +63,14 @@ struct SealedArchiveTests {
         let recovery = try RecoveryKey()
         try write(for: recovery, and: nil) { path in
             try expect(path, .recovery(recovery), [[1, 2, 3], [4]])
-            try expect(path, .servers(Self.servers), [[], []])
+            try expect(path, .servers([Self.servers]), [[], []])
             let file = fopen(path, "r+")
             fseek(file, -80, SEEK_END)
             let byte = fgetc(file)
             fseek(file, -80, SEEK_END)
             fputc(byte ^ 1, file)
             fclose(file)
-            #expect(throws: ArchiveError.self) { _ = try frames(path, .servers(Self.servers)) }
+            #expect(throws: ArchiveError.self) { _ = try frames(path, .servers([Self.servers])) }
         }
     }
 }
@@ -81,7 +81,7 @@ struct SignedPageTests {
     func genuine() throws {
         let signer = BackupSigner(SecretKey([UInt8](repeating: 2, count: 32)))
         let page = try SignedReport.sign("All is well.\nSignature: none yet\n", by: signer)
-        let key = try signer.publicKey
+        let key = try signer.trust
         #expect(SignedReport.isGenuine(page, of: key))
         #expect(SignedReport.isGenuine(page.replacing("\n", with: "\r\n"), of: key))
         #expect(!SignedReport.isGenuine(page.replacing("well", with: "bad"), of: key))

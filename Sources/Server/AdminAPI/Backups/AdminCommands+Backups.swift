@@ -27,6 +27,12 @@ extension AdminCommands {
         try reading { try node.view().reader(.control).backupPlans() }
     }
 
+    /// Returns the backup keys once this node has applied every rotation.
+    private func currentBackupKeys() throws(AdminFailure) -> BackupKeys {
+        try waiting { [node] in try await node.readBarrier([.keys]) }
+        return try reading { try source.backupKeys }
+    }
+
     func startBackup(_ request: BackupStartRequest) throws(AdminFailure) -> BackupStartResponse {
         let given = request.target
         // A caller without a recovery key omits the recipient, to find out whether it must create a
@@ -43,15 +49,16 @@ extension AdminCommands {
                     + "(NAME:PATH), and must not contain control characters."
             )
         }
+        let keys = try currentBackupKeys()
         var (target, id) = try prepare(given, access)
         if let known = try backupPlans().first(where: { $0.plan.id == id }) {
             guard let recipient, known.plan.recipient == recipient.bytes else {
                 throw Self.recoveryKeyMismatch(known.target, known.plan.recipient)
             }
-            if try reading({ try source.access(of: known.plan) }) != access {
+            if try reading({ try keys.open(access: known.plan.access) }) != access {
                 // The credentials of the remote storage have changed.
                 var plan = known.plan
-                plan.access = source.seal(access: access)
+                plan.access = keys.seal(access: access)
                 let change = SetBackupPlan(target: known.target, plan: plan)
                 _ = try submit(.setBackupPlan(change), to: .control)
             }
@@ -59,7 +66,7 @@ extension AdminCommands {
         }
         do {
             let storage = try source.open(target, access: access)
-            if let found = try storage.newestManifest(signedBy: source.signer.publicKey) {
+            if let found = try keys.newestManifest(in: storage, isStrict: true)?.manifest {
                 guard let recipient, found.recipient == recipient.fingerprint else {
                     throw Self.recoveryKeyMismatch(target, found.recipient)
                 }
@@ -91,7 +98,7 @@ extension AdminCommands {
         let plan = BackupPlan(
             recipient: recipient.bytes,
             id: id,
-            access: source.seal(access: access),
+            access: keys.seal(access: access),
             startedAt: WallTime.now
         )
         _ = try submit(.setBackupPlan(SetBackupPlan(target: target, plan: plan)), to: .control)
@@ -221,7 +228,7 @@ extension AdminCommands {
         withSizes: Bool = false
     ) -> () -> TargetCheck {
         let done = DispatchSemaphore(value: 0)
-        let (source, signer) = (self.source, try? self.source.signer.publicKey)
+        let source = self.source
         let found = Shared<TargetCheck?>(nil)
         DispatchQueue(label: "backup-check").async { [shipper] in
             // Only one check of a target runs at a time, so a hung target blocks only one thread.
@@ -234,7 +241,7 @@ extension AdminCommands {
             do {
                 let storage = try source.open(target, by: plan)
                 try storage.check(id: plan.id)
-                seen.newest = try storage.newestManifest(signedBy: signer)
+                seen.newest = try source.backupKeys.newestManifest(in: storage)?.manifest
                 if let newest = seen.newest, let cut = try source.node.cutClosedLogs() {
                     _ = try source.checkProof(of: newest, in: cut)
                 }

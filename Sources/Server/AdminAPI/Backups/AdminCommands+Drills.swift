@@ -191,7 +191,9 @@ extension AdminCommands {
                 last: last,
                 withRecoveryKey: found.withRecoveryKey
             ).text
-            return DrillReportResponse(report: try SignedReport.sign(text, by: source.signer))
+            return DrillReportResponse(
+                report: try SignedReport.sign(text, by: source.backupKeys.signer)
+            )
         }
     }
 }

@@ -14,12 +14,12 @@ extension AdminCommands {
     /// Returns the server name and the public signing key, which identify the cluster in a recovery
     /// file.
     func showSigner() throws(AdminFailure) -> SignerResponse {
-        try reading {
-            SignerResponse(
-                serverName: node.serverName,
-                signer: hexadecimal(try source.signer.publicKey.bytes)
-            )
-        }
+        let keys = try reading { try source.backupKeys }
+        return SignerResponse(
+            serverName: node.serverName,
+            signer: hexadecimal(keys.anchor.bytes),
+            stolenSigners: keys.stolen.isEmpty ? nil : keys.stolen.map { hexadecimal($0.bytes) }
+        )
     }
 
     /// Writes all data, up to now or the requested time, to one file that only the recovery key can
@@ -70,7 +70,11 @@ extension AdminCommands {
             }
             let manifest = try source.manifest(at: cut.clock)
             let draft = try FileDraft(writingTo: outputFile, name: path)
-            var archive = try ArchiveWriter(draft, for: recipient, signedBy: source.signer)
+            var archive = try ArchiveWriter(
+                draft,
+                for: recipient,
+                signedBy: source.backupKeys.signer
+            )
             try archive.write(SnapshotItem.manifest(manifest).encoded)
             try source.writeKeys(1..<manifest.nextKeyID, into: &archive)
             let totalEntries = max(cut.entryCount, 1)

@@ -196,13 +196,14 @@ package final class BackupDrills: Sendable {
         let last = try source.node.view().reader(.control).backupDrill(.servers, of: target)
         let (partitions, left) = try choose(from: last?.firstSkippedPartition ?? 0)
         (drill.partitions, drill.firstSkippedPartition) = (UInt16(partitions.count), left)
+        let keys = try source.backupKeys
         let place: BackupTarget
         let manifest: BackupManifest
         do {
             place = try source.open(target, by: plan)
             try place.check(id: plan.id)
-            let newest = try place.newestManifest(signedBy: source.signer.publicKey)
-            guard let newest, newest.state.clock > .zero, try source.lineage() == newest.lineage
+            guard let (newest, isTrusted) = try keys.newestManifest(in: place), isTrusted,
+                newest.state.clock > .zero, try source.lineage() == newest.lineage
             else {
                 throw CutFailure(
                     description:
@@ -216,7 +217,7 @@ package final class BackupDrills: Sendable {
             // contents, so it is not recorded.
             throw CutFailure(description: "Cannot read the backup target \(target): \(error)")
         }
-        var reader = try BackupReader(place, with: try source.opener)
+        var reader = try BackupReader(place, with: keys.credentials(keys.trusted))
         drill.restorePoint = reader.manifest.clock.wallTime
         let ends = reader.newest.ends
         try awaitCatchUp(partitions, to: ends)

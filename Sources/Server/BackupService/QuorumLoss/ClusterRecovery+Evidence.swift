@@ -66,8 +66,9 @@ extension ClusterRecovery {
         let reads = DispatchGroup()
         for (target, plan) in plans {
             DispatchQueue(label: "backup-check").async(group: reads) {
-                let manifest = try? source.open(target, by: plan)
-                    .newestManifest(signedBy: source.signer.publicKey)
+                let manifest = try? source.backupKeys.newestManifest(
+                    in: source.open(target, by: plan)
+                )?.manifest
                 if let manifest { found.withLock { $0.append((target, manifest)) } }
             }
         }

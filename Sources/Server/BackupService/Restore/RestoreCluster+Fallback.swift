@@ -26,13 +26,13 @@ extension RestoreCluster {
         for name in recovery.targets {
             do {
                 let target = try recovery.open(name)
-                guard let manifest = try target.newestManifest(signedBy: recovery.signer),
+                guard let manifest = try target.newestManifest(signedBy: recovery.trust),
                     manifest.state.clock > .zero
                 else {
                     writeError("Skipping \(name), because it contains no complete backup.")
                     continue
                 }
-                let erased = try target.erasedKeys(of: manifest, signedBy: recovery.signer)
+                let erased = try target.erasedKeys(of: manifest, signedBy: recovery.trust)
                 found.append((name, manifest, erased))
             } catch { failures.append((name, error)) }
         }
@@ -100,7 +100,7 @@ extension RestoreCluster {
                         }
                         var reader = try open()
                         if firstError != nil { Self.announce(reader, of: name) }
-                        return try restore(backup: &reader, from: name)
+                        return try restore(backup: &reader, from: name, with: recovery)
                     } catch ArchiveError.outsideWindow(let reason) {
                         // Another target may reach further back.
                         windowError = windowError ?? reason
@@ -156,9 +156,12 @@ extension RestoreCluster {
         throw StartFailure("E-SNAPSHOT-READ", lines.joined(separator: "\n"), exitStatus: 78)
     }
 
-    private func restore(backup reader: inout BackupReader, from name: String) throws -> AdminValue
-    {
-        let result = try restore(&reader)
+    private func restore(
+        backup reader: inout BackupReader,
+        from name: String,
+        with recovery: RecoveryFile
+    ) throws -> AdminValue {
+        let result = try restore(&reader, with: recovery)
         let loss = reader.loss.isEmpty ? [] : reader.loss.paragraphs
         for line in loss { writeError("Warning: \(line)") }
         return .object(

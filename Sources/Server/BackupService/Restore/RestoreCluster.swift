@@ -131,7 +131,11 @@ package struct RestoreCluster {
             )
         }
         var reader = try SnapshotReader(location, with: recovery.credentials)
-        return .object((try restore(&reader).object ?? []) + [.init("source", .string(location))])
+        return .object(
+            (try restore(&reader, with: recovery).object ?? []) + [
+                .init("source", .string(location))
+            ]
+        )
     }
 
     static func time(_ restorePoint: String) throws -> WallTime {
@@ -167,7 +171,8 @@ package struct RestoreCluster {
     }
 
     func restore<Source: RestoreSource & ~Copyable>(
-        _ reader: inout Source
+        _ reader: inout Source,
+        with recovery: RecoveryFile
     ) throws -> AdminValue {
         let directory = configuration.data.directory
         let note = RestoreMarker.path(in: directory)
@@ -212,7 +217,8 @@ package struct RestoreCluster {
                 configuration: configuration,
                 mode: mode,
                 root: key,
-                isPointInTime: restorePoint != nil
+                isPointInTime: restorePoint != nil,
+                stolenSigners: recovery.stolen
             )
             written = try restored.fill(from: &reader, until: end)
             spool = AuditSpool(try restored.seal())
@@ -238,6 +244,14 @@ package struct RestoreCluster {
                 predates any later erasures. Users and rooms that were erased after its export \
                 are readable again, and later redactions, sign-outs and legal holds are undone. \
                 Repeat these actions before users connect.
+                """
+            )
+        }
+        if written.serverKeys.areStolen {
+            writeError(
+                """
+                Warning: the server keys in this source were stolen, so the restore has replaced \
+                them. Run `warbler backup reissue` before you start backups again.
                 """
             )
         }

@@ -22,6 +22,8 @@ struct RestoredDirectory {
     let root: RootKey
     /// Whether the administrator chose the restore point.
     var isPointInTime = false
+    /// The backup signers of the server keys that a thief has.
+    var stolenSigners: Set<BackupSigner.PublicKey> = []
 
     /// Writes the data of `reader` up to `end`.
     ///
@@ -80,6 +82,7 @@ struct RestoredDirectory {
         var writer = RestoredLogs(manifest, until: end, in: files.log, under: ring.currentWrapKey)
         defer { writer.abandon() }
         writer.isPointInTime = isPointInTime
+        writer.serverKeys.stolenSigners = stolenSigners
         writer.agreed = reader.agreed
         writer.audit.pending = try reader.pendingAuditEntries()
         writer.audit.isOfLaterTimeline = later != nil
@@ -142,7 +145,7 @@ struct RestoredDirectory {
                 progress(percent, Int(left))
             }
         let watermarks = try writer.finish()
-        identity.level = writer.level
+        identity.level = max(identity.level, writer.level)
         try identity.write(in: directory)
         try files.log.flush(wait: true)
         try files.watermark.save(watermarks)

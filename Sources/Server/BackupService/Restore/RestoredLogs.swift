@@ -65,6 +65,7 @@ struct RestoredLogs {
     /// become readable again.
     var revived: Set<UInt64> = []
     private(set) var revivedOwners: [ByteString] = []
+    var serverKeys = RestoredServerKeys()
     var fileDamage = FileDamage()
     var audit = AuditRestoreState()
     /// The partitions of which entries are missing. All their sessions are ended.
@@ -92,7 +93,8 @@ struct RestoredLogs {
         let floor = numbersFloor(
             at: manifest.keyLogEnd.advanced(by: Self.lostEntriesMax + jitter)
         )
-        manifest.nextKeyID = max(manifest.nextKeyID, floor + 1)
+        // The last ID stays free for the replacement of stolen server keys.
+        manifest.nextKeyID = max(manifest.nextKeyID, floor) + 1
         self.manifest = manifest
         self.end = end
         self.store = store
@@ -113,6 +115,7 @@ struct RestoredLogs {
         if more.contains(where: { $0.live?.kind.isServerKeyGeneration == true }) {
             level = max(level, .integrations)
         }
+        for key in more { try serverKeys.record(key) }
         keys += more
         while keys.count > Self.keysMax {
             try rewrap(Array(keys.prefix(Self.keysMax)), isLast: false)
@@ -346,7 +349,9 @@ struct RestoredLogs {
                 // A Raft snapshot can need a higher level than the control partition records.
                 if level > .first { facts.append(.featureLevelSet(FeatureLevelSet(level))) }
                 facts += roles.facts + ipRules.facts
-                if partitionsWithGaps.contains(.control) { integrations.pauseAll() }
+                if partitionsWithGaps.contains(.control) || serverKeys.areStolen {
+                    integrations.pauseAll()
+                }
                 if level >= .integrations { facts += integrations.facts }
                 facts += laterErasures.sorted { $0.key < $1.key }.map(\.value)
                 if pausesExpiry { facts.append(.expiryPauseSet(ExpiryPauseSet(isPaused: true))) }
@@ -377,6 +382,10 @@ struct RestoredLogs {
     }
 
     mutating func finish() throws -> [WatermarkEntry] {
+        if serverKeys.areStolen {
+            keys.append(serverKeys.replacement(id: manifest.nextKeyID - 1))
+            level = max(level, .integrations)
+        }
         try ArchiveError.checkSupported(level)
         try endLogs()
         try rewrap(keys, isLast: true)

@@ -13,6 +13,7 @@ struct BackupObjectWriter {
     static let objectBytes = 32 << 20
 
     let source: SnapshotSource
+    let keys: BackupKeys
     let target: BackupTarget
     let recipient: RecoveryRecipient
     /// Called after each item. It throws to abandon the object.
@@ -97,8 +98,8 @@ struct BackupObjectWriter {
                 draft,
                 as: object.signedName,
                 for: recipient,
-                and: object.kind == .keys ? nil : source.recordsKey,
-                signedBy: source.signer
+                and: object.kind == .keys ? nil : keys.recordsKey,
+                signedBy: keys.signer
             )
             let header = archive.count
             let summary = try body(&archive)

@@ -189,7 +189,11 @@ package final class BackupShipper: @unchecked Sendable {
         report.withLock { $0 = nil }
         defer { broadcast(BackupErrors(errors.withLock { $0 })) }
         let plans: [(target: String, plan: BackupPlan)]
-        do { plans = try source.node.view().reader(.control).backupPlans() } catch {
+        let keys: BackupKeys
+        do {
+            plans = try source.node.view().reader(.control).backupPlans()
+            keys = try source.backupKeys
+        } catch {
             return logger.log(
                 .error,
                 "cannot read backup targets",
@@ -213,6 +217,7 @@ package final class BackupShipper: @unchecked Sendable {
                     source,
                     to: location,
                     by: plan,
+                    keys: keys,
                     term: control.term.raw,
                     settings: settings,
                     erasures: { [self] in erasures.load(ordering: .relaxed) },

@@ -30,39 +30,11 @@ package struct SnapshotSource: Sendable {
     private static let chunkBytes = 1 << 20
     static let keyBatchSize = 4_096
 
-    package var signer: BackupSigner { BackupSigner(node.serverSecret(.tokenMAC)) }
-
-    /// An opener that decrypts shipped log entries, which this node holds anyway, but not keys.
-    var opener: ArchiveCredentials {
-        get throws { ArchiveCredentials(.servers(recordsKey), signer: try signer.publicKey) }
-    }
-
-    var recordsKey: SecretKey {
-        Cipher.derive(from: node.serverSecret(.tokenMAC), for: .backupRecords)
-    }
-
-    // MARK: =
-
-    private var accessKey: SecretKey {
-        Cipher.derive(from: node.serverSecret(.tokenMAC), for: .backupCredentials)
-    }
-
-    /// Encrypts a target's credentials for storage in the log, so that only the cluster's nodes can
-    /// read them.
-    package func seal(access: String) -> [UInt8] {
-        guard !access.isEmpty else { return [] }
-        let nonce = Entropy.bytes(Cipher.nonceCount)
-        return Cipher.sealWithNonce(key: accessKey, nonce: nonce, aad: [], Array(access.utf8))
-    }
-
-    package func access(of plan: BackupPlan) throws -> String {
-        guard !plan.access.isEmpty else { return "" }
-        let access = try Cipher.openWithNonce(key: accessKey, aad: [], plan.access[...])
-        return String(decoding: access, as: UTF8.self)
-    }
+    /// The backup keys of the current server key generations.
+    package var backupKeys: BackupKeys { get throws { try BackupKeys(node.serverKeyGenerations) } }
 
     package func open(_ target: String, by plan: BackupPlan) throws -> BackupTarget {
-        try open(target, access: access(of: plan))
+        try open(target, access: backupKeys.open(access: plan.access))
     }
 
     var spool: String { directory + "/spool" }

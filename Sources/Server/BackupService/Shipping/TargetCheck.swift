@@ -98,7 +98,7 @@ final class TargetCheck: @unchecked Sendable {
             defer { isBusy.store(false, ordering: .releasing) }
             do {
                 if listAt <= MonotonicTime.now { try list(expected, checkNotStopped) }
-                try read(checkNotStopped)
+                try read(expected.manifest, checkNotStopped)
             } catch {
                 // The shipper reports a target that is unreachable. One file whose transfer always
                 // fails must not stop the check, so the pass continues after it.
@@ -110,9 +110,13 @@ final class TargetCheck: @unchecked Sendable {
     /// Finds the missing files and plans the rest of the pass.
     private func list(_ expected: Expected, _ checkNotStopped: () throws -> Void) throws {
         listAt = MonotonicTime.now.adding(milliseconds: periodMilliseconds / Self.listingsPerPeriod)
-        let (manifest, signer) = (expected.manifest, try source.signer.publicKey)
-        if try !target.damagedManifests(upTo: manifest, signedBy: signer).isEmpty
-            || target.erasedKeys(of: manifest, signedBy: signer) == nil
+        let (manifest, keys) = (expected.manifest, try source.backupKeys)
+        if try !target.damagedManifests(
+            upTo: manifest,
+            signedBy: keys.trusted,
+            earlier: keys.anySigner
+        ).isEmpty
+            || target.erasedKeys(of: manifest, signedBy: keys.trusted) == nil
         {
             findings.withLock { $0.hasSmallFile = true }
         }
@@ -158,10 +162,12 @@ final class TargetCheck: @unchecked Sendable {
     }
 
     /// Reads files at the pace that spreads a pass over the period.
-    private func read(_ checkNotStopped: () throws -> Void) throws {
+    private func read(_ manifest: BackupManifest, _ checkNotStopped: () throws -> Void) throws {
         let now = MonotonicTime.now
         let idle = now.milliseconds(since: readAt)
         readAt = readAt.adding(milliseconds: idle - min(idle, Self.burstMilliseconds))
+        guard readAt <= now else { return }
+        let credentials = try source.backupKeys.checkCredentials(for: manifest)
         while readAt <= now, let (name, bytes, file) = unread.popLast() {
             try checkNotStopped()
             let share = Double(bytes) / Double(bytesPerPeriod)
@@ -169,7 +175,7 @@ final class TargetCheck: @unchecked Sendable {
             findings.withLock { $0.position = name }
             let isIntact =
                 switch file {
-                case .object(let object): try target.isIntact(object, with: source.opener)
+                case .object(let object): try target.isIntact(object, with: credentials(object))
                 case .blob(let blob): try target.isIntact(blob, bytes: bytes - Self.requestBytes)
                 }
             if !isIntact { report(file) }

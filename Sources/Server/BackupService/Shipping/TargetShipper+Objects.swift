@@ -145,7 +145,8 @@ extension TargetShipper {
             merged.add(object)
             (parts, byteCount) = ([], 0)
         }
-        let credentials = try source.opener
+        // The contents get the current signature, so a stolen signer must not supply them.
+        let credentials = keys.credentials(keys.trusted)
         for object in next.log.objects {
             try checkNotStopped()
             do {
@@ -191,7 +192,7 @@ extension TargetShipper {
         }
         guard let complete = base, complete.isUsable(withLogUpTo: shipment.cut) else { return }
         next.add(complete.base)
-        (base, baseFailure, needsListing) = (nil, nil, true)
+        (base, baseFailure, needsListing, awaitsTrustedBase) = (nil, nil, true, false)
     }
 
     private func startBaseIfDue(_ shipment: Shipment, _ next: inout BackupManifest) throws {

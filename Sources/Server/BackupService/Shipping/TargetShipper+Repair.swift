@@ -19,7 +19,7 @@ extension TargetShipper {
     /// Throws unless the target has the expected ID. It first repairs the ID if that is safe.
     func checkIdentity(of target: BackupTarget) throws {
         do { try target.check(id: plan.id) } catch let error as ArchiveError {
-            let (lineage, signer) = (try source.lineage(), try source.signer.publicKey)
+            let (lineage, signer) = (try source.lineage(), keys.trusted)
             guard try target.repairIdentity(plan.id, lineage: lineage, signedBy: signer) else {
                 throw error
             }
@@ -76,15 +76,19 @@ extension TargetShipper {
     }
 
     private func repairSmallFiles(in target: BackupTarget, _ manifest: BackupManifest) throws {
-        let signer = try source.signer.publicKey
+        let signer = keys.trusted
         if try target.erasedKeys(of: manifest, signedBy: signer) == nil {
             try writeErasedKeys(to: target, keySet: manifest.keys.first)
             noteDamage([BackupTarget.erasedKeysName])
         }
         guard let stored else { return }
-        let damaged = try target.damagedManifests(upTo: stored, signedBy: signer)
+        let damaged = try target.damagedManifests(
+            upTo: stored,
+            signedBy: signer,
+            earlier: keys.anySigner
+        )
         guard !damaged.isEmpty else { return }
-        try target.write(stored, signedBy: source.signer)
+        try target.write(stored, signedBy: keys.signer)
         let rewritten = [BackupTarget.name(of: stored), BackupTarget.manifestCopy]
         for name in damaged where !rewritten.contains(name) { try target.removeIfPresent(name) }
         noteDamage(damaged)
@@ -95,11 +99,13 @@ extension TargetShipper {
         with objects: BackupObjectWriter,
         _ manifest: inout BackupManifest
     ) throws {
-        let credentials = try source.opener
+        let credentials = keys.checkCredentials(for: manifest)
         var damaged: [BackupObject] = []
         for object in suspects where !manifest.check.isLost(object) {
             try checkNotStopped()
-            if try !objects.target.isIntact(object, with: credentials) { damaged.append(object) }
+            if try !objects.target.isIntact(object, with: credentials(object)) {
+                damaged.append(object)
+            }
         }
         // All objects appear to be missing while the target is not mounted.
         try objects.target.check(id: plan.id)
@@ -119,7 +125,7 @@ extension TargetShipper {
         let isSmall = object.kind == .log
         let chain = isSmall ? manifest.log : manifest.merged
         guard chain.object(object.number) == object else { return false }
-        let credentials = try source.opener
+        let credentials = keys.credentials(keys.anySigner)
         func summary(_ object: BackupObject) throws -> BackupObjectSummary {
             try objects.target.read(object, with: credentials).summary
         }
@@ -153,7 +159,7 @@ extension TargetShipper {
             }
             next = rows.last.map { $0.0 + 1 } ?? end
         }
-        try target.writeErasedKeys(erased, keySet: keySet, signedBy: source.signer)
+        try target.writeErasedKeys(erased, keySet: keySet, signedBy: keys.signer)
     }
 
     private func noteDamage(_ names: [String]) {

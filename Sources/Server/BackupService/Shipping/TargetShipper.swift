@@ -15,7 +15,7 @@ import Synchronization
 import Platform
 
 /// A shipper for one backup target, valid for one term in which this node leads the control
-/// partition.
+/// partition, and for one server key generation.
 ///
 /// `@unchecked Sendable`: apart from the atomic flags and the mutexes, mutable state is accessed
 /// only on the queue.
@@ -47,6 +47,7 @@ final class TargetShipper: @unchecked Sendable {
     /// The target, which is opened on the queue.
     private var opened: BackupTarget?
     let plan: BackupPlan
+    let keys: BackupKeys
     /// The term of the control partition's leader.
     private let raftTerm: UInt64
     /// The identity under which objects are written. Its term is the Raft term, prefixed with the
@@ -91,6 +92,9 @@ final class TargetShipper: @unchecked Sendable {
     /// Whether a new timeline is being shipped. The previous timeline's backup stays valid until
     /// that is complete.
     private(set) var isBranching = false
+    /// Whether the backup continues from a manifest of a stolen signer. No manifest is written
+    /// until a new base backup is complete, so later restores need nothing that a thief can forge.
+    var awaitsTrustedBase = false
     var media: MediaShipper
 
     /// The last manifest that this shipper wrote.
@@ -120,6 +124,7 @@ final class TargetShipper: @unchecked Sendable {
         _ source: SnapshotSource,
         to target: String,
         by plan: BackupPlan,
+        keys: BackupKeys,
         term: UInt64,
         settings: Configuration.Testing,
         erasures: @escaping @Sendable () -> Int,
@@ -129,6 +134,7 @@ final class TargetShipper: @unchecked Sendable {
         self.source = source
         media = MediaShipper(source)
         self.plan = plan
+        self.keys = keys
         raftTerm = term
         writer = BackupChain.Writer(term: BackupManifest.firstTerm(of: 1) | term)
         self.settings = settings
@@ -140,7 +146,12 @@ final class TargetShipper: @unchecked Sendable {
     }
 
     func isFor(_ plan: BackupPlan, _ term: UInt64) -> Bool {
-        self.plan == plan && raftTerm == term
+        self.plan == plan && raftTerm == term && hasCurrentKeys
+    }
+
+    private var hasCurrentKeys: Bool {
+        let newest = source.node.serverKeyGenerations.last
+        return newest?.number == keys.generation && newest?.isCompromised == false
     }
 
     var isRunning: Bool { isBusy.load(ordering: .acquiring) }
@@ -165,6 +176,8 @@ final class TargetShipper: @unchecked Sendable {
                 waitsSince = nil
                 return report(baseFailure)
             } catch is Stopped {
+                // A read waits for the last upload, whose name a successor may use again.
+                _ = try? opened?.storage.read(BackupTarget.identity)
                 return
             } catch let wait as NotReady {
                 let since = waitsSince ?? MonotonicTime.now
@@ -196,7 +209,7 @@ final class TargetShipper: @unchecked Sendable {
     }
 
     func checkNotStopped() throws {
-        if isStopped.load(ordering: .relaxed) { throw Stopped() }
+        if isStopped.load(ordering: .relaxed) || !hasCurrentKeys { throw Stopped() }
     }
 
     private func ship(_ seen: [PartitionStatus]) throws {
@@ -209,8 +222,12 @@ final class TargetShipper: @unchecked Sendable {
             try destination.storage.removeLeftovers(in: BackupTarget.Kind.allCases.map(\.rawValue))
             newest = try resume(destination, for: recipient)
         }
-        let objects = BackupObjectWriter(source: source, target: destination, recipient: recipient)
-        {
+        let objects = BackupObjectWriter(
+            source: source,
+            keys: keys,
+            target: destination,
+            recipient: recipient
+        ) {
             [self] in try checkNotStopped()
         }
         try repair(with: objects)
@@ -230,6 +247,8 @@ final class TargetShipper: @unchecked Sendable {
                 return try deleteObjects(in: destination, notIn: newest)
             }
             let cut = try currentCut()
+            // Entries that follow a rotation must not be encrypted with the earlier keys.
+            try checkNotStopped()
             // Verify this before replacing anything in the target.
             if !isVerified, let newest {
                 guard try source.checkProof(of: newest, in: cut) else {
@@ -260,9 +279,9 @@ final class TargetShipper: @unchecked Sendable {
             }
             // During a large shipment, the next object is encrypted while this one uploads. Writing
             // a manifest would wait for the upload.
-            let isRestorable = isComplete && !next.needsBase
+            let isRestorable = isComplete && !next.needsBase && !awaitsTrustedBase
             let isOverdue = manifestWrittenAt.adding(milliseconds: Self.manifestPause) < .now
-            if isRestorable || !isBranching && isOverdue {
+            if isRestorable || !isBranching && !awaitsTrustedBase && isOverdue {
                 try store(&next, shipment)
             } else {
                 needsManifest = true
@@ -326,7 +345,7 @@ final class TargetShipper: @unchecked Sendable {
         next.writerSummary.clocks = try source.clocks(of: next.ends, in: shipment.cut)
         try target.check(id: plan.id)
         try checkNotStopped()
-        try target.write(next, signedBy: source.signer)
+        try target.write(next, signedBy: keys.signer)
         (isBranching, needsManifest, manifestWrittenAt) = (false, false, MonotonicTime.now)
         (storedBase, expiredAt, snapshotsAtManifest) = (base, started, shipment.snapshots)
         stored = next
@@ -413,7 +432,10 @@ final class TargetShipper: @unchecked Sendable {
         for recipient: RecoveryRecipient
     ) throws -> BackupManifest? {
         writer = BackupChain.Writer(term: writer.term)
-        let found = try destination.newestManifest(signedBy: source.signer.publicKey)
+        let read = try keys.newestManifest(in: destination)
+        let found = read?.manifest
+        awaitsTrustedBase = read?.isTrusted == false
+        if awaitsTrustedBase { (base, storedBase, isBaseRequested) = (nil, nil, true) }
         // The manifest whose upload appeared to fail may have completed the base backup.
         if found?.term != writer.term
             || found?.bases.last?.chain.last ?? 0 >= base?.base.chain.first ?? 0

@@ -42,11 +42,8 @@ struct LoopbackCertificate: Sendable {
         let signature = item(0x03, [0], Array(try key.signature(for: content).derRepresentation))
         let text = Data(item(0x30, content, ecdsaWithSHA256, signature))
             .base64EncodedString(options: [.lineLength64Characters, .endLineWithLineFeed])
-        let lines =
-            ["-----BEGIN CERTIFICATE-----"] + text.split(separator: "\n") + [
-                "-----END CERTIFICATE-----\n"
-            ]
-        certificate = Array(lines.joined(separator: "\n").utf8)
+        let body = text.hasSuffix("\n") ? text : text + "\n"
+        certificate = Array("-----BEGIN CERTIFICATE-----\n\(body)-----END CERTIFICATE-----\n".utf8)
         privateKey = Array((key.pemRepresentation + "\n").utf8)
     }
 }

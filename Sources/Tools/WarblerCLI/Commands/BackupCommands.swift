@@ -25,7 +25,8 @@ struct BackupCommands: ParsableCommand {
             """,
         subcommands: [
             BackupStart.self, BackupStatus.self, BackupVerify.self, BackupDrillCommand.self,
-            BackupHistory.self, BackupReport.self, BackupKeep.self, BackupStop.self,
+            BackupHistory.self, BackupReport.self, BackupKeep.self, BackupReissue.self,
+            BackupStop.self,
         ]
     )
 }
@@ -243,6 +244,27 @@ struct BackupKeep: ParsableCommand {
         )
         guard !yes else { return }
         try Terminal.confirm("Continue?", cancelled: "Cancelled. The backup window is unchanged.")
+    }
+}
+
+struct BackupReissue: ParsableCommand {
+    static let configuration = CommandConfiguration(
+        commandName: "reissue",
+        abstract: "Replace a recovery file after the server keys were stolen.",
+        discussion: """
+            `warbler cluster remove --compromised` does this for one recovery file. Run this command \
+            for any other file, or if that step did not finish. The new file has the same recovery \
+            key and trusts only the new signing key. The command reads the file's backup targets, \
+            and pins the hashes of the earlier manifests and objects so that they stay restorable.
+            """
+    )
+
+    @OptionGroup var recovery: RecoveryOption
+    @OptionGroup var node: NodeOptions
+
+    func run() throws {
+        _ = try recovery.readExisting()
+        try recovery.reissue(for: node)
     }
 }
 

@@ -254,6 +254,7 @@ struct ClusterRemove: ParsableCommand {
     var force = false
     @Flag(help: "Also replace the server keys, because an attacker may have the node's disk.")
     var compromised = false
+    @OptionGroup var recovery: RecoveryOption
     @OptionGroup var node: NodeOptions
 
     func run() throws {
@@ -275,6 +276,7 @@ struct ClusterRemove: ParsableCommand {
         }
         let request = NodeRemoveRequest(name: name, force: force, compromised: compromised)
         node.show(try node.call(\.clusterRemove, request))
+        if compromised { try recovery.reissue(for: node) }
     }
 }
 

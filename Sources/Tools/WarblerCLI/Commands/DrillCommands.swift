@@ -176,7 +176,7 @@ struct BackupReport: ParsableCommand {
             guard !node.json else { return node.show(response) }
             return Terminal.show(String(response.report.dropLast()))
         }
-        guard let signer = try recovery.readExisting().signer else {
+        guard let signer = try recovery.readExisting().trust else {
             throw Outcome.fail(
                 "The recovery file \(recovery.path) has no `signer` line, so the signature "
                     + "cannot be verified. Use the complete recovery file.",

@@ -73,6 +73,7 @@ struct KeysRotate: ParsableCommand {
     var newKey: String?
     @Flag(help: "Print a new join secret, which you then install on every seed.")
     var joinSecret = false
+    @OptionGroup var recovery: RecoveryOption
     @OptionGroup var node: NodeOptions
 
     func validate() throws {
@@ -101,6 +102,7 @@ struct KeysRotate: ParsableCommand {
             )
         }
         node.show(try node.call(\.keysRotateCluster, .init(compromised: compromised)))
+        if compromised { try recovery.reissue(for: node) }
     }
 }
 

@@ -1,0 +1,34 @@
+import Backups
+import Encryption
+import KeyFiles
+import MultiRaft
+
+/// The check that a restore does not make stolen server keys valid again.
+///
+/// A restore uses the newest keys of its source at every restore point. A snapshot, or a target that
+/// was stopped or rolled back, can still predate the rotation. Only the recovery file shows that.
+struct RestoredServerKeys {
+    var stolenSigners: Set<BackupSigner.PublicKey> = []
+    /// Whether the source trusts a generation that a thief has.
+    private(set) var areStolen = false
+    private var lastGeneration: UInt32 = 0
+
+    /// Processes the next key, in the order of the IDs.
+    mutating func record(_ key: SnapshotKey) throws {
+        guard let live = key.live else { return }
+        if live.kind.isServerKeyGeneration { lastGeneration = max(lastGeneration, live.epoch) }
+        // A thief who has any trusted generation also has the oldest one.
+        if key.id == ServerSecret.tokenMAC.rawValue || live.kind == .serverAfterCompromise {
+            areStolen = stolenSigners.contains(try BackupSigner(live.secret).publicKey)
+        }
+    }
+
+    /// Returns a new generation that marks all others as compromised.
+    func replacement(id: UInt64) -> SnapshotKey {
+        let secret = SecretKey(drawnBy: Entropy.bytes)
+        return SnapshotKey(
+            id: id,
+            live: .init(kind: .serverAfterCompromise, epoch: lastGeneration + 1, secret: secret)
+        )
+    }
+}

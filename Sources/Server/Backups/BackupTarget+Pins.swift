@@ -1,0 +1,49 @@
+package import Encryption
+
+/// The pinning of the files that a key signed before it was stolen.
+extension BackupTarget {
+    /// Reads the backup, and returns the pins with which a reader no longer needs to trust the
+    /// `earlier` signers. Returns nil if the target has no backup.
+    ///
+    /// A manifest does not contain the hashes of its objects, so the objects are pinned too. If
+    /// `current` has signed a manifest, nothing that a thief has added after it is pinned.
+    package func pins(
+        replacing earlier: BackupTrust,
+        with current: BackupSigner.PublicKey,
+        key: RecoveryKey
+    ) throws -> Set<Digest>? {
+        let continued: BackupManifest?
+        do { continued = try newestManifest(signedBy: BackupTrust([current])) } catch ArchiveError
+            .corrupt
+        { continued = nil }
+        guard let newest = try continued ?? newestManifest(signedBy: earlier) else { return nil }
+        guard try newest.recipient == key.recipient.fingerprint else {
+            throw ArchiveError.wrongKey(wanted: newest.recipient.description)
+        }
+        var names = try manifestNames().filter { $0 <= Self.name(of: newest) }
+        // The last manifests of the earlier signer list the small objects that were merged last.
+        var objects = Set(newest.restorableObjects + (newest.replacedLog.last?.chain.objects ?? []))
+        if continued == nil {
+            names += [Self.manifestCopy, Self.erasedKeysName]
+        } else {
+            objects.subtract((try? BackupReadPlan(newest, at: nil).objects) ?? [])
+        }
+        var pins: Set<Digest> = []
+        for name in names {
+            let (message, signature) = BackupSigner.split(try storage.read(name) ?? [])
+            if earlier.isSignature(signature, of: message) { pins.insert(Digest(of: message)) }
+        }
+        let credentials = ArchiveCredentials(.recovery(key), signer: earlier)
+        for object in objects {
+            do {
+                var contents = try read(object, with: credentials)
+                for index in contents.frames.indices { Cipher.wipe(&contents.frames[index]) }
+                pins.insert(Digest(of: contents.signedMessage))
+            } catch ArchiveError.corrupt {
+                // The object is damaged, has expired or has the current signer.
+                continue
+            }
+        }
+        return pins
+    }
+}

@@ -1,0 +1,208 @@
+"""Tests against the owner of a backup target and against other users of the machine."""
+
+import http.client
+import os
+import pwd
+import re
+import socket
+import ssl
+import stat
+import subprocess
+import tempfile
+from pathlib import Path
+
+import pytest
+
+from harness.eventually import eventually
+from harness.matrix import Client
+from harness.node import binary
+from harness.prerequisites import needs_root, program
+
+from .test_backup_remotes import _configure
+from .test_backups import _shipped, _status
+from .test_snapshots import FEW, restore
+
+SETTINGS = {**FEW, "testing": {"backup_retry_seconds": 1, "backup_check_seconds": 2}}
+
+
+@pytest.fixture
+def as_root():
+    if os.geteuid() != 0:
+        raise needs_root("change the owners of files or pass on capabilities")
+
+
+def _start(context, place, wrapper=()):
+    node = context.node(settings=SETTINGS)
+    node.wrapper = list(wrapper)
+    node.start().cli("backup", "start", str(place), "--recovery-file", str(context.scratch / "recovery"))
+    _shipped(node)
+    return node
+
+
+def _give_away(path):
+    os.lchown(path, pwd.getpwnam("nobody").pw_uid, -1)
+
+
+@pytest.mark.ci
+@pytest.mark.timeout(120)
+def test_links_and_special_files_in_a_target_are_replaced(context):
+    target, victim = context.scratch / "target", context.scratch / "victim"
+    node = _start(context, target)
+    node.stop()
+    victim.write_text("the key ring")
+    (target / "manifest-copy.part").symlink_to(victim)
+    os.link(victim, target / "erased-keys.part")
+    Client.register(node.start().port, "anna")
+    _shipped(node)
+    assert victim.read_bytes() == b"the key ring"
+
+    for name in ("backup-id", "erased-keys"):
+        os.mkfifo(target / "fifo")
+        (target / "fifo").rename(target / name)
+        eventually((target / name).is_file, f"{name} is written again")
+
+
+@pytest.mark.timeout(120)
+@pytest.mark.parametrize("name", ["target/log", "target"])
+def test_linked_directory_in_a_target_is_not_entered(context, name):
+    node = _start(context, context.scratch / "target")
+    node.stop()
+    outside = (context.scratch / name).rename(context.scratch / "outside")
+    (context.scratch / name).symlink_to(outside)
+    before = set(outside.rglob("*"))
+    Client.register(node.start().port, "anna")
+    eventually(
+        lambda: set(outside.rglob("*")) != before or "symbolic link" in node.log.read_text(), "the node reaches the link"
+    )
+    assert set(outside.rglob("*")) == before
+
+
+@pytest.fixture
+def memory_directory():
+    """A directory on tmpfs, which allows the largest file size."""
+    with tempfile.TemporaryDirectory(dir="/dev/shm") as path:
+        yield Path(path)
+
+
+@pytest.mark.timeout(180)
+@pytest.mark.parametrize("prefix", ["", "away:"])
+def test_huge_files_in_a_target_are_repaired(context, memory_directory, prefix):
+    _configure(context, type="local")
+    node = _start(context, f"{prefix}{memory_directory}")
+    node.stop()
+    for file in [*memory_directory.glob("base/*"), memory_directory / "erased-keys"]:
+        os.truncate(file, 2**63 - 1)
+    Client.register(node.start().port, "anna")
+
+    def is_repaired():
+        assert node.is_running(), "the node has crashed"
+        return len(list(memory_directory.glob("base/*[0-9]"))) > 1
+
+    eventually(is_repaired, "a new base backup is written", 90)
+    _shipped(node)
+    assert _status(node)["checks"][0]["damaged_files_found"] == 2
+    result = restore(context.node("new", settings=FEW), context.scratch / "recovery")
+    assert result.returncode == 0, result.stderr
+
+
+def _rclone_of(node):
+    """Returns the /proc directory of the rclone process that writes the node's backup."""
+
+    def children():
+        return subprocess.run(["pgrep", "-x", "-P", str(node.pid), "rclone"], capture_output=True, text=True).stdout.split()
+
+    return Path("/proc", *eventually(children, "one rclone runs", until=lambda found: len(found) == 1))
+
+
+def _port(arguments):
+    return int(re.search(r"127\.0\.0\.1:(\d+)", arguments)[1])
+
+
+@pytest.mark.timeout(120)
+def test_local_user_cannot_call_rclone(context):
+    _configure(context, type="local")
+    port = _port((_rclone_of(_start(context, f"away:{context.scratch}/target")) / "cmdline").read_text())
+    # rclone does not ask for its password in an OPTIONS request.
+    plain = http.client.HTTPConnection("127.0.0.1", port)
+    plain.request("OPTIONS", "/debug/pprof/cmdline")
+    assert plain.getresponse().status == 400
+    secure = http.client.HTTPSConnection("127.0.0.1", port, context=ssl._create_unverified_context())
+    with pytest.raises((ssl.SSLError, ConnectionError)):
+        secure.request("OPTIONS", "/debug/pprof/cmdline")
+        secure.getresponse()
+
+
+@pytest.mark.usefixtures("as_root")
+@pytest.mark.timeout(120)
+def test_rclone_inherits_no_capabilities(context):
+    _configure(context, type="local")
+    wrapper = ["setpriv", "--inh-caps=+net_bind_service", "--ambient-caps=+net_bind_service"]
+    status = (_rclone_of(_start(context, f"away:{context.scratch}/target", wrapper)) / "status").read_text()
+    assert re.findall(r"Cap(?:Inh|Amb):\t(\w+)", status) == ["0" * 16] * 2
+
+
+@pytest.mark.timeout(120)
+def test_local_user_who_takes_the_port_of_rclone_receives_no_request(context):
+    _configure(context, type="local")
+    # This rclone never listens, so the attacker always wins the race for the port.
+    slow, arguments, pem = (context.scratch / name for name in ("rclone", "arguments", "attacker.pem"))
+    slow.write_text(f'#!/bin/sh\necho "$@" > {arguments}\nexec sleep 60\n')
+    slow.chmod(0o755)
+    subprocess.run(
+        [
+            program("openssl"), "req", "-x509", "-newkey", "ec", "-pkeyopt", "ec_paramgen_curve:P-256", "-nodes",
+            "-subj", "/CN=Warbler", "-addext", "subjectAltName=IP:127.0.0.1", "-keyout", pem, "-out", pem,
+        ],
+        check=True, capture_output=True,
+    )  # fmt: skip
+    tls = ssl.SSLContext(ssl.PROTOCOL_TLS_SERVER)
+    tls.load_cert_chain(pem)
+    node = context.node(settings=FEW)
+    node.wrapper = ["env", f"PATH={context.scratch}:{os.environ['PATH']}"]
+    command = [binary("warbler"), "backup", "start", "away:backup", "--socket", node.start().socket]
+    with subprocess.Popen(command, cwd=context.scratch):
+        port = _port(eventually(lambda: arguments.exists() and arguments.read_text(), "rclone starts"))
+        with socket.create_server(("127.0.0.1", port)) as listener, listener.accept()[0] as connection:
+            assert b"Basic " not in connection.recv(4096, socket.MSG_PEEK)
+            with pytest.raises((ssl.SSLError, ConnectionError)):
+                tls.wrap_socket(connection, server_side=True)
+        node.kill()
+
+
+@pytest.mark.timeout(120)
+def test_recovery_file_is_not_written_through_a_link(context):
+    victim = context.scratch / "victim"
+    victim.write_text("untouched")
+    (context.scratch / "recovery.part").symlink_to(victim)
+    _start(context, context.scratch / "target")
+    assert victim.read_text() == "untouched"
+    assert (context.scratch / "recovery").lstat().st_mode == stat.S_IFREG | 0o600
+
+
+@pytest.mark.usefixtures("as_root")
+@pytest.mark.timeout(120)
+def test_commands_refuse_files_and_links_of_another_user(context):
+    node = _start(context, context.scratch / "target")
+    key, link, empty = (context.scratch / name for name in ("recovery", "link", "empty"))
+    empty.mkdir()
+    link.symlink_to(empty)
+    _give_away(link)
+
+    def run(*words):
+        return node.cli(*map(str, words), check=False)
+
+    results = [
+        run("audit", "export", link),
+        run("hold", "export", "!room:example.org", link),
+        run("snapshot", "export", link / "snapshot", "--recovery-file", key),
+        run("backup", "start", link, "--recovery-file", key),
+        run("backup", "start", context.scratch / "second", "--recovery-file", link / "recovery"),
+    ]
+    _give_away(key)
+    results += [
+        run("snapshot", "export", context.scratch / "snapshot", "--recovery-file", key),
+        run("backup", "start", context.scratch / "third", "--recovery-file", key),
+        restore(context.node("new", settings=FEW), key),
+    ]
+    assert [one for one in results if one.returncode == 0 or "another user" not in one.stderr] == []
+    assert not list(empty.iterdir())

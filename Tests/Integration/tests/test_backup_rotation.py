@@ -1,0 +1,169 @@
+"""Tests of backups across routine rotations of the server keys, and against the thief of a node."""
+
+import hashlib
+import shutil
+import subprocess
+import time
+
+import pytest
+
+from harness import content_encryption, file_encryption
+from harness.cluster import Cluster
+from harness.lazy import LazyModule
+from harness.matrix import Client
+from harness.node import binary
+
+from .test_backups import FAST_RETRY, _shipped, _status
+from .test_snapshots import FEW, read_messages, restore
+
+eddsa = LazyModule("Crypto.Signature.eddsa")
+
+#: The offset of the field in an object's header that lets the nodes decrypt it (Formats/Snapshot.md).
+SERVER_ACCESS = 18 + 1_120
+#: The ID of the key that is the secret of the first server key generation.
+FIRST_SECRET = 3
+
+
+class Thief:
+    """An attacker who has a stopped node's disk and root key, and who can write to the backup target."""
+
+    def __init__(self, node):
+        keys = content_encryption.unwrap_all(file_encryption.open_all(node), content_encryption.wrap_keys(node))
+        (secret,) = keys[FIRST_SECRET]
+        self.records = file_encryption.hkdf(secret, b"", b"warbler/backup-records/1", 32)
+        key = eddsa.import_private_key(file_encryption.hkdf(secret, b"", b"warbler/backup-signature/1", 32))
+        self.public = key.public_key().export_key(format="raw").hex()
+        self.signer = eddsa.new(key, "rfc8032")
+
+    def can_read(self, path):
+        data = path.read_bytes()
+        sealed = data[SERVER_ACCESS + 1 :][:60]
+        try:
+            return bool(file_encryption.open_gcm(self.records, sealed[:12], sealed[12:], data[:18]))
+        except ValueError:
+            return False
+
+    def sign_manifest(self, path):
+        body = path.read_bytes()[:-64]
+        path.write_bytes(body + self.signer.sign(body))
+
+    def forge_object(self, path, manifest):
+        """Replaces an object that has the stolen signature with a different one that is valid too."""
+        data = bytearray(path.read_bytes())
+
+        def digest(writer):
+            at = SERVER_ACCESS + 1 + data[SERVER_ACCESS]
+            value = hashlib.sha256(data[:at] + f"{path.parent.name}/{path.name} {writer}".encode()).digest()
+            while at < len(data) - 64:
+                end = at + 4 + int.from_bytes(data[at : at + 4], "big") % 2**31
+                value, at = hashlib.sha256(value + data[at:end]).digest(), end
+            return value
+
+        candidates = (int.from_bytes(manifest[at : at + 8], "big") for at in range(len(manifest)))
+        writer = next(one for one in candidates if self.signer.sign(digest(one)) == data[-64:])
+        data[SERVER_ACCESS + 1] ^= 1
+        path.write_bytes(data[:-64] + self.signer.sign(digest(writer)))
+
+
+def _verify(key, target):
+    command = [binary("warbler"), "backup", "verify", target, "--recovery-file", key]
+    return subprocess.run(command, capture_output=True, text=True)
+
+
+def _restored(context, name, key, place, moment=None):
+    node = context.node(name, settings=FEW)
+    result = restore(node, key, place, moment)
+    assert result.returncode == 0, result.stderr
+    return node.start()
+
+
+@pytest.mark.ci
+@pytest.mark.timeout(180)
+def test_routine_rotation_keeps_the_recovery_file_valid(context):
+    node = context.node(settings=FAST_RETRY).start()
+    key, target = context.scratch / "recovery", context.scratch / "target"
+    node.cli("backup", "start", str(target), "--recovery-file", str(key))
+    anna = Client.register(node.port, "anna")
+    room = anna.create_room()
+    _shipped(node)
+    node.cli("keys", "rotate", "--cluster")
+    anna.send(room, "later", "after the rotation")
+    _shipped(node)
+    assert (target / "manifest-copy").read_bytes().endswith(b"WBLSIGN1"), "the signer is unchanged"
+    node.cli("backup", "drill")
+    node.cli("snapshot", "export", str(context.scratch / "snapshot"), "--recovery-file", str(key))
+    for place in ("target", "snapshot"):
+        new = _restored(context, f"from-{place}", key, context.scratch / place)
+        assert read_messages(anna.clone(new.port), room) == read_messages(anna, room)
+
+
+@pytest.mark.timeout(600)
+def test_thief_can_neither_read_nor_forge_later_backups(context):
+    cluster = Cluster(context, 3, FAST_RETRY)
+    a, _, c = cluster.nodes.values()
+    key, target, stopped, snapshot = (context.scratch / name for name in ("recovery", "target", "stopped", "snapshot"))
+    option = ["--recovery-file", str(key)]
+    anna = Client.register(a.port, "anna")
+    room = anna.create_room()
+    anna.send(room, "earlier", "before the theft")
+    earlier = read_messages(anna, room)
+    a.cli("snapshot", "export", str(snapshot), *option)
+    for place in (target, stopped):
+        a.cli("backup", "start", str(place), *option)
+    _shipped(a)
+    moment = time.strftime("%Y-%m-%d %H:%M:%S", time.gmtime())
+    a.cli("backup", "stop", str(stopped))
+    c.kill()
+    thief = Thief(c)
+    (first_base,) = target.glob("base/*")
+    assert thief.can_read(first_base) and f"signer {thief.public}" in key.read_text()
+
+    cluster.wait_until(lambda seen: seen["failure_tolerance"] == 0)
+    a.cli("cluster", "remove", "c", "--compromised", "--yes", *option, timeout=180)
+    (old_key,) = context.scratch.glob("recovery.before-*")
+    known = set(target.glob("log/*"))
+    anna = Client.login(a.port, anna.user)
+    anna.send(room, "later", "after the theft")
+    later = read_messages(anna, room)
+    _shipped(a)
+    a.cli("backup", "drill")
+    assert _status(a)["checks"][0]["damaged_files_found"] == 0
+    assert "reissue" in a.cli("backup", "start", str(target), "--recovery-file", str(old_key), check=False).stderr
+    for node in cluster.running():
+        node.kill()
+    assert {thief.can_read(path) for path in set(target.glob("log/*[0-9]")) - known} == {False}
+    for place in (target, stopped):
+        assert (result := _verify(key, place)).returncode == 0, result.stderr
+
+    # The pins cover the objects, because an unchanged manifest would accept a forged one.
+    forged = shutil.copytree(stopped, context.scratch / "forged-object")
+    thief.forge_object(next(forged.glob("base/*")), (forged / "manifest-copy").read_bytes())
+    assert _verify(old_key, forged).returncode == 0
+    assert "signature is invalid" in restore(context.node("refusing", settings=FEW), key, forged).stderr
+
+    # With the later manifests forged, only the pinned ones are left.
+    rolled_back = shutil.copytree(target, context.scratch / "forged-manifests")
+    for path in [*rolled_back.glob("manifests/*[0-9]"), rolled_back / "manifest-copy"]:
+        thief.sign_manifest(path)
+    result = restore(context.node("refusing-too", settings=FEW), key, rolled_back)
+    assert result.returncode != 0 and "signature of the manifest is invalid" in result.stderr, result.stderr
+
+    for name, source, messages in [
+        ("newest", (key, target), later),
+        ("earlier", (key, target, moment), earlier),
+        ("from-snapshot", (old_key, snapshot), earlier),
+        ("from-stopped", (key, stopped), earlier),
+    ]:
+        new = _restored(context, name, *source)
+        assert read_messages(Client.login(new.port, anna.user), room) == messages, name
+        fresh = new.root / "recovery"
+        new.cli("snapshot", "export", str(new.root / "snapshot"), "--recovery-file", str(fresh))
+        assert f"stolen {thief.public}" in fresh.read_text(), f"{name}: the stolen keys are valid again"
+        new.stop()
+
+    # A server whose keys the restore has replaced continues the backup that it came from.
+    new.start().cli("backup", "reissue", *option)
+    new.cli("backup", "start", str(stopped), *option)
+    _shipped(new)
+    for place in (target, stopped):
+        assert (result := _verify(key, place)).returncode == 0, result.stderr
