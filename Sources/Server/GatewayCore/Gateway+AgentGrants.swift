@@ -19,23 +19,31 @@ extension Gateway {
     }
 
     /// Returns a token for a grant. Only the MCP endpoint accepts such a token.
-    package func agentToken(for grant: AgentGrant) -> String {
+    package func agentToken(for grant: AgentGrant) async throws -> String {
         var writer = ByteWriter(reserving: 96)
         writer.string(grant.userID)
         writer.string(grant.id)
         let nonce = node.random(Cipher.nonceCount)
-        return Self.agentTokenPrefix
+        let token =
+            Self.agentTokenPrefix
             + agentTokens.seal(writer.bytes, until: grant.expiresAt, nonce: nonce)
+        let hash = CredentialHash(.agentToken, of: grant.userID, token.utf8)
+        try await recordIssue(of: hash, until: grant.expiresAt)
+        return token
     }
 
-    /// Decrypts an agent's token without checking whether its grant has been revoked.
-    package func parseAgentToken(_ token: String) -> (id: AgentGrantID, userID: UserID)? {
+    /// Verifies an agent's token without checking whether its grant has been revoked.
+    package func parseAgentToken(
+        _ token: String
+    ) async throws -> (id: AgentGrantID, userID: UserID)? {
         let prefix = Self.agentTokenPrefix
         guard token.hasPrefix(prefix),
             let payload = agentTokens.open(token.utf8.dropFirst(prefix.utf8.count), now: time)
         else { return nil }
         var reader = ByteReader(payload.content)
-        guard let userID: UserID = try? reader.string(), let id: AgentGrantID = try? reader.string()
+        guard let userID: UserID = try? reader.string(),
+            let id: AgentGrantID = try? reader.string(),
+            try await hasIssued(CredentialHash(.agentToken, of: userID, token.utf8))
         else { return nil }
         return (id, userID)
     }
@@ -45,7 +53,7 @@ extension Gateway {
     ///
     /// - Throws: Status 401 if the token has no valid grant, or 403 if all agents are stopped.
     package func agentGrant(_ token: String) async throws -> AgentGrant {
-        guard let (id, userID) = parseAgentToken(token),
+        guard let (id, userID) = try await parseAgentToken(token),
             let grant = try await agentGrant(id, of: userID)
         else { throw MatrixError.unknownToken() }
         guard try await !reading.latestIntegrations().areAgentsStopped() else {

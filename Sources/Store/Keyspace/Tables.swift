@@ -51,6 +51,7 @@ package enum Table: UInt8, Sendable, CaseIterable {
     case pusherOwner = 0x2C
     case pushed = 0x2D
     case spentCodes = 0x2E
+    case credentialHashes = 0xC5
     case factors = 0x2F
     case delayedEvent = 0x33
     case assistantUsage = 0xE3

@@ -60,6 +60,7 @@ struct CommandCodecTests {
         case .chargeQuestion: "chargeQuestion"
         case .addAgentGrant: "addAgentGrant"
         case .revokeAgentGrant: "revokeAgentGrant"
+        case .recordCredential: "recordCredential"
         case .storeProposal: "storeProposal"
         case .decideProposal: "decideProposal"
         case .spendCode: "spendCode"

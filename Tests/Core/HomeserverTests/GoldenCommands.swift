@@ -37,6 +37,7 @@ struct GoldenCommand: Sendable, CustomStringConvertible {
         rooms + GoldenAdminAccess.commands + accounts + directory + partitions
         + GoldenDelayedEvents.commands + GoldenDelivery.commands + GoldenIntegrations.commands
         + [GoldenAssistantUsage.command] + GoldenProposals.commands + GoldenAgentGrants.commands
+        + GoldenCredentialHashes.commands
 
     private static let rooms: [GoldenCommand] = [
         GoldenCommand(

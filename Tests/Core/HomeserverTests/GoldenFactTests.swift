@@ -53,6 +53,7 @@ struct GoldenFactTests {
         case .openIDTokensSet: "openIDTokensSet"
         case .assistantUsageSet: "assistantUsageSet"
         case .agentGrantsSet: "agentGrantsSet"
+        case .credentialHashesSet: "credentialHashesSet"
         case .proposalStored: "proposalStored"
         case .proposalDecided: "proposalDecided"
         case .codesSpent: "codesSpent"

@@ -73,6 +73,7 @@ struct GoldenFact: Sendable, CustomStringConvertible {
         rooms + GoldenAdminAccess.facts + accounts + directory + partitions
         + GoldenDelayedEvents.facts + GoldenDelivery.facts + GoldenIntegrations.facts
         + [GoldenAssistantUsage.fact] + GoldenProposals.facts + [GoldenAgentGrants.fact]
+        + GoldenCredentialHashes.facts
 
     private static let rooms: [GoldenFact] = [
         GoldenFact(

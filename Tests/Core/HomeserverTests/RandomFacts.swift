@@ -288,6 +288,9 @@ struct RandomFacts {
                 : .proposalDecided(ProposalDecided(userID: user, slot: slot, isApproved: true))
         case 15:
             return .invitationSet(InvitationSet(userID: user, row: below(2) == 0 ? nil : .golden))
+        case 16 where below(3) == 0:
+            let hashes = [GoldenCredentialHashes.hash]
+            return .credentialHashesSet(CredentialHashesSet(.loginForm, of: user, hashes: hashes))
         case 16:
             let row: ServiceTokenRow? = below(2) == 0 ? nil : .golden
             return .serviceTokenSet(ServiceTokenSet(id: "t\(below(3))", row: row))

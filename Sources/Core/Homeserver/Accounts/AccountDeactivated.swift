@@ -35,6 +35,9 @@ package struct AccountDeactivated: FactPayload {
         rows.delete(rows.keys.spentCodes(userID))
         rows.delete(rows.keys.cliLogins(userID))
         rows.delete(rows.keys.agentGrants(userID))
+        for kind in CredentialKind.allCases {
+            rows.delete(rows.keys.credentialHashes(kind, userID))
+        }
         rows.delete(rows.keys.factors(userID))
         rows.delete(rows.keys.baseline(userID))
         rows.delete(rows.keys.assistantUsage(userID))

@@ -60,6 +60,7 @@ package struct Command: Hashable, Sendable {
         case chargeQuestion(ChargeQuestion)
         case addAgentGrant(AddAgentGrant)
         case revokeAgentGrant(RevokeAgentGrant)
+        case recordCredential(RecordCredential)
         case storeProposal(StoreProposal)
         case decideProposal(DecideProposal)
         case spendCode(SpendCode)
@@ -190,6 +191,7 @@ extension Command.Action {
         case .chargeQuestion(let command): command
         case .addAgentGrant(let command): command
         case .revokeAgentGrant(let command): command
+        case .recordCredential(let command): command
         case .storeProposal(let command): command
         case .decideProposal(let command): command
         case .spendCode(let command): command
@@ -312,6 +314,7 @@ extension Command.Action {
         case ChargeQuestion.kind: self = .chargeQuestion(try .read(version, from: &reader))
         case AddAgentGrant.kind: self = .addAgentGrant(try .read(version, from: &reader))
         case RevokeAgentGrant.kind: self = .revokeAgentGrant(try .read(version, from: &reader))
+        case RecordCredential.kind: self = .recordCredential(try .read(version, from: &reader))
         case StoreProposal.kind: self = .storeProposal(try .read(version, from: &reader))
         case DecideProposal.kind: self = .decideProposal(try .read(version, from: &reader))
         case SpendCode.kind: self = .spendCode(try .read(version, from: &reader))

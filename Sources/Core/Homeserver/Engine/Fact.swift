@@ -34,6 +34,7 @@ package enum Fact: Sendable, Hashable {
     case openIDTokensSet(OpenIDTokensSet)
     case assistantUsageSet(AssistantUsageSet)
     case agentGrantsSet(AgentGrantsSet)
+    case credentialHashesSet(CredentialHashesSet)
     case proposalStored(ProposalStored)
     case proposalDecided(ProposalDecided)
     case codesSpent(CodesSpent)
@@ -155,6 +156,7 @@ package enum Fact: Sendable, Hashable {
         case .openIDTokensSet(let fact): fact
         case .assistantUsageSet(let fact): fact
         case .agentGrantsSet(let fact): fact
+        case .credentialHashesSet(let fact): fact
         case .proposalStored(let fact): fact
         case .proposalDecided(let fact): fact
         case .codesSpent(let fact): fact
@@ -286,6 +288,7 @@ package enum Fact: Sendable, Hashable {
         case OpenIDTokensSet.kind: self = .openIDTokensSet(try read(version, &reader))
         case AssistantUsageSet.kind: self = .assistantUsageSet(try read(version, &reader))
         case AgentGrantsSet.kind: self = .agentGrantsSet(try read(version, &reader))
+        case CredentialHashesSet.kind: self = .credentialHashesSet(try read(version, &reader))
         case ProposalStored.kind: self = .proposalStored(try read(version, &reader))
         case ProposalDecided.kind: self = .proposalDecided(try read(version, &reader))
         case CodesSpent.kind: self = .codesSpent(try read(version, &reader))

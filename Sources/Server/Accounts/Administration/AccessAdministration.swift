@@ -241,11 +241,14 @@ extension AccountAdministration {
         if let creator = link.creator {
             link.creatorRevocations = try await find(creator.raw).factors().revocationCount
         }
+        let end = gateway.time.adding(milliseconds: milliseconds)
         let text = link.sealed(
             by: accounts.oauth.links,
-            until: gateway.time.adding(milliseconds: milliseconds),
+            until: end,
             nonce: gateway.node.random(Cipher.nonceCount)
         )
+        let hash = CredentialHash(.accountLink, of: link.userID, text.utf8)
+        try await gateway.recordIssue(of: hash, until: end)
         return oauth.issuer + "link?token=" + text
     }
 }

@@ -49,10 +49,15 @@ package struct AuthenticatedUser: Sendable, Hashable {
         by codec: EncryptedTokenCodec,
         nonce: [UInt8]
     ) -> String {
+        codec.seal(encoded(in: browser), until: end, nonce: nonce)
+    }
+
+    /// Returns the plaintext of a browser session token.
+    package func encoded(in browser: Digest) -> [UInt8] {
         var writer = ByteWriter(reserving: 128)
         writer.raw(browser.bytes)
         encode(into: &writer)
-        return codec.seal(writer.bytes, until: end, nonce: nonce)
+        return writer.bytes
     }
 
     /// Decrypts a browser session token. Returns nil if it is invalid, has expired or belongs to

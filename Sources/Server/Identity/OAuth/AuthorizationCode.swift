@@ -3,7 +3,7 @@ import MatrixModel
 package import Primitives
 
 /// A single-use OAuth authorisation code that a client exchanges for tokens. The code contains the
-/// user and the request, so the server stores nothing until the code is redeemed (`SpendCode`).
+/// user and the request, so the server stores only its hash until it is redeemed (`SpendCode`).
 package struct AuthorizationCode: Sendable, Hashable {
     /// The lifetime in milliseconds. The app opens immediately, but the user may have to unlock it
     /// first.

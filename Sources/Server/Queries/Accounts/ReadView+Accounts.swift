@@ -38,6 +38,14 @@ extension ReadView {
         try mappingErrors { try home(of: ByteString(name)).externalAccount(name) }
     }
 
+    /// Returns the hashes of a user's credentials, possibly including expired ones.
+    package func credentialHashes(
+        _ kind: CredentialKind,
+        of userID: UserID
+    ) throws(MatrixError) -> [ExpiringName] {
+        try mappingErrors { try home(of: userID).credentialHashes(kind, of: userID) }
+    }
+
     /// Returns all accounts, sorted by user ID.
     package func accounts() throws(MatrixError) -> [AccountView] {
         try mappingErrors {

@@ -49,9 +49,10 @@ extension AccountCall {
                 "The code has already been used, or its grant has ended"
             )
         }
+        let token = try await gateway.agentToken(for: grant)
         let seconds = (Int64(grant.expiresAt.milliseconds) - Int64(time.milliseconds)) / 1_000
         return HTTPResponse(oauth: [
-            "access_token": .string(gateway.agentToken(for: grant)), "token_type": "Bearer",
+            "access_token": .string(token), "token_type": "Bearer",
             "expires_in": .integer(seconds),
             "scope": .string(grant.scopes.names.joined(separator: " ")),
         ])

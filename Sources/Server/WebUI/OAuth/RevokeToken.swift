@@ -19,7 +19,7 @@ extension Endpoint {
             let text = try OAuthFields(call.request.formItems).requiredValue("token")
             try await call.closeCLILogin(text)
             let gateway = call.gateway
-            if let (id, userID) = gateway.parseAgentToken(text) {
+            if let (id, userID) = try await gateway.parseAgentToken(text) {
                 try await call.revokeGrant(id, of: userID)
             }
             let known =

@@ -25,7 +25,9 @@ struct BrowserSession: Sendable {
 
     /// The browser's secret, or nil on its first visit.
     let secret: String?
-    let authenticatedUser: AuthenticatedUser?
+    /// The user that the cookie names. Anyone who has the server keys can forge this claim, so use
+    /// `AccountCall.sessionUser` for every decision.
+    fileprivate let claimedUser: AuthenticatedUser?
 
     /// Returns the hash of a browser's secret.
     static func digest(_ secret: String) -> Digest { Digest(of: Array(secret.utf8)) }
@@ -39,6 +41,11 @@ extension AuthenticatedUser {
             Array("session \(authenticatedAt.milliseconds)".utf8),
             until: authenticatedAt.adding(milliseconds: BrowserSession.loginLifetime)
         )
+    }
+
+    /// Returns the hash that binds this authentication to a browser's secret.
+    func credentialHash(_ kind: CredentialKind, in browser: Digest) -> CredentialHash {
+        CredentialHash(kind, of: userID, encoded(in: browser))
     }
 
     /// The authentication with which the user continues after adding or removing a second factor.
@@ -56,21 +63,32 @@ extension AuthenticatedUser {
 }
 
 extension AccountCall {
+    /// Returns the user for whom this server issued the browser's session cookie. The session may
+    /// have ended since.
+    func sessionUser() async throws -> AuthenticatedUser? {
+        let browser = browser
+        guard let secret = browser.secret, let user = browser.claimedUser else { return nil }
+        let hash = user.credentialHash(.browserSession, in: BrowserSession.digest(secret))
+        return try await gateway.hasIssued(hash) ? user : nil
+    }
+
     /// Returns the cookies for a finished login.
     ///
     /// A new authentication ends the browser's previous session and replaces its secret, which an
     /// attacker may have planted (session fixation).
     func beginSession(of user: AuthenticatedUser, in digest: Digest) async throws -> [HTTPHeader] {
-        if let previous = browser.authenticatedUser {
+        if let previous = try await sessionUser() {
             guard previous.userID != user.userID || previous.sessionName != user.sessionName else {
-                return [sessionCookie(user, in: digest)]
+                return try await [sessionCookie(user, in: digest)]
             }
             if try await canListEndedSession(of: previous.userID) {
                 _ = try await spend(previous.sessionName, confirmedBy: previous)
             }
         }
         let secret = newSecret()
-        return [sessionCookie(user, in: BrowserSession.digest(secret)), setCookie("login", secret)]
+        return try await [
+            sessionCookie(user, in: BrowserSession.digest(secret)), setCookie("login", secret),
+        ]
     }
 
     /// Ends a browser session on all nodes, so that a copy of its cookies is useless. If too many
@@ -131,7 +149,7 @@ extension AccountCall {
             Base64.decode($0, urlSafe: true)?.count == BrowserSession.secretCount ? $0 : nil
         }
         guard let secret, let sealed = cookie("person") else {
-            return BrowserSession(secret: secret, authenticatedUser: nil)
+            return BrowserSession(secret: secret, claimedUser: nil)
         }
         let authenticatedUser = AuthenticatedUser.open(
             sealed,
@@ -139,7 +157,7 @@ extension AccountCall {
             by: accounts.oauth.browserSessions,
             now: time
         )
-        return BrowserSession(secret: secret, authenticatedUser: authenticatedUser)
+        return BrowserSession(secret: secret, claimedUser: authenticatedUser)
     }
 
     /// Returns the hash of the browser's secret, which is generated if necessary, and the header
@@ -150,12 +168,18 @@ extension AccountCall {
     }
 
     /// Returns the cookie that keeps a user logged in to the web pages.
-    func sessionCookie(_ authenticatedUser: AuthenticatedUser, in browser: Digest) -> HTTPHeader {
+    func sessionCookie(
+        _ authenticatedUser: AuthenticatedUser,
+        in browser: Digest
+    ) async throws -> HTTPHeader {
         // The lifetime starts at authentication, so reissuing the cookie does not extend it.
         let start = min(authenticatedUser.authenticatedAt, time)
+        let end = start.adding(milliseconds: BrowserSession.loginLifetime)
+        let hash = authenticatedUser.credentialHash(.browserSession, in: browser)
+        try await gateway.recordIssue(of: hash, until: end)
         let sealed = authenticatedUser.sealed(
             in: browser,
-            until: start.adding(milliseconds: BrowserSession.loginLifetime),
+            until: end,
             by: accounts.oauth.browserSessions,
             nonce: gateway.node.random(Cipher.nonceCount)
         )

@@ -237,7 +237,7 @@ extension EndpointWork where Services == AccountService {
                 do {
                     let call = AccountCall(call, accounts)
                     var response = try await handler(call)
-                    response.account = call.browser.authenticatedUser?.userID.raw
+                    response.account = try? await call.sessionUser()?.userID.raw
                     return response
                 } catch let refusal as OAuthError {
                     return PageError.badRequest(refusal.message).response(status: 400, in: language)

@@ -86,8 +86,7 @@ extension AccountCall {
         guard let approval = try await gateway.reading.deviceCodeApproval(of: code) else {
             throw pending
         }
-        guard Call.isEqual(confirmationCode, grant.confirmationCode(to: code, by: approval.userID))
-        else {
+        guard try await isConfirmationCode(confirmationCode, to: code, by: approval.userID) else {
             reportLogin(.wrongToken, of: approval.userID)
             throw pending
         }
@@ -120,6 +119,32 @@ extension AccountCall {
             "expires_in": .integer(Int64(DeviceGrant.loginLifetime / 1_000)),
             "user_id": .string(holder.userID.raw), "role": .string(holder.role.name),
         ])
+    }
+
+    /// Returns the 40-bit code that the approving user enters in the terminal.
+    func issueConfirmationCode(
+        to code: String,
+        for approval: DeviceCodeApproval
+    ) async throws -> String {
+        guard try await gateway.recordsCredentials() else {
+            return accounts.deviceGrant.confirmationCode(to: code, by: approval.userID)
+        }
+        let text = Base32.encode(gateway.node.random(5))
+        let hash = CredentialHash(.cliConfirmation, of: approval.userID, "\(code) \(text)".utf8)
+        try await gateway.recordIssue(of: hash, until: approval.expiresAt)
+        return text
+    }
+
+    private func isConfirmationCode(
+        _ text: String,
+        to code: String,
+        by user: UserID
+    ) async throws -> Bool {
+        guard try await gateway.recordsCredentials() else {
+            return Call.isEqual(text, accounts.deviceGrant.confirmationCode(to: code, by: user))
+        }
+        let hash = CredentialHash(.cliConfirmation, of: user, "\(code) \(text)".utf8)
+        return try await gateway.hasIssued(hash)
     }
 
     /// Ends a remote CLI login. Does nothing for another kind of token or for one that is already

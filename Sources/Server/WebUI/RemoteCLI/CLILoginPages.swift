@@ -109,7 +109,7 @@ extension AccountCall {
         }
         let strings = CLILoginStrings.of(form.language)
         let confirmationCode = Base32.grouped(
-            accounts.deviceGrant.confirmationCode(to: code, by: authenticatedUser.userID),
+            try await issueConfirmationCode(to: code, for: approval),
             by: "-"
         )
         return form.page(

@@ -103,7 +103,7 @@ extension AccountCall {
     /// Returns the logged-in user, or nil if there is no browser session or it no longer meets the
     /// account's requirements.
     func accountOwner() async throws -> AccountOwner? {
-        guard let authenticatedUser = browser.authenticatedUser else { return nil }
+        guard let authenticatedUser = try await sessionUser() else { return nil }
         var login = PageLogin(in: .zero, language: "", for: .account(.everything))
         login.user = authenticatedUser
         guard case .consent = try await step(of: &login),
@@ -247,7 +247,7 @@ extension AccountCall {
         _ owner: AccountOwner,
         _ language: PageLanguage
     ) async throws -> HTTPResponse {
-        let login = try pendingLogin(fields["login"])
+        let login = try await pendingLogin(fields["login"])
         guard login.user?.userID == owner.authenticatedUser.userID else { throw PageError.stale }
         let codes: [String]
         do throws(MatrixError) {
@@ -262,7 +262,7 @@ extension AccountCall {
         }
         let authenticatedUser = owner.authenticatedUser.afterFactorChange
         var page = AccountPages.codes(codes, language)
-        page.headers.append(sessionCookie(authenticatedUser, in: login.browser))
+        page.headers.append(try await sessionCookie(authenticatedUser, in: login.browser))
         return page
     }
 
@@ -367,7 +367,9 @@ extension AccountCall {
             factors: try account.factors()
         )
         var page = try await page(of: owner, in: language, note: note)
-        page.headers.append(sessionCookie(now, in: BrowserSession.digest(browser.secret ?? "")))
+        page.headers.append(
+            try await sessionCookie(now, in: BrowserSession.digest(browser.secret ?? ""))
+        )
         return page
     }
 

@@ -60,6 +60,8 @@ extension AccountCall {
             by: accounts.oauth.browserSessions,
             nonce: gateway.node.random(Cipher.nonceCount)
         )
+        let hash = CredentialHash(.consoleSession, of: user.userID, sealed.utf8)
+        try await gateway.recordIssue(of: hash, until: end)
         return setCookie("console", sealed)
     }
 
@@ -79,7 +81,7 @@ extension AccountCall {
     ///
     /// - Throws: A `MatrixError` if an IP rule or a rate limit blocks the request.
     package func consoleUser() async throws -> RoleHolder? {
-        guard let user = browser.authenticatedUser, let sealed = cookie("console") else {
+        guard let user = try await sessionUser(), let sealed = cookie("console") else {
             return nil
         }
         // Limit by session, so that a stolen cookie that has been revoked cannot use up the limit
@@ -101,7 +103,10 @@ extension AccountCall {
             now: time
         )
         guard login?.userID == user.userID, login?.authenticatedAt == user.authenticatedAt,
-            holder.role.isPrivileged, holder.restriction == nil
+            holder.role.isPrivileged, holder.restriction == nil,
+            try await gateway.hasIssued(
+                CredentialHash(.consoleSession, of: user.userID, sealed.utf8)
+            )
         else { return nil }
         try base.admit(holder.role, of: holder.userID, at: .admin)
         return holder
@@ -128,7 +133,7 @@ extension AccountCall {
 
     /// Ends the browser session on all nodes, and returns the redirect to the login page.
     package func signOutOfConsole() async throws -> HTTPResponse {
-        if let user = browser.authenticatedUser { try await endSession(of: user) }
+        if let user = try await sessionUser() { try await endSession(of: user) }
         var response = consoleLoginRedirect
         response.headers += clearSessionCookies() + [setCookie("console", "", isExpired: true)]
         return response

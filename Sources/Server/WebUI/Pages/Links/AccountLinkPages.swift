@@ -54,14 +54,13 @@ extension Endpoint {
             let opensConsole =
                 link.kind == .invitation && link.isAdministrator
                 && call.gateway.admits(call.request.remoteAddress, as: .owner, at: .admin)
-            let login = PageLogin(
+            var login = PageLogin(
                 in: BrowserSession.digest(secret),
                 language: PageLanguage(call).rawValue,
                 for: opensConsole ? .console : .account(.everything)
             )
-            var begun = login
-            begun.user = authenticatedUser
-            return try await call.nextPage(of: begun)
+            try await call.authenticate(&login, as: authenticatedUser)
+            return try await call.nextPage(of: login)
         }
     )
 }
@@ -70,7 +69,9 @@ extension AccountCall {
     /// Decrypts a link and checks that it is still valid.
     fileprivate func link(_ text: String) async throws -> AccountLink {
         let links = accounts.oauth.links
-        guard let link = AccountLink.open(text, by: links, now: time) else {
+        guard let link = AccountLink.open(text, by: links, now: time),
+            try await gateway.hasIssued(CredentialHash(.accountLink, of: link.userID, text.utf8))
+        else {
             throw PageError.linkExpired
         }
         try base.admit(gateway.role(of: link.userID), of: link.userID)

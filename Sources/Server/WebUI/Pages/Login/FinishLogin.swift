@@ -39,6 +39,10 @@ extension AccountCall {
                 by: accounts.oauth.codes,
                 nonce: gateway.node.random(Cipher.nonceCount)
             )
+            try await gateway.recordIssue(
+                of: CredentialHash(.authorizationCode, of: authenticatedUser.userID, text.utf8),
+                until: code.expiresAt
+            )
             response = redirectToClient([("code", text)], to: request, of: login)
         case .legacyClient(let address):
             let token = try await loginToken(for: authenticatedUser)

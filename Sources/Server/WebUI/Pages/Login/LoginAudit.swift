@@ -23,8 +23,8 @@ extension AccountCall {
     }
 
     /// Writes a web login to the audit log, unless the browser already had this session.
-    func recordLogin(of authenticatedUser: AuthenticatedUser) async throws(MatrixError) {
-        let known = browser.authenticatedUser
+    func recordLogin(of authenticatedUser: AuthenticatedUser) async throws {
+        let known = try await sessionUser()
         guard
             known?.userID != authenticatedUser.userID
                 || known?.authenticatedAt != authenticatedUser.authenticatedAt

@@ -53,7 +53,7 @@ extension Endpoint {
         work: .page { call in
             let fields = try OAuthFields(call.request.formItems)
             return try await call.continueLogin(
-                with: try call.pendingLogin(fields["login"]),
+                with: try await call.pendingLogin(fields["login"]),
                 by: fields
             )
         }
@@ -75,7 +75,7 @@ extension AccountCall {
         let (digest, cookie) = browserSecret()
         var login = PageLogin(in: digest, language: language.rawValue, for: purpose)
         try admit(nil, at: login.listener)
-        if !forcesLogin { login.user = browser.authenticatedUser }
+        if !forcesLogin { login.user = try await sessionUser() }
         var page =
             registers && settings.registration != .closed
             ? registrationPage(login) : try await nextPage(of: login)
@@ -84,17 +84,38 @@ extension AccountCall {
     }
 
     /// Decrypts the state of an unfinished login that one of this server's pages submitted.
-    func pendingLogin(_ sealed: String?) throws -> PageLogin {
-        guard isFromOwnPage, let secret = browser.secret,
-            let login = PageLogin.open(
-                sealed ?? "",
+    func pendingLogin(_ sealed: String?) async throws -> PageLogin {
+        guard isFromOwnPage else { throw PageError.stale }
+        return try await openLogin(sealed ?? "")
+    }
+
+    /// Decrypts the state of a login in this browser. The result has a user only if this server
+    /// authenticated that user in this browser.
+    func openLogin(_ sealed: String) async throws -> PageLogin {
+        guard let secret = browser.secret,
+            var login = PageLogin.open(
+                sealed,
                 in: BrowserSession.digest(secret),
                 by: accounts.oauth.logins,
                 now: time
             )
         else { throw PageError.stale }
         try admit(nil, at: login.listener)
+        guard let user = login.user else { return login }
+        let isAuthentic = try await gateway.hasIssued(
+            user.credentialHash(.loginForm, in: login.browser),
+            user.credentialHash(.browserSession, in: login.browser)
+        )
+        if !isAuthentic { login.user = nil }
         return login
+    }
+
+    /// Continues a login with a user who has just presented a factor. Later requests accept only
+    /// an authentication that was set in this way or that belongs to the browser's session.
+    func authenticate(_ login: inout PageLogin, as user: AuthenticatedUser) async throws {
+        let hash = user.credentialHash(.loginForm, in: login.browser)
+        try await gateway.recordIssue(of: hash, until: user.sessionName.expiresAt)
+        login.user = user
     }
 
     fileprivate func continueLogin(
@@ -220,10 +241,11 @@ extension AccountCall {
             password: fields["password"] ?? ""
         )
         try await recordFirstFactor(of: account.userID)
-        login.user = AuthenticatedUser(
+        let user = AuthenticatedUser(
             userID: account.userID,
             passwordVersion: account.passwordVersion,
             authenticatedAt: time
         )
+        try await authenticate(&login, as: user)
     }
 }

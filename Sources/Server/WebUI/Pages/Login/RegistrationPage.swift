@@ -16,13 +16,14 @@ extension Endpoint {
         body: .filter,
         work: .page { call in
             let fields = try OAuthFields(call.request.formItems)
-            var login = try call.pendingLogin(fields["login"])
+            var login = try await call.pendingLogin(fields["login"])
             guard fields["answer"] == "register" else {
                 return try await call.nextPage(of: login)
             }
             try call.admit(.user)
             do {
-                login.user = try await call.register(by: fields, fields["login"] ?? "")
+                let user = try await call.register(by: fields, fields["login"] ?? "")
+                try await call.authenticate(&login, as: user)
                 return try await call.nextPage(of: login)
             } catch {
                 let problem = call.gateway.matrixError(of: error, call.request.template)

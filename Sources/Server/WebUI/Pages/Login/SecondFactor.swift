@@ -15,7 +15,7 @@ extension AccountCall {
         _ factors: Factors,
         by fields: OAuthFields
     ) async throws {
-        guard let authenticatedUser = login.user else { return }
+        guard var authenticatedUser = login.user else { return }
         // Passkeys and recovery codes cannot be guessed, so they have a separate limit. The owner
         // can then log in while an attacker exhausts the limit for six-digit codes.
         let isUnguessable = fields["passkey"] != nil || fields["recovery"] != nil
@@ -30,7 +30,8 @@ extension AccountCall {
         }
         try await change(authenticatedUser, [use])
         gateway.refund(guess)
-        login.user?.hasSecondFactor = true
+        authenticatedUser.hasSecondFactor = true
+        try await authenticate(&login, as: authenticatedUser)
     }
 
     /// Returns the change that records the use of the submitted factor, or nil if the factor is
@@ -72,7 +73,7 @@ extension AccountCall {
         try gateway.take(guess)
         let codes = try await setUpAuthenticator(login.newSecret, code, of: authenticatedUser)
         gateway.refund(guess)
-        login.user = authenticatedUser.afterFactorChange
+        try await authenticate(&login, as: authenticatedUser.afterFactorChange)
         login.newSecret = []
         return form(of: login).recoveryCodesPage(codes)
     }

@@ -55,7 +55,7 @@ extension AccountCall {
         guard !codes.isEmpty else { return nil }
         let authenticatedUser = owner.authenticatedUser.afterFactorChange
         var page = AccountPages.codes(codes, language)
-        page.headers.append(sessionCookie(authenticatedUser, in: login.browser))
+        page.headers.append(try await sessionCookie(authenticatedUser, in: login.browser))
         return page
     }
 

@@ -73,10 +73,10 @@ extension AccountCall {
     func setUpPasskey(
         by fields: OAuthFields,
         during login: PageLogin
-    ) async throws(MatrixError) -> HTTPResponse {
+    ) async throws -> HTTPResponse {
         var login = login
         let codes = try await addPasskey(fields, besides: Factors(), during: login)
-        login.user = login.user?.afterFactorChange
+        if let user = login.user { try await authenticate(&login, as: user.afterFactorChange) }
         login.newSecret = []
         return form(of: login).recoveryCodesPage(codes)
     }

@@ -20,7 +20,7 @@ extension Endpoint {
         work: .page { call in
             let fields = try OAuthFields(call.request.queryItems)
             let page = fields["login"] ?? ""
-            let login = try call.pendingLogin(page)
+            let login = try await call.pendingLogin(page)
             return try await call.redirectToProvider(
                 for: try call.provider(),
                 login,
@@ -38,23 +38,14 @@ extension Endpoint {
         work: .page { call in
             let fields = try OAuthFields(call.request.queryItems)
             let client = try call.provider()
-            let now = call.time
-            let service = call.accounts.oauth
             guard
                 let oidcState = OIDCState.open(
                     fields["state"] ?? "",
-                    by: service.oidcStates,
-                    now: now
-                ),
-                let secret = call.browser.secret,
-                let login = PageLogin.open(
-                    oidcState.page,
-                    in: BrowserSession.digest(secret),
-                    by: service.logins,
-                    now: now
+                    by: call.accounts.oauth.oidcStates,
+                    now: call.time
                 )
             else { throw PageError.stale }
-            try call.admit(nil, at: login.listener)
+            let login = try await call.openLogin(oidcState.page)
             return try await call.handleCallback(from: client, by: fields, on: oidcState, to: login)
         }
     )
@@ -68,7 +59,7 @@ extension Endpoint {
         by: .anyone,
         work: .page { call in
             let fields = try OAuthFields(call.request.queryItems)
-            let login = try call.pendingLogin(fields["login"])
+            let login = try await call.pendingLogin(fields["login"])
             guard let text = fields["error"], let problem = ProviderProblem(rawValue: text) else {
                 return try await call.nextPage(of: login)
             }
@@ -163,7 +154,7 @@ extension AccountCall {
             )
             try await recordFirstFactor(of: account.userID, at: provider.id)
             var login = login
-            login.user = AuthenticatedUser(
+            let user = AuthenticatedUser(
                 userID: account.userID,
                 passwordVersion: account.passwordVersion,
                 // Without a forced login, the time of authentication at the provider is unknown.
@@ -172,6 +163,7 @@ extension AccountCall {
                     ? time : time.subtracting(milliseconds: 2 * BrowserSession.freshness),
                 hasSecondFactor: identifiedUser.hasSecondFactor
             )
+            try await authenticate(&login, as: user)
             return redirectToContinue(with: login, at: client)
         } catch let problem as ExternalIdentityError {
             return redirectToContinue(with: login, after: ProviderProblem(problem), at: client)

@@ -1,0 +1,122 @@
+import Keyspace
+package import MatrixModel
+package import Primitives
+import Projections
+
+/// The kinds of self-contained credentials whose hashes the server stores. Each kind has its own
+/// list, so that a caller who knows only the password cannot displace a session. The raw values are
+/// stored.
+package enum CredentialKind: UInt8, Sendable, CaseIterable {
+    case loginForm = 1
+    case browserSession = 2
+    case consoleSession = 3
+    case authorizationCode = 4
+    case accountLink = 5
+    case cliConfirmation = 6
+    case agentToken = 7
+
+    fileprivate init(from reader: inout ByteReader) throws(DecodeError) {
+        let number = try reader.u8()
+        guard let kind = Self(rawValue: number) else { throw .unknownKind(UInt64(number)) }
+        self = kind
+    }
+}
+
+extension StateKeys {
+    func credentialHashes(_ kind: CredentialKind, _ user: UserID) -> RowKey<ExpiringNamesRow> {
+        RowKey(key(.credentialHashes).raw([kind.rawValue]).last(user))
+    }
+}
+
+extension StateReader {
+    /// Returns the hashes of a user's credentials, oldest first. Some may have expired.
+    package func credentialHashes(_ kind: CredentialKind, of user: UserID) throws -> [ExpiringName]
+    {
+        try self[keys.credentialHashes(kind, user)]?.names ?? []
+    }
+}
+
+/// A fact that replaces the hashes of a user's credentials of one kind.
+package struct CredentialHashesSet: FactPayload {
+    package static var kind: UInt8 { 218 }
+    package var userID: UserID
+    package var credential: CredentialKind
+    package var hashes: [ExpiringName]
+
+    package init(_ credential: CredentialKind, of userID: UserID, hashes: [ExpiringName]) {
+        self.userID = userID
+        self.credential = credential
+        self.hashes = hashes
+    }
+
+    package var requiredLevel: FeatureLevel { .integrations }
+
+    package func encode(into writer: inout ByteWriter) {
+        writer.string(userID)
+        writer.u8(credential.rawValue)
+        writer.names(hashes)
+    }
+
+    package init(from reader: inout ByteReader) throws(DecodeError) {
+        userID = try reader.string()
+        credential = try CredentialKind(from: &reader)
+        hashes = try reader.names()
+    }
+
+    package func apply(into rows: inout Projector, at position: FactPosition) throws {
+        rows.put(rows.keys.credentialHashes(credential, userID), ExpiringNamesRow(hashes))
+    }
+}
+
+/// A command that stores the hash of a new credential and deletes the hashes that have expired. The
+/// account need not exist, because an invitation precedes it.
+package struct RecordCredential: UserCommand {
+    /// The maximum number of hashes of one kind for one user. A further hash replaces the oldest.
+    package static let perKindMax = 100
+
+    package var userID: UserID
+    package var credential: CredentialKind
+    package var hash: ExpiringName
+
+    package init(_ credential: CredentialKind, of userID: UserID, hash: ExpiringName) {
+        self.userID = userID
+        self.credential = credential
+        self.hash = hash
+    }
+
+    package static var kind: UInt8 { 218 }
+    package var requiredLevel: FeatureLevel { .integrations }
+
+    package func encode(into writer: inout ByteWriter) {
+        writer.string(userID)
+        writer.u8(credential.rawValue)
+        hash.encode(into: &writer)
+    }
+
+    package init(from reader: inout ByteReader) throws(DecodeError) {
+        userID = try reader.string()
+        credential = try CredentialKind(from: &reader)
+        hash = try ExpiringName(from: &reader)
+    }
+
+    package var scopes: [ByteString] { [ByteString(userID)] }
+    /// An administrator must be able to log in to free disk space.
+    package var isAllowedOnLowDisk: Bool { true }
+
+    package func decide(in decider: inout Decider, _ context: DecisionContext) throws -> Decision {
+        guard try decider.rows.account(userID)?.isDeactivated != true else {
+            return .rejected(MatrixError(.userDeactivated, "This account has been deactivated"))
+        }
+        var kept = try decider.rows.credentialHashes(credential, of: userID)
+            .unexpired(at: context.now).filter { $0.name != hash.name }
+        if credential == .agentToken {
+            // The tokens of revoked grants must not displace that of an older grant. A token has
+            // the expiry time of its grant.
+            let ends = try decider.rows.agentGrants(of: userID).map(\.validity.expiresAt)
+            kept.removeAll { !ends.contains($0.expiresAt) }
+        }
+        let hashes = Array((kept + [hash]).suffix(Self.perKindMax))
+        let fact = CredentialHashesSet(credential, of: userID, hashes: hashes)
+        return .append([.credentialHashesSet(fact)], .done)
+    }
+}

@@ -1,0 +1,67 @@
+import Encryption
+package import Homeserver
+import Keyspace
+package import MatrixModel
+package import Primitives
+import Queries
+
+/// The hash of a self-contained credential, such as a cookie or a link.
+///
+/// Anyone who has the server keys can encrypt such a credential. The server therefore accepts it
+/// only if it stored this hash when it issued the credential.
+package struct CredentialHash: Sendable {
+    fileprivate let kind: CredentialKind
+    fileprivate let userID: UserID
+    fileprivate let bytes: [UInt8]
+
+    /// Hashes a credential.
+    ///
+    /// - Parameter content: Every claim of the credential, and a random value that the server does
+    ///   not store. The text of an encrypted token contains both.
+    package init(_ kind: CredentialKind, of userID: UserID, _ content: some Sequence<UInt8>) {
+        self.kind = kind
+        self.userID = userID
+        bytes = Cipher.sha256(Array(content))
+    }
+}
+
+/// Stores and checks the hashes of self-contained credentials.
+extension Gateway {
+    /// Returns whether the feature level allows the hashes to be stored. They are required from
+    /// then on.
+    package func recordsCredentials() async throws -> Bool {
+        if try reading.localIntegrations().featureLevel() >= .integrations { return true }
+        return try await reading.latestIntegrations().featureLevel() >= .integrations
+    }
+
+    /// Stores the hash of a credential. Call this before sending the credential to its holder.
+    package func recordIssue(of hash: CredentialHash, until end: WallTime) async throws {
+        guard try await recordsCredentials(), try !contains(hash, in: reading.localView()) else {
+            return
+        }
+        let name = ExpiringName(hash.bytes, until: end)
+        let command = RecordCredential(hash.kind, of: hash.userID, hash: name)
+        let partition = node.map.partition(of: hash.userID)
+        // The action that issues the credential has its own audit entry.
+        _ = try await AuditScope.recording(nil) {
+            try await self.perform(.recordCredential(command), in: partition)
+        }
+    }
+
+    /// Returns whether the cluster issued an unexpired credential with one of these hashes. The
+    /// caller must still check whether the credential has been used or revoked.
+    package func hasIssued(_ hashes: CredentialHash...) async throws -> Bool {
+        func isStored(in view: ReadView) throws -> Bool {
+            try hashes.contains { try contains($0, in: view) }
+        }
+        if try isStored(in: reading.localView()) { return true }
+        guard try await recordsCredentials() else { return true }
+        // Another node may have just issued the credential.
+        return try isStored(in: await reading.latest(hashes.map(\.userID)))
+    }
+
+    private func contains(_ hash: CredentialHash, in view: ReadView) throws -> Bool {
+        try view.credentialHashes(hash.kind, of: hash.userID).unexpired(at: time)
+            .contains(hash.bytes)
+    }
+}
