@@ -22,19 +22,23 @@ package final class AccountService: Sendable {
     package init(_ gateway: Gateway) {
         self.gateway = gateway
         let (settings, node, reading) = (gateway.settings, gateway.node, gateway.reading)
-        interactive = InteractiveSessions(key: node.tokenKey)
+        interactive = InteractiveSessions(key: node.rotatingKey)
         deviceGrant = DeviceGrant(
-            key: node.tokenKey,
+            key: node.rotatingKey,
             timelineNumber: reading.settings.timelineNumber
         )
-        oauth = OAuthService(key: node.tokenKey, timelineNumber: reading.settings.timelineNumber)
+        oauth = OAuthService(
+            key: node.rotatingKey,
+            permanentKey: node.permanentKey,
+            timelineNumber: reading.settings.timelineNumber
+        )
         providers = OpenIDClients(
             settings.openIDProviders,
             policy: settings.outbound,
             time: node.now
         )
         ldap = settings.ldap.map { LDAPDirectory($0) }
-        networks = NetworkHasher(key: node.tokenKey)
+        networks = NetworkHasher(key: node.permanentKey)
         notices = Mutex(NoticeQueue(interval: settings.noticeIntervalMilliseconds))
         passwords = PasswordHasher(
             threads: settings.passwordThreads,
@@ -43,6 +47,12 @@ package final class AccountService: Sendable {
             pepper: node.pepper,
             random: node.random
         )
+    }
+
+    /// Returns the stored MAC of an app password. Like a token, it ends when the keys are
+    /// compromised.
+    package func mac(ofAppPassword text: String) -> [UInt8] {
+        GeneratedSecrets(key: gateway.node.tokenKey).mac(text)
     }
 
     /// Stops the service's threads. Call it from the closure of `Gateway.stop`.

@@ -18,8 +18,8 @@ package struct OAuthService: Sendable {
     package let passkeys: Passkeys
     package let identities: IDTokenIssuer
 
-    init(key: SecretKey, timelineNumber: UInt64) {
-        clients = OAuthClients(key: key)
+    init(key: RotatingKey, permanentKey: SecretKey, timelineNumber: UInt64) {
+        clients = OAuthClients(key: permanentKey)
         codes = EncryptedTokenCodec(key: key, for: .authorizationCode)
         logins = EncryptedTokenCodec(key: key, for: .loginForm)
         browserSessions = EncryptedTokenCodec(key: key, for: .browserSession)
@@ -27,9 +27,10 @@ package struct OAuthService: Sendable {
         // consumed an invitation.
         links = EncryptedTokenCodec(key: key, for: .oneTimeLink, number: timelineNumber)
         oidcStates = EncryptedTokenCodec(key: key, for: .oidcState)
-        externalNames = ExternalIdentityHasher(key: key)
-        generatedSecrets = GeneratedSecrets(key: key)
-        passkeys = Passkeys(key: key)
+        externalNames = ExternalIdentityHasher(key: permanentKey)
+        // Recovery codes must outlive a compromise, because they replace exposed authenticators.
+        generatedSecrets = GeneratedSecrets(key: permanentKey)
+        passkeys = Passkeys(key: key, permanentKey: permanentKey)
         identities = IDTokenIssuer(key: key)
     }
 }

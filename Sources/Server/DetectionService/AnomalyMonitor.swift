@@ -76,7 +76,7 @@ package final class AnomalyMonitor: @unchecked Sendable {
             gateway.activity.enable()
             // The role changes that the node applied while it started may be old.
             _ = gateway.takePromotions()
-            let hasher = NetworkHasher(key: gateway.node.tokenKey)
+            let hasher = NetworkHasher(key: gateway.node.permanentKey)
             gateway.onLogin { [recorder = gateway.activity] attempt in
                 // A denied login had the right credentials, and a token is too long to guess.
                 guard attempt.outcome != .denied, attempt.outcome != .wrongToken,

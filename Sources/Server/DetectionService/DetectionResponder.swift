@@ -66,7 +66,7 @@ final class DetectionResponder {
         self.gateway = gateway
         self.responses = responses
         self.logger = logger
-        hasher = NetworkHasher(key: gateway.node.tokenKey)
+        hasher = NetworkHasher(key: gateway.node.permanentKey)
     }
 
     /// Reads the stored detections from the local replica, if they may have changed.

@@ -12,7 +12,7 @@ extension Gateway {
 
     private var agentTokens: EncryptedTokenCodec {
         EncryptedTokenCodec(
-            key: node.tokenKey,
+            key: node.rotatingKey,
             for: .agentToken,
             number: reading.settings.timelineNumber
         )

@@ -23,7 +23,7 @@ package final class Gateway: Sendable {
     package let tokenFreshness: CachedTokenValidator
     package let lastSeen = LastSeen()
     let roles = RoleCache()
-    package let refreshTokens: RefreshTokens
+    let cachedRefreshTokens = Mutex<(generation: UInt32, tokens: RefreshTokens)?>(nil)
     let ipRuleCache = IPRuleCache()
     package let integrations: IntegrationRegistry
     package let limiter: RateLimiter
@@ -62,7 +62,6 @@ package final class Gateway: Sendable {
         self.reading = reading
         self.report = report
         sessions = SessionCache(sessionsMax: settings.sessionsCachedMax)
-        refreshTokens = RefreshTokens(key: node.tokenKey)
         integrations = IntegrationRegistry(node, reading)
         let limiter = RateLimiter(settings.rates, reportUsage: node.broadcastRateUsage)
         self.limiter = limiter

@@ -1,5 +1,6 @@
 package import Encryption
 package import Homeserver
+package import Identity
 package import KeyValue
 package import Keyspace
 import MatrixModel
@@ -40,8 +41,18 @@ package struct GatewayNode: Sendable {
     package let random: @Sendable (Int) -> [UInt8]
     package let number: @Sendable () -> NodeID
     package let key: @Sendable (UInt64) -> KeyLookup
-    package let tokenKey: SecretKey
+    /// Returns the server key generations, oldest first.
+    package let keyGenerations: @Sendable () -> [ServerKeyGeneration]
+    /// The parent of the keys that encrypt and sign credentials.
+    package let rotatingKey: RotatingKey
+    /// The parent of the keys for identifiers and pseudonyms. It never changes, so knowing it must
+    /// grant no access.
+    package let permanentKey: SecretKey
     package let pepper: SecretKey
+
+    /// The key for the stored MACs of tokens. A compromise of the server keys replaces it, which
+    /// revokes all tokens at once. Do not keep a copy.
+    package var tokenKey: SecretKey { rotatingKey.oldest.key }
 
     package init<Store: KeyValueStore>(_ node: Node<Store>) {
         map = node.map
@@ -70,7 +81,12 @@ package struct GatewayNode: Sendable {
         random = { node.random($0) }
         number = { node.number }
         key = { node.key($0) }
-        tokenKey = node.serverSecret(.tokenMAC)
+        keyGenerations = { node.serverKeyGenerations }
+        rotatingKey = RotatingKey(
+            placeholder: SecretKey(drawnBy: random),
+            generations: keyGenerations
+        )
+        permanentKey = node.serverSecret(.tokenMAC)
         pepper = node.serverSecret(.pepper)
     }
 }

@@ -183,7 +183,7 @@ package final class ReadService: Sendable {
     }
 
     /// Returns a view that contains all acknowledged writes in one partition.
-    func latest(in partition: PartitionID) async throws -> ReadView {
+    package func latest(in partition: PartitionID) async throws -> ReadView {
         try await latest(in: [partition], .linearizable)
     }
 

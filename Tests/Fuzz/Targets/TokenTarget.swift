@@ -14,7 +14,10 @@ import Sync
 enum TokenTarget {
     private static let key = SecretKey([UInt8](repeating: 7, count: SecretKey.count))
     private static let refreshTokens = RefreshTokens(key: key)
-    private static let tokenCodec = EncryptedTokenCodec(key: key, for: .authorizationCode)
+    private static let tokenCodec = EncryptedTokenCodec(
+        key: RotatingKey(fixed: key),
+        for: .authorizationCode
+    )
     private static let user = UserID(trusted: "@alice:example.org")
     private static let device = DeviceID(trusted: "DEVICE")
 
@@ -112,7 +115,7 @@ enum TokenTarget {
         }
     }
 
-    private static let passkeys = Passkeys(key: key)
+    private static let passkeys = Passkeys(key: RotatingKey(fixed: key), permanentKey: key)
     private static let relyingParty = RelyingParty(base: "https://example.org")!
     private static let holder = PasskeyHolder(user, generation: 0, in: Digest(Cipher.sha256([])))
 

@@ -30,7 +30,7 @@ struct CredentialVectorTests {
 
     @Test("The user handle of a passkey matches its vector")
     func passkeyUserHandle() throws {
-        let options = Passkeys(key: key).creationOptions(
+        let options = Passkeys(key: RotatingKey(fixed: key), permanentKey: key).creationOptions(
             for: PasskeyHolder("@alice:example.org", generation: 1, in: Digest(Cipher.sha256([]))),
             at: try #require(RelyingParty(base: "https://example.org")),
             excluding: [],

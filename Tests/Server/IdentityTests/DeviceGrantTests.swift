@@ -10,8 +10,8 @@ import Testing
 @Suite("CLI login codes and tokens")
 struct DeviceGrantTests {
     private static let key = SecretKey([UInt8](repeating: 7, count: 32))
-    private let grant = DeviceGrant(key: key, timelineNumber: 1)
-    private let restored = DeviceGrant(key: key, timelineNumber: 2)
+    private let grant = DeviceGrant(key: RotatingKey(fixed: key), timelineNumber: 1)
+    private let restored = DeviceGrant(key: RotatingKey(fixed: key), timelineNumber: 2)
     private let now: WallTime = 1_700_000_000_000
 
     @Test("A typed code of more than 128 bytes is discarded")

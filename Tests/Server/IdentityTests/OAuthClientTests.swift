@@ -199,7 +199,7 @@ struct AuthorizationCodeTests {
 
     @Test("A code is valid for five minutes, and only for its client, redirect URI and verifier")
     func codes() throws {
-        let notes = EncryptedTokenCodec(key: key, for: .authorizationCode)
+        let notes = EncryptedTokenCodec(key: RotatingKey(fixed: key), for: .authorizationCode)
         let nonce = [UInt8](repeating: 1, count: Cipher.nonceCount)
         let code = AuthorizationCode(
             id: [UInt8](repeating: 2, count: AuthorizationCode.idCount),
@@ -212,7 +212,7 @@ struct AuthorizationCodeTests {
         let end = WallTime(milliseconds: 1_000 + AuthorizationCode.lifetime)
         #expect(AuthorizationCode.open(text, by: notes, now: end) == code)
         #expect(AuthorizationCode.open(text, by: notes, now: end.adding(milliseconds: 1)) == nil)
-        let others = EncryptedTokenCodec(key: key, for: .loginForm)
+        let others = EncryptedTokenCodec(key: RotatingKey(fixed: key), for: .loginForm)
         #expect(AuthorizationCode.open(text, by: others, now: 0) == nil)
         #expect(AuthorizationCode.open(String(text.dropLast(3)), by: notes, now: 0) == nil)
         func isFor(_ client: String, _ redirect: String, _ verifier: String) -> Bool {
@@ -227,7 +227,7 @@ struct AuthorizationCodeTests {
 
     @Test("A partly completed login can continue only in the browser in which it started")
     func logins() throws {
-        let notes = EncryptedTokenCodec(key: key, for: .loginForm)
+        let notes = EncryptedTokenCodec(key: RotatingKey(fixed: key), for: .loginForm)
         let nonce = [UInt8](repeating: 1, count: Cipher.nonceCount)
         let mine = Digest(of: [1])
         let user = AuthenticatedUser(userID: "@a:t", passwordVersion: 3, authenticatedAt: 9)
@@ -258,7 +258,7 @@ struct AuthorizationCodeTests {
 
     @Test("An ID token names the user, issuer and client, and the published key set verifies it")
     func identity() throws {
-        let tokens = IDTokenIssuer(key: key)
+        let tokens = IDTokenIssuer(key: RotatingKey(fixed: key))
         let text = try tokens.mint(
             from: "https://t/",
             of: "@a:t",

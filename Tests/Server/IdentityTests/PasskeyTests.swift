@@ -6,7 +6,10 @@ import Primitives
 import TestLiterals
 import Testing
 
-private let passkeys = Passkeys(key: SecretKey([UInt8](repeating: 7, count: 32)))
+private let passkeys = Passkeys(
+    key: RotatingKey(fixed: SecretKey([UInt8](repeating: 7, count: 32))),
+    permanentKey: SecretKey([UInt8](repeating: 7, count: 32))
+)
 private let browser = Digest([UInt8](repeating: 3, count: 32)[...])
 private let alice = PasskeyHolder("@alice:t", generation: 5, in: browser)
 private let now: WallTime = 1_000_000
@@ -204,7 +207,14 @@ struct PasskeyTests {
         refuse(PasskeyHolder("@mallory:t", generation: 5, in: browser), at: now)
         refuse(PasskeyHolder("@alice:t", generation: 6, in: browser), at: now)
         refuse(PasskeyHolder("@alice:t", generation: 5, in: .zero), at: now)
-        refuse(alice, at: now, by: Passkeys(key: SecretKey([UInt8](repeating: 8, count: 32))))
+        refuse(
+            alice,
+            at: now,
+            by: Passkeys(
+                key: RotatingKey(fixed: SecretKey([UInt8](repeating: 8, count: 32))),
+                permanentKey: SecretKey([UInt8](repeating: 8, count: 32))
+            )
+        )
 
         // A registration challenge cannot be used for authentication, nor the reverse.
         let swapped = try passkey.assertion(to: registrationOptions())

@@ -37,8 +37,12 @@ struct TokenTests {
 
     @Test("An interactive session is valid for its request for half an hour and retains its data")
     func interactive() {
-        let sessions = InteractiveSessions(key: SecretKey([UInt8](repeating: 1, count: 32)))
-        let other = InteractiveSessions(key: SecretKey([UInt8](repeating: 2, count: 32)))
+        let sessions = InteractiveSessions(
+            key: RotatingKey(fixed: SecretKey([UInt8](repeating: 1, count: 32)))
+        )
+        let other = InteractiveSessions(
+            key: RotatingKey(fixed: SecretKey([UInt8](repeating: 2, count: 32)))
+        )
         let request = InteractiveRequest(by: "@a:b", "POST /a")
         let text = sessions.begin(request, remembering: [7], now: 9, nonce: randomBytes(12))
         let end = WallTime(milliseconds: 9 + InteractiveSessions.lifetime)

@@ -112,7 +112,7 @@ extension Gateway {
     /// The result is the first candidate in a shared partition, so that notices do not depend on
     /// any region but the home region.
     private func noticeRoomID(of userID: UserID, _ number: Int) -> RoomID {
-        let key = node.tokenKey.expanded(for: .serverNoticeRoomID)
+        let key = node.permanentKey.expanded(for: .serverNoticeRoomID)
         var attempt = 0
         while true {
             let mac = Cipher.hmacSHA256(key: key, Array("\(number) \(attempt) \(userID)".utf8))

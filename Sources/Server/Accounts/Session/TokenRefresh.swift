@@ -15,7 +15,7 @@ extension AccountService {
     package func refreshedTokens(_ text: String) async throws -> DeviceTokens {
         guard let token = gateway.parseRefreshableToken(text, .refresh),
             let owner = try await gateway.reading.latestSession(token.mac, in: token.partition)
-        else { throw MatrixError.unknownToken() }
+        else { throw try await gateway.refusal(ofUnknown: text, as: .refresh) }
         // Only a holder of this account's tokens reaches this limit, so other users on the same
         // network cannot block a refresh. Devices that are due for a refresh are counted
         // separately, so one device cannot block the others.

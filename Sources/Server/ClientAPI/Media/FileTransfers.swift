@@ -25,7 +25,7 @@ final class FileTransfers: Sendable {
     init(_ media: MediaLibrary, _ previewer: URLPreviewer?, _ gateway: Gateway) {
         self.media = media
         self.previewer = previewer
-        previewImageIDs = PreviewImageID(key: gateway.node.tokenKey)
+        previewImageIDs = PreviewImageID(key: gateway.node.permanentKey)
         fileQueue = FairQueue(on: { job in if !media.submit(job) { job() } })
         let waiters = UploadWaiters(gateway.timers)
         uploadWaiters = waiters

@@ -77,7 +77,7 @@ extension Endpoint {
         _ password: String,
         _ device: NewDevice
     ) async throws -> (user: UserID, tokens: DeviceTokens) {
-        let mac = call.accounts.oauth.generatedSecrets.mac(password)
+        let mac = call.accounts.mac(ofAppPassword: password)
         guard let user = call.localUser(name), let account = try await call.gateway.account(user),
             !account.isDeactivated,
             try account.factors().appPasswords.contains(where: {

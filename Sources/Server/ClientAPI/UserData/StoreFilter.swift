@@ -21,7 +21,7 @@ extension Endpoint {
         var name = ByteWriter(reserving: 64 + content.count)
         name.string(user)
         name.raw(content)
-        let key = call.gateway.node.tokenKey.expanded(for: .filterID)
+        let key = call.gateway.node.permanentKey.expanded(for: .filterID)
         let mac = Cipher.hmacSHA256(key: key, name.bytes)
         let id = Base64.encode(mac.prefix(12), urlSafe: true)
         if try await call.ownAccount().filter(id) == nil {

@@ -38,17 +38,17 @@ package final class IntegrationRegistry: Sendable {
     package static let settingsBytesMax = 128 << 10
 
     private let reading: ReadService
-    private let key: SecretKey
+    private let generations: @Sendable () -> [ServerKeyGeneration]
     private let random: @Sendable (Int) -> [UInt8]
     /// Nil if the integrations must be loaded again.
-    private let cached = Mutex<[Integration]?>(nil)
+    private let cached = Mutex<(compromisedKeys: Int, all: [Integration])?>(nil)
     /// The compiled registrations, by their encrypted settings.
     private let registrations = Mutex<[[UInt8]: AppServiceRegistration]>([:])
     private let observers = Mutex<[@Sendable () -> Void]>([])
 
     init(_ node: GatewayNode, _ reading: ReadService) {
         self.reading = reading
-        key = node.tokenKey.expanded(for: .integrationSettings)
+        generations = node.keyGenerations
         random = node.random
         reading.whenIntegrationsChange { [weak self] in
             guard let self else { return }
@@ -59,11 +59,18 @@ package final class IntegrationRegistry: Sendable {
     }
 
     /// All integrations, sorted by name. It is empty while the state store cannot be read.
-    package var all: [Integration] {
+    package var all: [Integration] { readable ?? [] }
+
+    /// All integrations, or nil while their rows or keys are unavailable. Observers are not called
+    /// when that state ends.
+    package var readable: [Integration]? {
+        let compromisedKeys = generations().count(where: \.isCompromised)
         // The rows are loaded under the lock, so that a concurrent change discards them afterwards.
-        cached.withLock { cached in
-            if cached == nil { cached = try? integrations(in: reading.localIntegrations()) }
-            return cached ?? []
+        return cached.withLock { cached in
+            if cached?.compromisedKeys != compromisedKeys {
+                cached = try? (compromisedKeys, integrations(in: reading.localIntegrations()))
+            }
+            return cached?.all
         }
     }
 
@@ -87,11 +94,11 @@ package final class IntegrationRegistry: Sendable {
 
     private func integration(of row: IntegrationRow, in view: IntegrationView) throws -> Integration
     {
-        let plaintext = try Cipher.openWithNonce(
-            key: key,
-            aad: Array(row.id.utf8),
-            row.encryptedSettings[...]
-        )
+        var row = row
+        let (plaintext, isCompromised) = try decryptSettings(of: row)
+        // A thief knows the secrets in these settings, and may have chosen their receiver. The next
+        // change stores the pause and encrypts the settings with the new key.
+        if isCompromised { row.isPaused = true }
         let isStopped = try row.kind.isAgent && view.areAgentsStopped()
         let settings = try JSONValue(parsing: plaintext)
         return Integration(
@@ -100,6 +107,18 @@ package final class IntegrationRegistry: Sendable {
             isActive: !row.isPaused && !isStopped,
             appService: try registration(of: row, settings)
         )
+    }
+
+    private func decryptSettings(of row: IntegrationRow) throws -> ([UInt8], isCompromised: Bool) {
+        for generation in generations().reversed() {
+            let plaintext = try? Cipher.openWithNonce(
+                key: generation.secret.expanded(for: .integrationSettings),
+                aad: Array(row.id.utf8),
+                row.encryptedSettings[...]
+            )
+            if let plaintext { return (plaintext, generation.isCompromised) }
+        }
+        throw MatrixError.awaitingServerKeys
     }
 
     private func registration(
@@ -125,6 +144,10 @@ package final class IntegrationRegistry: Sendable {
         do throws(JSONError) { _ = try JSONValue(parsing: plaintext) } catch {
             throw MatrixError(error)
         }
+        guard let generation = generations().last, !generation.isCompromised else {
+            throw MatrixError.awaitingServerKeys
+        }
+        let key = generation.secret.expanded(for: .integrationSettings)
         let nonce = random(Cipher.nonceCount)
         return Cipher.sealWithNonce(key: key, nonce: nonce, aad: Array(id.utf8), plaintext)
     }

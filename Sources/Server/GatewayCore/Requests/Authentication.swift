@@ -19,6 +19,8 @@ package struct TokenMAC: Sendable {
     var lease: Lease?
     /// The application service that owns the token or performed the login.
     package var service: AppServiceCredential?
+    /// A device's token and the generation of the key that verified it. Nil for a service's token.
+    var source: (token: String, kind: AccessToken.Kind, generation: UInt32)?
 
     struct Lease: Sendable {
         /// The refresh generation that issued the token.
@@ -55,20 +57,29 @@ extension Gateway {
     }
 
     package func mac(of token: String) throws(MatrixError) -> TokenMAC {
-        if let token = parseRefreshableToken(token, .expiring) {
+        let key = node.rotatingKey.oldest
+        let isExpiring = token.utf8.starts(with: AccessToken.Kind.expiring.rawValue.utf8)
+        let kind: AccessToken.Kind = isExpiring ? .expiring : .access
+        let source = (token, kind, key.generation)
+        if isExpiring, let token = refreshTokens(for: key).read(token, kind),
+            storesAccounts(token.partition)
+        {
             return TokenMAC(
                 bytes: token.mac,
                 digest: token.digest,
                 partition: token.partition,
-                lease: .init(refreshGeneration: token.generation, endsAt: token.expiresAt)
+                lease: .init(refreshGeneration: token.generation, endsAt: token.expiresAt),
+                source: source
             )
         }
         if let mac = mac(ofAppServiceLogin: token) { return mac }
-        guard let partition = AccessToken.partition(of: token), storesAccounts(partition) else {
+        // An expiring token of another key matches no session. The lookup then chooses the error.
+        guard let partition = AccessToken.partition(of: token, kind), storesAccounts(partition)
+        else {
             throw .unknownToken()
         }
-        let mac = AccessToken.mac(token, key: node.tokenKey)
-        return TokenMAC(bytes: mac, digest: Digest(mac), partition: partition)
+        let mac = AccessToken.mac(token, key: key.key)
+        return TokenMAC(bytes: mac, digest: Digest(mac), partition: partition, source: source)
     }
 
     /// Parses a token that this server issued to a device that uses refresh tokens.
@@ -91,7 +102,9 @@ extension Gateway {
             tokenFreshness.confirm(mac.partition) { continuation.resume(returning: $0) }
         }
         guard isConfirmed else { throw MatrixError.cannotVerifySession }
-        if let session = sessions.session(of: mac.digest), session.recheckAt > time {
+        if let session = sessions.session(of: mac.digest), session.recheckAt > time,
+            !hasObsoleteKey(mac)
+        {
             return session
         }
         return try await lookUp(mac)
@@ -105,7 +118,10 @@ extension Gateway {
             // Another node may have just recorded a use.
             found = try await reading.latestSession(mac.bytes, in: mac.partition)
         }
-        guard let owner = found else { throw MatrixError.unknownToken() }
+        guard let owner = found, !hasObsoleteKey(mac) else {
+            guard let source = mac.source else { throw MatrixError.unknownToken() }
+            throw try await refusal(ofUnknown: source.token, as: source.kind)
+        }
         guard !isExpired(owner) else { throw MatrixError.sessionExpired }
         if let lease = mac.lease {
             try await confirmRefresh(lease.refreshGeneration, of: mac.bytes, from: owner)
@@ -143,7 +159,9 @@ extension Gateway {
 
     /// Returns whether a recently valid session is still cached, which shows without a read that it
     /// remains valid.
-    package func isCached(_ mac: TokenMAC) -> Bool { sessions.session(of: mac.digest) != nil }
+    package func isCached(_ mac: TokenMAC) -> Bool {
+        sessions.session(of: mac.digest) != nil && !hasObsoleteKey(mac)
+    }
 
     /// Returns the token's current session, or nil if the token is revoked or now belongs to
     /// another device.
@@ -153,7 +171,10 @@ extension Gateway {
             return now.userID == session.userID && now.deviceID == session.deviceID ? now : nil
         } catch let error as MatrixError where error.code == .unknownToken {
             // A request that began before the session expired may finish.
-            return error == .sessionExpired ? session : nil
+            guard error == .sessionExpired else { return nil }
+            // Nil would report a revocation, after which the client deletes its keys.
+            if hasObsoleteKey(mac) { throw error }
+            return session
         }
     }
 }

@@ -9,6 +9,21 @@ package enum TOTP {
     private static let stepSeconds: UInt64 = 30
     private static let digits = 6
 
+    /// Returns the stored form of a secret. Unless it is 0, the server key generation at the time
+    /// of the enrolment follows the secret.
+    package static func stored(_ secret: [UInt8], keyGeneration: UInt32) -> [UInt8] {
+        var writer = ByteWriter()
+        writer.raw(secret)
+        if keyGeneration > 0 { writer.u32(keyGeneration) }
+        return writer.bytes
+    }
+
+    /// Decodes the result of `stored(_:keyGeneration:)`.
+    package static func parse(stored: [UInt8]) -> (secret: [UInt8], keyGeneration: UInt32) {
+        var reader = ByteReader(stored.dropFirst(secretCount))
+        return (Array(stored.prefix(secretCount)), (try? reader.u32()) ?? 0)
+    }
+
     package static func step(at time: WallTime) -> UInt64 {
         time.milliseconds / 1_000 / stepSeconds
     }

@@ -1,4 +1,4 @@
-package import Encryption
+import Encryption
 package import MatrixModel
 package import Primitives
 
@@ -14,7 +14,7 @@ package struct DeviceGrant: Sendable {
     private static let minute: UInt64 = 60_000
     private static let tokenPrefix = "wbd_"
 
-    private let key: SecretKey
+    private let key: RotatingKey
     private let deviceCodes: EncryptedTokenCodec
     private let tokens: EncryptedTokenCodec
 
@@ -22,7 +22,7 @@ package struct DeviceGrant: Sendable {
     ///
     /// - Parameter timelineNumber: The cluster's timeline. Codes and tokens from before a restore are
     ///   rejected, because they may have been used or revoked since.
-    package init(key: SecretKey, timelineNumber: UInt64) {
+    package init(key: RotatingKey, timelineNumber: UInt64) {
         self.key = key.expanded(for: .cliLogin, number: timelineNumber)
         deviceCodes = EncryptedTokenCodec(key: self.key, for: .cliDeviceCode)
         tokens = EncryptedTokenCodec(key: self.key, for: .cliToken)
@@ -30,7 +30,8 @@ package struct DeviceGrant: Sendable {
 
     private func macCharacters(_ count: Int, _ label: KeyDerivationLabel, of text: String) -> String
     {
-        String(Base32.encode(Cipher.hmacSHA256(key: key, label.bytes + text.utf8)).prefix(count))
+        let mac = Cipher.hmacSHA256(key: key.oldest.key, label.bytes + text.utf8)
+        return String(Base32.encode(mac).prefix(count))
     }
 
     /// Normalises a code that a user entered. Codes never contain digits that resemble letters, so

@@ -6,7 +6,8 @@ package import Primitives
 /// state.
 ///
 /// Tokens are encrypted with AES-GCM, so the holder can neither read nor modify them. Any node can
-/// decrypt a token that another node issued.
+/// decrypt a token that another node issued. So can a thief of the server keys: a token that grants
+/// access also needs a stored `CredentialHash`.
 package struct EncryptedTokenCodec: Sendable {
     /// The decrypted content of a token and its expiry time.
     package struct Payload: Sendable {
@@ -14,10 +15,10 @@ package struct EncryptedTokenCodec: Sendable {
         package let expiresAt: WallTime
     }
 
-    private let key: SecretKey
+    private let key: RotatingKey
 
     /// Derives the encryption key. A token can be decrypted only with the same label and number.
-    package init(key: SecretKey, for label: KeyDerivationLabel, number: UInt64? = nil) {
+    package init(key: RotatingKey, for label: KeyDerivationLabel, number: UInt64? = nil) {
         self.key = key.expanded(for: label, number: number)
     }
 
@@ -28,15 +29,17 @@ package struct EncryptedTokenCodec: Sendable {
         var writer = ByteWriter(reserving: 8 + content.count)
         writer.u64(end.milliseconds)
         writer.raw(content)
-        let sealed = Cipher.sealWithNonce(key: key, nonce: nonce, aad: [], writer.bytes)
+        let sealed = Cipher.sealWithNonce(key: key.newest, nonce: nonce, aad: [], writer.bytes)
         return Base64.encode(sealed, urlSafe: true)
     }
 
     /// Decrypts a token. Returns nil if it is invalid or has expired.
     package func open(_ text: some Collection<UInt8>, now: WallTime) -> Payload? {
-        guard let bytes = Base64.decode(text, urlSafe: true),
-            let opened = try? Cipher.openWithNonce(key: key, aad: [], bytes[...])
-        else { return nil }
+        guard let bytes = Base64.decode(text, urlSafe: true) else { return nil }
+        let plaintexts = key.accepted.lazy.compactMap {
+            try? Cipher.openWithNonce(key: $0, aad: [], bytes[...])
+        }
+        guard let opened = plaintexts.first(where: { _ in true }) else { return nil }
         var reader = ByteReader(opened)
         guard let end = try? WallTime(milliseconds: reader.u64()), end >= now else { return nil }
         return Payload(content: Array(reader.rest()), expiresAt: end)

@@ -1,4 +1,4 @@
-package import Encryption
+import Encryption
 package import MatrixModel
 package import Primitives
 
@@ -7,29 +7,27 @@ package import Primitives
 package struct IDTokenIssuer: Sendable {
     private static let lifetimeSeconds: UInt64 = 3_600
 
-    private let key: SigningKey
-    private let keyID: String
+    private let seeds: RotatingKey
 
-    package init(key: SecretKey) {
-        let seed = key.expanded(for: .idToken).exposedBytes
-        guard let signing = SigningKey(version: "1", seed: seed) else {
+    package init(key: RotatingKey) { seeds = key.expanded(for: .idToken) }
+
+    private static func signer(_ seed: SecretKey) -> (key: SigningKey, id: String) {
+        guard let key = seed.withExposedBytes({ SigningKey(version: "1", seed: $0) }) else {
             preconditionFailure("any 32 bytes are a signing key")
         }
-        self.key = signing
-        keyID = Base64.encode(Cipher.sha256(signing.publicKey).prefix(8), urlSafe: true)
+        return (key, Base64.encode(Cipher.sha256(key.publicKey).prefix(8), urlSafe: true))
     }
 
-    /// The JWK Set with which clients verify the signatures (RFC 7517).
+    /// The JWK Set with which clients verify the signatures (RFC 7517). ID tokens are short-lived,
+    /// so the set has only the newest key and its predecessor.
     package var keySet: JSONValue {
-        [
-            "keys": [
-                [
-                    "kty": "OKP", "crv": "Ed25519", "use": "sig", "alg": "EdDSA",
-                    "kid": .string(keyID),
-                    "x": .string(Base64.encode(key.publicKey, urlSafe: true)),
-                ]
+        let keys = seeds.accepted.prefix(2).map(Self.signer).map { key, id -> JSONValue in
+            [
+                "kty": "OKP", "crv": "Ed25519", "use": "sig", "alg": "EdDSA", "kid": .string(id),
+                "x": .string(Base64.encode(key.publicKey, urlSafe: true)),
             ]
-        ]
+        }
+        return ["keys": .array(keys)]
     }
 
     package func mint(
@@ -40,6 +38,7 @@ package struct IDTokenIssuer: Sendable {
         now time: WallTime
     ) throws -> String {
         let now = time.milliseconds / 1_000
+        let (key, keyID) = Self.signer(seeds.newest)
         let header: JSONValue = ["alg": "EdDSA", "typ": "JWT", "kid": .string(keyID)]
         var claims: JSONValue = [
             "iss": .string(issuer), "sub": .string(userID.raw), "aud": .string(client),

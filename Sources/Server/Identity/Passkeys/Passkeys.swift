@@ -36,9 +36,9 @@ package struct Passkeys: Sendable {
     private let challenges: EncryptedTokenCodec
     private let handles: SecretKey
 
-    package init(key: SecretKey) {
+    package init(key: RotatingKey, permanentKey: SecretKey) {
         challenges = EncryptedTokenCodec(key: key, for: .passkeyChallenge)
-        handles = key.expanded(for: .passkeyUserHandle)
+        handles = permanentKey.expanded(for: .passkeyUserHandle)
     }
 
     // MARK: Challenges

@@ -1,4 +1,4 @@
-package import Encryption
+import Encryption
 package import MatrixModel
 package import Primitives
 
@@ -44,9 +44,9 @@ package struct InteractiveSessions: Sendable {
     }
 
     private let codec: EncryptedTokenCodec
-    private let secrets: SecretKey
+    private let secrets: RotatingKey
 
-    package init(key: SecretKey) {
+    package init(key: RotatingKey) {
         codec = EncryptedTokenCodec(key: key, for: .interactiveAuthSession)
         secrets = key.expanded(for: .interactiveAuthSecret)
     }
@@ -98,6 +98,6 @@ package struct InteractiveSessions: Sendable {
         var writer = ByteWriter(reserving: 256)
         writer.string(name)
         writer.string(session)
-        return Cipher.hmacSHA256(key: secrets, writer.bytes)
+        return Cipher.hmacSHA256(key: secrets.oldest.key, writer.bytes)
     }
 }

@@ -89,7 +89,8 @@ package final class DeliveryService: Sendable {
     /// Starts and cancels tasks to match the registry and this node's leadership.
     private func reconcile() {
         let gateway = context.accounts.gateway
-        let active = gateway.integrations.all.filter {
+        let all = gateway.integrations.readable
+        let active = (all ?? []).filter {
             $0.isActive && $0.receivesEvents && subscribers[$0.row.kind] != nil
         }
         let canDeliver = !active.isEmpty && gateway.node.lag(.control) < Self.contactMilliseconds
@@ -107,7 +108,7 @@ package final class DeliveryService: Sendable {
             for integration in own where state.workers[integration.id] == nil {
                 state.workers[integration.id] = start(integration)
             }
-            guard !active.isEmpty, !state.isCheckScheduled else { return }
+            guard !active.isEmpty || all == nil, !state.isCheckScheduled else { return }
             state.isCheckScheduled = true
             queue.asyncAfter(deadline: .now() + .milliseconds(Self.leadershipMilliseconds)) {
                 self.state.withLock { $0.isCheckScheduled = false }

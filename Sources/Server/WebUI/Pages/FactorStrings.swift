@@ -18,6 +18,9 @@ struct FactorStrings: Sendable {
     let recoveryCodes: String
     let saveCodes: String
     let codesSaved: String
+    let exposed: String
+
+    var exposureNote: HTML { "<p class=\"note\">\(exposed)</p>" }
 
     static func of(_ language: PageLanguage) -> FactorStrings {
         switch language {
@@ -46,7 +49,9 @@ struct FactorStrings: Sendable {
         recoveryCodes: "Save your recovery codes",
         saveCodes:
             "If you lose your authenticator app or passkey, you can sign in with your password and a recovery code. Each code works once. Store the codes in a safe place now, because they will not be shown again.",
-        codesSaved: "I have saved my codes"
+        codesSaved: "I have saved my codes",
+        exposed:
+            "The setup key of your authenticator app may have been stolen from this server. After you sign in, replace the app and change your password in My account."
     )
 
     private static let german = FactorStrings(
@@ -70,7 +75,9 @@ struct FactorStrings: Sendable {
         recoveryCodes: "Codes zur Wiederherstellung speichern",
         saveCodes:
             "Wenn Sie Ihre Authenticator-App oder Ihren Passkey verlieren, können Sie sich mit Ihrem Passwort und einem Wiederherstellungscode anmelden. Jeder Code gilt nur einmal. Bewahren Sie die Codes sicher auf, denn sie werden nicht erneut angezeigt.",
-        codesSaved: "Ich habe die Codes gespeichert"
+        codesSaved: "Ich habe die Codes gespeichert",
+        exposed:
+            "Der Einrichtungsschlüssel Ihrer Authenticator-App wurde möglicherweise von diesem Server gestohlen. Richten Sie die App nach der Anmeldung unter „Mein Konto“ neu ein und ändern Sie Ihr Passwort."
     )
 
     private static let chinese = FactorStrings(
@@ -89,6 +96,7 @@ struct FactorStrings: Sendable {
         firstCode: "应用中的 6 位验证码",
         recoveryCodes: "保存恢复代码",
         saveCodes: "如果无法使用身份验证器应用或通行密钥，您可以使用密码和恢复代码登录。每个代码只能使用一次。这些代码不会再次显示，请立即妥善保存。",
-        codesSaved: "我已保存恢复代码"
+        codesSaved: "我已保存恢复代码",
+        exposed: "您的身份验证器应用的设置密钥可能已从此服务器泄露。登录后，请在“我的账户”中重新设置该应用并更改密码。"
     )
 }

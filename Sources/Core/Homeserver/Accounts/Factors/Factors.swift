@@ -38,6 +38,7 @@ package struct Factors: Versioned {
 
     /// A TOTP authenticator app that shows six-digit codes (RFC 6238).
     package struct Authenticator: Sendable, Hashable {
+        /// The secret, in the form that `TOTP.stored` returns.
         package var secret: [UInt8]
         /// The time step of the last code used. Codes for this and earlier steps are rejected.
         package var lastStep: UInt64

@@ -311,7 +311,7 @@ extension AccountCall {
         }
         let text = GeneratedSecrets.appPassword(gateway.node.random(20))
         let password = Factors.AppPassword(
-            mac: accounts.oauth.generatedSecrets.mac(text),
+            mac: accounts.mac(ofAppPassword: text),
             name: name,
             createdAt: now,
             expiresAt: days == 0 ? .zero : now.adding(milliseconds: days * day)

@@ -192,6 +192,8 @@ extension AccountCall {
             case .secondFactor(_, let factors):
                 form.secondFactor(
                     factors,
+                    acceptsAuthenticator: acceptsAuthenticator(of: factors, during: login),
+                    isAuthenticatorExposed: isAuthenticatorExposed(factors),
                     passkey: passkeyForm(of: factors, for: login),
                     problem: problem
                 )

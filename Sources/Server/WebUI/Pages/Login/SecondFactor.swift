@@ -1,4 +1,5 @@
 import Accounts
+import Encryption
 import GatewayCore
 import HTTPService
 import Homeserver
@@ -48,13 +49,29 @@ extension AccountCall {
             let mac = accounts.oauth.generatedSecrets.mac(recovery)
             return factors.recoveryCodes.contains(mac) ? .useRecoveryCode(mac) : nil
         }
+        guard acceptsAuthenticator(of: factors, during: login) else { return nil }
         return factors.authenticator.flatMap { authenticator in
             TOTP.step(
                 of: fields["code"] ?? "",
-                authenticator.secret,
+                TOTP.parse(stored: authenticator.secret).secret,
                 now: time
             ).map { .useAuthenticator(step: $0) }
         }
+    }
+
+    /// Returns whether the secret of the authenticator app was stored on a compromised node.
+    func isAuthenticatorExposed(_ factors: Factors) -> Bool {
+        guard let stored = factors.authenticator?.secret else { return false }
+        return TOTP.parse(stored: stored).keyGeneration < gateway.node.rotatingKey.oldest.generation
+    }
+
+    /// Returns whether the user may log in with an authenticator app.
+    ///
+    /// An exposed app is refused only for users with an administrative role. Refusing it for all
+    /// users would lock out everyone who has lost their recovery codes.
+    func acceptsAuthenticator(of factors: Factors, during login: PageLogin) -> Bool {
+        guard factors.authenticator != nil, let user = login.user else { return false }
+        return !isAuthenticatorExposed(factors) || !gateway.role(of: user.userID).isPrivileged
     }
 
     /// Sets up a second factor for a user who requires one and has none, and then continues the
@@ -88,10 +105,12 @@ extension AccountCall {
             let step = TOTP.step(of: code, secret, now: time)
         else { throw MatrixError.forbidden("The code is incorrect") }
         let codes = freshRecoveryCodes()
+        let generation = gateway.node.keyGenerations().last?.number ?? 0
+        let stored = TOTP.stored(secret, keyGeneration: generation)
         try await change(
             authenticatedUser,
             [
-                .setAuthenticator(.init(secret: secret, lastStep: step)),
+                .setAuthenticator(.init(secret: stored, lastStep: step)),
                 .setRecoveryCodes(codes.map(accounts.oauth.generatedSecrets.mac)),
             ]
         )
@@ -108,12 +127,14 @@ extension AccountCall {
 extension LoginForm {
     func secondFactor(
         _ factors: Factors,
+        acceptsAuthenticator: Bool,
+        isAuthenticatorExposed: Bool,
         passkey: PasskeyForm?,
         problem: MatrixError?
     ) -> HTTPResponse {
         let (strings, wrong) = (FactorStrings.of(language), errorMarkup(problem))
         let code: HTML =
-            factors.authenticator == nil
+            !acceptsAuthenticator
             ? ""
             : """
             <form method="post" action="login">
@@ -131,6 +152,7 @@ extension LoginForm {
             """
             <h1>\(strings.secondFactor)</h1>
             \(wrong.note)
+            \(isAuthenticatorExposed ? strings.exposureNote : "")
             \(passkeyPart(passkey, of: factors))
             \(code)
             <details>

@@ -1,0 +1,60 @@
+import Encryption
+package import Identity
+package import MatrixModel
+import Primitives
+import Queries
+import Synchronization
+
+/// The effects on Matrix sessions of a new token key, which follows a compromise of the server keys.
+extension Gateway {
+    /// The issuer of refreshable tokens for the current token key.
+    package var refreshTokens: RefreshTokens { refreshTokens(for: node.rotatingKey.oldest) }
+
+    func refreshTokens(for key: (generation: UInt32, key: SecretKey)) -> RefreshTokens {
+        cachedRefreshTokens.withLock { cached in
+            if let cached, cached.generation == key.generation { return cached.tokens }
+            let tokens = RefreshTokens(key: key.key)
+            cached = (key.generation, tokens)
+            return tokens
+        }
+    }
+
+    /// Returns whether a token was verified with a key that has been replaced since.
+    func hasObsoleteKey(_ mac: TokenMAC) -> Bool {
+        mac.source.map { $0.generation != node.rotatingKey.oldest.generation } ?? false
+    }
+
+    /// Returns the error for an access token or refresh token that matches no session.
+    ///
+    /// A client deletes its encryption keys when its token is unknown. A token of a compromised key
+    /// therefore causes a soft logout, and a node that lacked the token's key asks for a retry.
+    package func refusal(
+        ofUnknown token: String,
+        as kind: AccessToken.Kind
+    ) async throws -> MatrixError {
+        guard let partition = AccessToken.partition(of: token, kind), storesAccounts(partition)
+        else { return .unknownToken() }
+        _ = try await reading.latest(in: PartitionID.keys)
+        let generations = node.keyGenerations()
+        guard let trusted = generations.firstIndex(where: { !$0.isCompromised }) else {
+            return .awaitingServerKeys
+        }
+        guard trusted > 0 else { return .unknownToken() }
+        let view = try await reading.latest(in: partition)
+        for generation in generations[...trusted] {
+            let mac =
+                kind == .access
+                ? AccessToken.mac(token, key: generation.secret)
+                : RefreshTokens(key: generation.secret).read(token, kind)?.mac
+            guard let mac, try view.owner(of: mac, in: partition) != nil else { continue }
+            return generation.isCompromised ? .sessionExpired : .awaitingServerKeys
+        }
+        return .unknownToken()
+    }
+}
+
+extension MatrixError {
+    static let awaitingServerKeys = unavailable(
+        "This node has not received the new server keys yet. Try again later."
+    )
+}
