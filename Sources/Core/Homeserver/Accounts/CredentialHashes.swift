@@ -14,6 +14,7 @@ package enum CredentialKind: UInt8, Sendable, CaseIterable {
     case accountLink = 5
     case cliConfirmation = 6
     case agentToken = 7
+    case holdExport = 8
 
     fileprivate init(from reader: inout ByteReader) throws(DecodeError) {
         let number = try reader.u8()

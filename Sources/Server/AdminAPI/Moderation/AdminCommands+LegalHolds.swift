@@ -18,6 +18,9 @@ import Queries
 /// An approval permits one command, but an export needs many. `hold.export` therefore returns a
 /// ticket, which `hold.read` requires. A ticket has the form `EXPIRY.SCOPE.MAC`. Its scope is the
 /// end of the exported timeline or a media ID. It is valid for one caller and one hold.
+///
+/// From feature level 2, the scope for a remote caller is `END~SECRET` or `MEDIA~END~SECRET`. The
+/// server stores a hash of the last two parts, so the server keys cannot replace the approval.
 extension AdminCommands {
     private static var ticketMilliseconds: UInt64 { 24 * 3_600 * 1_000 }
     private static var exportPageBytes: Int { 2 << 20 }
@@ -65,9 +68,14 @@ extension AdminCommands {
             try await gateway.reading.latestIndex(of: gateway.node.map.partition(of: roomID))
         }
         let expiry = gateway.time.adding(milliseconds: Self.ticketMilliseconds)
-        return HoldExportResponse(
-            ticket: tickets.ticket(for: "\(StreamPosition.after(index).raw)", until: expiry)
-        )
+        let end = "\(StreamPosition.after(index).raw)"
+        let scope = try waiting { [gateway, user = caller.remoteUser] () -> String in
+            guard let user, try await gateway.recordsCredentials() else { return end }
+            let export = "\(end)~\(hexadecimal(gateway.node.random(16)))"
+            try await gateway.recordIssue(of: tickets.hash(of: export, by: user), until: expiry)
+            return export
+        }
+        return HoldExportResponse(ticket: tickets.ticket(for: scope, until: expiry))
     }
 
     func readHeldContent(
@@ -76,12 +84,25 @@ extension AdminCommands {
     ) throws(AdminFailure) -> HoldReadResponse {
         let roomID = try RoomRequest(roomID: request.roomID).room()
         let (view, tickets) = try heldRoom(roomID, for: caller)
+        let refusal = AdminFailure.denied(
+            "The export is not approved or has expired. Run `warbler hold export`."
+        )
         guard let (scope, expiry) = tickets.verify(request.ticket), gateway.time < expiry else {
-            throw .denied("The export is not approved or has expired. Run `warbler hold export`.")
+            throw refusal
         }
-        if let id = MediaID(scope) { return try readFile(id, from: Int(max(0, request.from))) }
+        let parts = scope.split(separator: "~").map { String($0) }
+        let export = parts.suffix(2).joined(separator: "~")
+        if let user = caller.remoteUser {
+            let hash = tickets.hash(of: export, by: user)
+            let isIssued = try waiting { [gateway] in try await gateway.hasIssued(hash) }
+            guard isIssued else { throw refusal }
+        }
+        if let id = MediaID(parts.first ?? "") {
+            return try readFile(id, from: Int(max(0, request.from)))
+        }
+        let suffix = parts.count > 1 ? "~" + export : ""
         let start = StreamPosition(UInt64(max(0, request.from)))
-        let end = StreamPosition(UInt64(scope) ?? 0)
+        let end = StreamPosition(UInt64(parts.suffix(2).first ?? "") ?? 0)
         let page = try waiting {
             try view.heldEventsPage(
                 of: roomID,
@@ -95,7 +116,7 @@ extension AdminCommands {
             files: page.mediaIDs.sorted().map {
                 HoldReadResponse.File(
                     id: $0.raw,
-                    ticket: tickets.ticket(for: $0.raw, until: expiry)
+                    ticket: tickets.ticket(for: $0.raw + suffix, until: expiry)
                 )
             },
             next: page.next.map { Int64(clamping: $0.raw) }
@@ -155,6 +176,12 @@ extension AdminCommands {
 private struct ExportTickets {
     let key: SecretKey
     let binding: [String]
+
+    func hash(of export: String, by user: UserID) -> CredentialHash {
+        var writer = ByteWriter(reserving: 256)
+        writer.strings(binding + [export])
+        return CredentialHash(.holdExport, of: user, writer.bytes)
+    }
 
     func ticket(for scope: String, until expiry: WallTime) -> String {
         let claim = "\(expiry.milliseconds).\(scope)"
