@@ -200,6 +200,7 @@ extension NodeSettings {
             serverName: configuration.server.name,
             partitions: configuration.partitions.count
         )
+        accounts.requiresEncryption = configuration.server.encryptNewRooms != .off
         accounts.devices = configuration.limits.devicesPerUser
         accounts.filters = configuration.limits.filtersPerUser
         accounts.mediaBytes = UInt64(configuration.media.bytesPerUser)

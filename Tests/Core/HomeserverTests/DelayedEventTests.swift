@@ -16,6 +16,8 @@ struct DelayedEventTests {
     /// A leader with Alice's account and a public room in which every member may send state.
     private struct World {
         var leader: Leader
+        /// The device that sends the events.
+        var device: DeviceID?
         private var sequence: UInt64 = 0
 
         init() throws {
@@ -37,6 +39,7 @@ struct DelayedEventTests {
                 roomID: room,
                 sender: user,
                 senderKeyID: RandomRoom.keyID(user),
+                deviceID: device,
                 draft: EventIntent(type: type, stateKey: key, content: Array(content.utf8))
             )
         }
@@ -103,8 +106,12 @@ struct DelayedEventTests {
     @Test("The row and the plaintext match their golden bytes")
     func golden() throws {
         #expect(hexadecimal(GoldenDelayedEvents.row.encoded) == "01" + GoldenDelayedEvents.rowHex)
-        let plaintext = GoldenDelayedEvents.event.withVersion()
+        let plaintext = GoldenDelayedEvents.event.plaintext
         #expect(hexadecimal(plaintext) == "01" + GoldenDelayedEvents.eventHex)
+        var stamped = GoldenDelayedEvents.event
+        stamped.scheduledAt = WallTime(milliseconds: 300)
+        #expect(hexadecimal(stamped.plaintext) == "02" + GoldenDelayedEvents.eventHex + "ac02")
+        #expect(try DelayedEvent(plaintext: stamped.plaintext) == stamped)
     }
 
     @Test("A delayed event is encrypted with the room key and the user key")
@@ -164,6 +171,36 @@ struct DelayedEventTests {
         #expect(id.recordsRestarts == isLong)
         #expect(outcome.repeated == (isLong ? nil : .done))
         #expect(try (world.pending()[0].timing.end > before[0].timing.end) == isLong)
+    }
+
+    @Test(
+        "Restarts end 7 days after scheduling",
+        arguments: [8_000, 3_600_000],
+        [FeatureLevel.first, .integrations]
+    )
+    func restartLimit(delay: UInt64, level: FeatureLevel) throws {
+        var world = try World()
+        world.leader.featureLevel = level
+        let restart = Command.Action.restartDelayedEvent(
+            RestartDelayedEvent(try world.schedule(delay))
+        )
+        var statuses: [Int?] = []
+        for _ in 0..<2 {
+            world.leader.advanceClock(byMilliseconds: DelayedEvent.restartMillisecondsMax * 2 / 3)
+            statuses.append(try world.leader.run(restart).rejection?.status)
+        }
+        // The first level cannot store the time at which a long delay was scheduled.
+        let isLimited = delay == 8_000 || level == .integrations
+        #expect(statuses == [nil, isLimited ? 404 : nil])
+    }
+
+    @Test("An event whose device has disappeared, as in a restore, is not sent")
+    func orphan() throws {
+        var world = try World()
+        world.device = "GONE"
+        let events = try world.fire(world.schedule())
+        #expect(events.isEmpty)
+        #expect(try world.pending().isEmpty)
     }
 
     @Test("The delay, the number of events and their total size are limited")

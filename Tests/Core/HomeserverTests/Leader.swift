@@ -84,6 +84,13 @@ struct Leader {
         set { decider.limits = newValue }
     }
 
+    var featureLevel: FeatureLevel {
+        get { decider.featureLevel }
+        set { decider.featureLevel = newValue }
+    }
+
+    mutating func advanceClock(byMilliseconds span: UInt64) { milliseconds += span }
+
     var reader: StateReader {
         StateReader(.first(of: partition), store)
     }
@@ -147,6 +154,7 @@ struct Leader {
         var other = Self.server(of: partition, over: store, seed: 0)
         other.random = decider.random
         other.limits = decider.limits
+        other.featureLevel = decider.featureLevel
         let decision = try decider.decide(command, context)
         let outcome = Outcome(
             decision: decision,

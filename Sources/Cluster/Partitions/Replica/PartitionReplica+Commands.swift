@@ -49,6 +49,7 @@ extension PartitionReplica {
         guard !firesEarly(command, reading) else {
             return respond(token, .rejected(.forbidden("The delay has not passed")), &output)
         }
+        decider.featureLevel = featureLevel
         let next = raft.last.index.next
         let context = DecisionContext(
             now: reading.wallTime,

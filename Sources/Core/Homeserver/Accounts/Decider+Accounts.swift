@@ -1,5 +1,6 @@
 import Encryption
 import MatrixModel
+package import Primitives
 
 /// The resource limits of one account.
 package struct AccountLimits: Sendable, Hashable {
@@ -9,7 +10,14 @@ package struct AccountLimits: Sendable, Hashable {
     package var mediaBytes: UInt64 = 10 << 30
     /// The longest time for which the result of a command is stored for a retry.
     package var resultMilliseconds = Command.clientLifetime
+    /// Whether an encrypted room discards a delayed message that is not encrypted.
+    package var requiresEncryption = false
     package init() {}
+
+    /// Returns whether events of this type are messages without end-to-end encryption.
+    package static func isPlaintextMessage(_ type: ByteString) -> Bool {
+        type == "m.room.message" || type == "m.sticker"
+    }
 }
 
 extension Decider {

@@ -85,8 +85,9 @@ package struct RevokeCredentials: UserCommand {
             if try !rows.openIDTokens(of: userID).isEmpty {
                 facts.append(.openIDTokensSet(OpenIDTokensSet(userID: userID, tokens: [])))
             }
-            for (id, _) in try rows.delayedEvents(of: userID) {
-                facts.append(.delayedEventRemoved(DelayedEventRemoved(id)))
+            // `remove` has already cancelled the events of the removed devices.
+            facts += try decider.cancelDelayedEvents(of: userID) { id in
+                !devices.contains { $0 == id }
             }
             return .append(facts, .done)
         }

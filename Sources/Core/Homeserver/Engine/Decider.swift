@@ -22,6 +22,8 @@ package struct Decider: Sendable {
     private var builder: EventBuilder?
     package var random: RandomStream
     package var limits = AccountLimits()
+    /// The cluster's feature level as far as this node knows, which limits the formats of facts.
+    package var featureLevel = FeatureLevel.first
     package var space = StorageSpace.enough
 
     /// The cached rooms, including changes that are appended but not yet applied.

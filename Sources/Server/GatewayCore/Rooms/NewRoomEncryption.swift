@@ -1,3 +1,4 @@
+import Homeserver
 package import MatrixModel
 package import MatrixRules
 package import Primitives
@@ -22,7 +23,7 @@ package enum NewRoomEncryption: String, Sendable, CaseIterable {
 
     /// Returns whether the policy forbids unencrypted events of this type in some rooms.
     package func mayForbid(_ type: ByteString) -> Bool {
-        self != .off && (type == "m.room.message" || type == "m.sticker")
+        self != .off && AccountLimits.isPlaintextMessage(type)
     }
 
     /// Returns whether the policy encrypts a room with this preset.

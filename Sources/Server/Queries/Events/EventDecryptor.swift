@@ -200,7 +200,7 @@ package final class EventDecryptor: Sendable {
         guard let bytes = try? ContentSealer.open(row.ciphertext, for: binding, with: key) else {
             throw ReadFailure.decryptionFailed(id.userID.raw)
         }
-        return try DelayedEvent(versioned: bytes[...])
+        return try DelayedEvent(plaintext: bytes)
     }
 
     /// Decrypts an account item. Returns nil if the user's key was destroyed.

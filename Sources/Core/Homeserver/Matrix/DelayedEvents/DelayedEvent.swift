@@ -9,6 +9,8 @@ package import Primitives
 package struct DelayedEvent: Versioned {
     /// The longest delay, which is 24 hours.
     package static let delayMillisecondsMax: UInt64 = 24 * 3_600 * 1_000
+    /// The time after scheduling during which the delay can be restarted, which is 7 days.
+    package static let restartMillisecondsMax = 7 * delayMillisecondsMax
     /// The maximum number of pending delayed events of one user.
     package static let perUserMax = 100
     /// The maximum total size of one user's pending delayed events, in bytes.
@@ -18,6 +20,8 @@ package struct DelayedEvent: Versioned {
     package var send: SendEvent
     /// For a state event, the event that had the same type and state key at the time of scheduling.
     package var replaces: EventID?
+    /// The time of scheduling. Only version 2 of the plaintext has it, and no command does.
+    package var scheduledAt: WallTime?
 
     package init(_ send: SendEvent, replaces: EventID? = nil) {
         self.send = send
@@ -34,6 +38,43 @@ package struct DelayedEvent: Versioned {
         let version = try reader.u8()
         send = try SendEvent.read(version, from: &reader)
         replaces = try reader.optionalString()
+    }
+
+    /// The bytes that are encrypted, in the oldest version that can express the event.
+    package var plaintext: [UInt8] {
+        var writer = ByteWriter()
+        writer.u8(scheduledAt == nil ? 1 : 2)
+        encode(into: &writer)
+        if let scheduledAt { writer.varint(scheduledAt) }
+        return writer.bytes
+    }
+
+    /// Decodes `plaintext`.
+    package init(plaintext: [UInt8]) throws(DecodeError) {
+        var reader = ByteReader(plaintext)
+        let version = try reader.u8()
+        guard version == 1 || version == 2 else { throw .unknownVersion(UInt64(version)) }
+        try self.init(from: &reader)
+        if version == 2 { scheduledAt = try reader.wallTime() }
+        try reader.expectEnd()
+    }
+
+    private static let callMemberTypes: [ByteString] = [
+        "org.matrix.msc3401.call.member", "m.call.member", "org.matrix.msc4143.rtc.member",
+        "m.rtc.member",
+    ]
+
+    /// Whether the event only removes its own sender from a call. Such an event outlives its
+    /// device, because a device that is signed out during a call can no longer leave by itself.
+    package var isCallDeparture: Bool {
+        guard Self.callMemberTypes.contains(send.draft.type),
+            send.draft.content.elementsEqual("{}".utf8),
+            let stateKey = send.draft.stateKey
+        else { return false }
+        // The state key is the user ID, or has the form `[_]USER_DEVICE`.
+        let member = stateKey.raw.utf8.drop { $0 == UInt8(ascii: "_") }
+        return member.elementsEqual(send.sender.raw.utf8)
+            || member.starts(with: (send.sender.raw + "_").utf8)
     }
 }
 

@@ -21,9 +21,18 @@ extension DelayedEventCommand {
 
     /// Returns the facts that delete the event and, if `sends` is set, pass it to its room. They
     /// form one log entry, so the event is sent at most once.
-    fileprivate func finish(_ row: DelayedEventRow, sends: Bool, in decider: Decider) -> Decision {
+    fileprivate func finish(
+        _ row: DelayedEventRow,
+        sends: Bool,
+        in decider: inout Decider
+    ) throws -> Decision {
         var facts: [Fact] = [.delayedEventRemoved(DelayedEventRemoved(id))]
-        if sends {
+        guard sends else { return .append(facts, .done) }
+        switch try decider.decrypt(row.ciphertext, of: id, in: row.roomID) {
+        case .absent: return .parked
+        case .destroyed, .lost: break
+        case .found(let event):
+            guard try !decider.isOrphan(event) else { break }
             let message = DelayedEventDue(id, roomID: row.roomID, ciphertext: row.ciphertext)
             facts.append(message.queued(for: decider.map.partition(of: row.roomID)))
         }
@@ -51,6 +60,17 @@ package struct RestartDelayedEvent: DelayedEventCommand {
 
     package func decide(in decider: inout Decider, _ context: DecisionContext) throws -> Decision {
         guard let row = try row(in: decider) else { return .rejected(.delayedEventNotFound) }
+        // The row of a short delay keeps the time of scheduling, so a heartbeat decrypts nothing.
+        var scheduledAt = row.timing.runningSince
+        if row.timing.recordsRestarts {
+            switch try decider.decrypt(row.ciphertext, of: id, in: row.roomID) {
+            case .absent: return .parked
+            case .destroyed, .lost: return .rejected(.delayedEventNotFound)
+            case .found(let event): scheduledAt = event.scheduledAt ?? scheduledAt
+            }
+        }
+        guard context.now.milliseconds(since: scheduledAt) <= DelayedEvent.restartMillisecondsMax
+        else { return .rejected(.restartsExhausted) }
         guard row.timing.recordsRestarts else { return .repeated(.done, after: .zero) }
         guard decider.space == .enough else { return .rejected(.storageFull) }
         // A leader whose clock is behind must not shorten the delay.
@@ -87,7 +107,7 @@ package struct FinishDelayedEvent: DelayedEventCommand {
     package func decide(in decider: inout Decider, _ context: DecisionContext) throws -> Decision {
         guard let row = try row(in: decider) else { return .rejected(.delayedEventNotFound) }
         if sends, try !decider.maySendDelayedEvents(userID) { return .rejected(.senderRestricted) }
-        return finish(row, sends: sends, in: decider)
+        return try finish(row, sends: sends, in: &decider)
     }
 }
 
@@ -111,6 +131,6 @@ package struct FireDelayedEvent: DelayedEventCommand {
 
     package func decide(in decider: inout Decider, _ context: DecisionContext) throws -> Decision {
         guard let row = try row(in: decider) else { return .rejected(.delayedEventNotFound) }
-        return finish(row, sends: try decider.maySendDelayedEvents(userID), in: decider)
+        return try finish(row, sends: decider.maySendDelayedEvents(userID), in: &decider)
     }
 }

@@ -1,4 +1,3 @@
-import Encryption
 package import MatrixModel
 import MatrixRules
 package import Primitives
@@ -40,24 +39,28 @@ package struct DelayedEventDue: PartitionMessage {
         in decider: inout Decider,
         _ context: DecisionContext
     ) throws -> MessageDisposition {
-        let key: ContentKey
-        switch decider.contentKey(toOpen: ciphertext) {
+        let event: DelayedEvent
+        switch try decider.decrypt(ciphertext, of: id, in: roomID) {
         case .destroyed, .lost: return .replaced([])
         case .absent: return .parked
-        case .found(let found): key = found
+        case .found(let found): event = found
         }
-        let bytes = try ContentSealer.open(
-            ciphertext,
-            for: .delayedEvent(id, in: roomID),
-            with: key
-        )
-        let event = try DelayedEvent(versioned: bytes[...])
-        guard try !isSuperseded(event, in: &decider) else { return .replaced([]) }
+        guard try !isSuperseded(event, in: &decider), try !lacksEncryption(event, in: &decider)
+        else { return .replaced([]) }
         return switch try event.send.decide(in: &decider, context) {
         case .append(let facts, _): .replaced(facts)
         case .parked, .wait: .parked
         case .rejected, .repeated: .replaced([])
         }
+    }
+
+    /// Returns whether the room has come to require encryption since the event was scheduled.
+    private func lacksEncryption(_ event: DelayedEvent, in decider: inout Decider) throws -> Bool {
+        guard decider.limits.requiresEncryption,
+            AccountLimits.isPlaintextMessage(event.send.draft.type)
+        else { return false }
+        let slot = StateSlot("m.room.encryption")
+        return try decider.head(roomID, loading: [slot])?.event(at: slot) != nil
     }
 
     /// Returns whether another user has set the state that the event would replace since the event

@@ -40,7 +40,9 @@ package struct ScheduleDelayedEvent: UserCommand {
             return .rejected(.delayTooLong)
         }
         guard try decider.maySendDelayedEvents(userID) else { return .rejected(.senderRestricted) }
-        let plaintext = event.withVersion()
+        var event = event
+        if decider.featureLevel >= .integrations { event.scheduledAt = context.now }
+        let plaintext = event.plaintext
         let pending = try decider.rows.delayedEvents(of: userID)
         let bytes = pending.reduce(plaintext.count) { $0 + $1.row.ciphertext.count }
         guard pending.count < DelayedEvent.perUserMax, bytes <= DelayedEvent.bytesPerUserMax else {
@@ -79,7 +81,12 @@ extension MatrixError {
     /// The delayed event was never scheduled, or has been sent or cancelled.
     package static let delayedEventNotFound = MatrixError.notFound("Delayed event not found")
 
-    static let senderRestricted = MatrixError.forbidden(
+    static let restartsExhausted = MatrixError.notFound(
+        "A delayed event cannot be restarted for more than 7 days. Schedule a new event."
+    )
+
+    /// The account of a delayed event may not send events.
+    package static let senderRestricted = MatrixError.forbidden(
         "This account is locked, suspended or deactivated, and cannot send delayed events"
     )
 

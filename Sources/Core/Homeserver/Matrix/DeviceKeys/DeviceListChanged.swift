@@ -77,15 +77,16 @@ extension Decider {
             }
     }
 
-    /// Returns the facts that log devices out. The user's rooms are notified if any of the devices
-    /// had published keys.
-    func remove(_ devices: [DeviceID], of userID: UserID) throws -> [Fact] {
+    /// Returns the facts that log devices out and cancel their delayed events. The user's rooms are
+    /// notified if any of the devices had published keys.
+    mutating func remove(_ devices: [DeviceID], of userID: UserID) throws -> [Fact] {
         guard !devices.isEmpty else { return [] }
         let removed = Fact.devicesRemoved(DevicesRemoved(userID: userID, deviceIDs: devices))
         let wasKnown = try devices.contains {
             try rows.deviceKeys(userID, $0)?.published.isEmpty == false
         }
-        return [removed] + (wasKnown ? try broadcastDeviceList(of: userID) : [])
+        let cancelled = try cancelDelayedEvents(of: userID) { id in devices.contains { $0 == id } }
+        return [removed] + cancelled + (wasKnown ? try broadcastDeviceList(of: userID) : [])
     }
 }
 

@@ -90,7 +90,9 @@ package struct AddDevice: UserCommand {
             }
             if let known = try decider.rows.device(userID, deviceID) {
                 let same = fact(since: known.createdAt, known.sealedName, context, after: networks)
-                return .append([same], .device(deviceID))
+                // The new token ends the session that scheduled these events.
+                let cancelled = try decider.cancelDelayedEvents(of: userID) { $0 == deviceID }
+                return .append(cancelled + [same], .device(deviceID))
             }
             // Signatures use the same form of key ID for devices and cross-signing keys, so equal
             // IDs would be ambiguous.

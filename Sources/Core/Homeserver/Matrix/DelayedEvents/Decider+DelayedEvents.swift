@@ -1,0 +1,51 @@
+import Encryption
+import MatrixModel
+import Primitives
+
+/// Reads pending delayed events, and ends them together with their devices.
+extension Decider {
+    mutating func decrypt(
+        _ ciphertext: [UInt8],
+        of id: DelayedEventID,
+        in roomID: RoomID
+    ) throws -> Lookup<DelayedEvent> {
+        switch contentKey(toOpen: ciphertext) {
+        case .absent: return .absent
+        case .destroyed: return .destroyed
+        case .lost: return .lost
+        case .found(let key):
+            let bytes = try ContentSealer.open(
+                ciphertext,
+                for: .delayedEvent(id, in: roomID),
+                with: key
+            )
+            return .found(try DelayedEvent(plaintext: bytes))
+        }
+    }
+
+    /// Returns the facts that cancel a user's delayed events, except departures from calls.
+    ///
+    /// - Parameter isSelected: Receives the device of each event, or nil if the event is unreadable.
+    mutating func cancelDelayedEvents(
+        of userID: UserID,
+        where isSelected: (DeviceID?) -> Bool
+    ) throws -> [Fact] {
+        var facts: [Fact] = []
+        for (id, row) in try rows.delayedEvents(of: userID) {
+            var device: DeviceID?
+            if case .found(let event)? = try? decrypt(row.ciphertext, of: id, in: row.roomID) {
+                guard !event.isCallDeparture else { continue }
+                device = event.send.deviceID
+            }
+            if isSelected(device) { facts.append(.delayedEventRemoved(DelayedEventRemoved(id))) }
+        }
+        return facts
+    }
+
+    /// Returns whether an event should have ended with its device. A restore, for example, removes
+    /// devices without cancelling their events.
+    func isOrphan(_ event: DelayedEvent) throws -> Bool {
+        guard let device = event.send.deviceID, !event.isCallDeparture else { return false }
+        return try rows.device(event.send.sender, device) == nil
+    }
+}
