@@ -120,9 +120,11 @@ extension Gateway {
                     + "random values."
             )
         }
+        let epoch = hexadecimal(node.random(AppServiceCredential.epochCount))
         try await updateIntegration(service.id) { row, settings in
             row.tokenMAC = tokenMAC
             settings = registration.json
+            settings[AppServiceCredential.epochSetting] = .string(epoch)
         }
     }
 
