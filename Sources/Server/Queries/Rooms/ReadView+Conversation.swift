@@ -23,8 +23,12 @@ package struct TextMessage: Sendable {
 extension ReadView {
     /// The maximum number of rows that one call of `conversation` scans.
     private static let conversationRowsMax = 1_000
+    /// The size of the events and edits after which one call stops reading.
+    private static let conversationBytesMax = 1 << 20
 
     /// Returns up to `limit` messages that a user may see and does not ignore, newest first.
+    ///
+    /// The scan is limited in rows and in bytes, so it can return fewer messages than exist.
     ///
     /// - Parameter thread: The root of a thread. Only the root and its replies are returned.
     /// - Throws: `MatrixError.forbidden` if the user may not read the room.
@@ -40,19 +44,24 @@ extension ReadView {
             let aggregation = try aggregation(access, requester)
             let (rows, ignored) = (access.rows, try aggregation.ignored())
             var found: [TextMessage] = []
-            var rowsLeft = Self.conversationRowsMax
+            var (rowsLeft, bytesLeft) = (Self.conversationRowsMax, Self.conversationBytesMax)
             func take(_ event: RenderedEvent?) throws -> Bool {
                 if let event, access.permits(event), !ignored.contains(event.sender),
-                    let message = try Self.text(of: event, aggregation)
+                    let message = try Self.text(of: event, aggregation, bytesLeft: &bytesLeft)
                 {
                     found.append(message)
                 }
                 rowsLeft -= 1
-                return found.count < limit && rowsLeft > 0
+                bytesLeft -= event?.members.count ?? 0
+                return found.count < limit && rowsLeft > 0 && bytesLeft > 0
             }
             guard let thread else {
                 try access.timeline(from: .zero, to: end, reverse: true) {
-                    try take($0.header?.hasType("m.room.message") == true ? $0.render() : nil)
+                    // Edits are skipped without decryption, so they do not use up the limit in bytes.
+                    let isText =
+                        $0.header?.hasType("m.room.message") == true
+                        && $0.header?.relationStatus?.relation?.kind != Relation.replacement
+                    return try take(isText ? $0.render() : nil)
                 }
                 return found
             }
@@ -67,7 +76,7 @@ extension ReadView {
                 let isReply = row.kind == Relation.thread && row.parent == start
                 return try take(isReply ? rows.event(at: StreamPosition(position)) : nil)
             }
-            if found.count < limit { _ = try take(root) }
+            if found.count < limit, bytesLeft > 0 { _ = try take(root) }
             return found
         }
     }
@@ -86,13 +95,16 @@ extension ReadView {
             nextBatch: nil
         )
         let response = try JSONValue(parsing: await search(request, only: rooms, by: requester))
+        var bytesLeft = Self.conversationBytesMax
         return try (response["results"]?.elements ?? []).compactMap { hit in
-            guard let roomID = hit["result"]?["room_id"]?.string.flatMap({ RoomID($0) }),
+            guard bytesLeft > 0,
+                let roomID = hit["result"]?["room_id"]?.string.flatMap({ RoomID($0) }),
                 let eventID = hit["result"]?["event_id"]?.string.flatMap({ EventID($0) })
             else { return nil }
             let access = try access(roomID, requester)
             guard let event = try access.rows.event(eventID) else { return nil }
-            return try Self.text(of: event, aggregation(access, requester)).map { (roomID, $0) }
+            return try Self.text(of: event, aggregation(access, requester), bytesLeft: &bytesLeft)
+                .map { (roomID, $0) }
         }
     }
 
@@ -126,14 +138,16 @@ extension ReadView {
     /// Returns nil for an edit, and for an event that has no text, for example after a redaction.
     private static func text(
         of event: RenderedEvent,
-        _ aggregation: Aggregation
+        _ aggregation: Aggregation,
+        bytesLeft: inout Int
     ) throws -> TextMessage? {
         guard event.type == "m.room.message", !event.isState,
             let content = try? JSONDocument(parsing: event.content).root,
             content["m.relates_to"]?["rel_type"]?.isString("m.replace") != true,
             content["body"] != nil
         else { return nil }
-        let edit = try aggregation.latestEdit(of: event).edit
+        let (edit, editBytes) = try aggregation.latestEdit(of: event)
+        bytesLeft -= editBytes
         let fields = SearchFields(type: event.type, content: (edit ?? event).content)
         guard let body = fields.all.first else { return nil }
         return TextMessage(
