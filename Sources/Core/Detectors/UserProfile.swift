@@ -122,6 +122,8 @@ struct UserProfile: Evictable {
             case .messages: "sent \(text(recent[index])) messages"
             case .invitations: "sent \(text(recent[index])) invitations"
             }
+        let hasAddress = use.network != IPAddress(high: 0, low: 0)
+        let origin = hasAddress ? "from \(use.network)" : "through an assistant"
         let habit =
             usual > 0
             ? "The user's usual daily peak is \(text(usual))" : "The user has no baseline"
@@ -129,7 +131,7 @@ struct UserProfile: Evictable {
             .init(isBytes ? .bulkReading : .spam, userID: use.userID),
             evidence: """
                 The user \(activity) within about \(index < 4 ? "15 minutes" : "6 hours"), most \
-                recently from \(use.network). \(habit), and the threshold is \(text(threshold)).
+                recently \(origin). \(habit), and the threshold is \(text(threshold)).
                 """
         )
     }

@@ -152,7 +152,7 @@ extension AssistantBot {
         for question: Question,
         by deadline: MonotonicTime
     ) async throws -> String {
-        let tools = ReadTools(reading: gateway.reading, requester: question.requester)
+        let tools = ReadTools(gateway: gateway, requester: question.requester)
         var toolRoundsLeft = question.isInPrivateRoom ? Self.toolRoundsMax : 0
         while true {
             let hasTools = toolRoundsLeft > 0

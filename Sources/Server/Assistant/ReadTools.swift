@@ -1,4 +1,6 @@
 import Accounts
+import GatewayCore
+import Homeserver
 import MatrixModel
 import Primitives
 import Queries
@@ -21,21 +23,23 @@ struct ReadTools {
         ),
     ]
 
-    let reading: ReadService
+    let gateway: Gateway
     let requester: Requester
 
-    /// Returns nil if the call is invalid or the user may not read the room.
+    /// Returns nil if the call is invalid, the user may not read the room, or a detection throttles
+    /// the user.
     func run(_ call: ChatCompletion.ToolCall) async throws -> [PromptRecord]? {
         let arguments = ToolArguments(
             try? JSONValue(parsing: Array(call.arguments.utf8), limits: JSONLimits())
         )
-        let view = try await reading.latestOfAll(.confirmedIfReachable)
+        let view = try await gateway.reading.latestOfAll(.confirmedIfReachable)
         do {
             switch call.name {
             case "list_rooms": return try rooms(in: view)
             case "search_messages":
                 return try await search(for: arguments.required(.query) { $0 }, in: view)
             case "read_messages":
+                try gateway.checkThrottle(of: .historyBytes, for: requester.userID)
                 let messages = try view.conversation(
                     in: arguments.required(.room) { RoomID($0) },
                     // Models often fill an optional argument with a placeholder.
@@ -43,6 +47,7 @@ struct ReadTools {
                     limit: Self.messagesMax,
                     by: requester
                 )
+                record(messages)
                 return messages.map { $0.record + [("thread_id", $0.threadRoot?.raw)] }
             default: return nil
             }
@@ -59,9 +64,17 @@ struct ReadTools {
     }
 
     private func search(for query: String, in view: ReadView) async throws -> [PromptRecord] {
-        try await view.messages(matching: query, in: nil, by: requester).map { roomID, message in
+        try gateway.checkThrottle(of: .historyBytes, for: requester.userID)
+        let found = try await view.messages(matching: query, in: nil, by: requester)
+        record(found.map(\.message))
+        return found.map { roomID, message in
             [("room_id", roomID.raw), ("thread_id", message.threadRoot?.raw)] + message.record
         }
+    }
+
+    private func record(_ messages: [TextMessage]) {
+        let bytes = messages.reduce(0) { $0 + $1.body.utf8.count }
+        gateway.recordHistory(bytes: bytes, for: requester.userID)
     }
 
     private static func definition(

@@ -2,6 +2,7 @@ package import Accounts
 import ChangeFeeds
 package import GatewayCore
 package import HTTPService
+import MatrixModel
 package import Media
 import Platform
 import Primitives
@@ -36,7 +37,7 @@ package final class ClientServices: Sendable {
             executeAll: { pool.submit(all: $0) },
             schedule: { timers.schedule(afterMilliseconds: $0, $1) },
             cpuTime: threadNanoseconds,
-            onWorkDone: gateway.chargeThreadTime
+            onWorkDone: { gateway.chargeThreadTime($1, to: $0) }
         )
         // Observers run in the order of registration, so the gateway has already evicted the session
         // from its cache. `confirmSession` depends on that order.

@@ -5,7 +5,7 @@ extension Endpoint {
     /// Every endpoint, grouped by the permission that it requires.
     /// `Specs/Reference/MatrixCoverage.md` is generated from the endpoints' declarations.
     static let byAction: [(action: AccessAction, endpoints: [Endpoint])] = [
-        (.discover, discovery), (.login, authentication), (.login, selfAuthenticating),
+        (.discover, discovery), (.login, authentication), (.login, otherCredentials),
         (.chat, services), (.chat, sessions), (.chat, accounts), (.chat, profiles), (.chat, rooms),
         (.chat, timelines), (.chat, directory), (.chat, reading), (.chat, userData),
         (.chat, pushRules), (.chat, deviceKeys), (.chat, keyBackups), (.chat, media),
@@ -20,8 +20,8 @@ extension Endpoint {
         registrationTokenValidity,
     ]
 
-    /// These endpoints authenticate and authorize their callers themselves.
-    private static let selfAuthenticating: [Endpoint] = [
+    /// These endpoints take a credential that is not a Matrix token.
+    private static let otherCredentials: [Endpoint] = [
         getLock, setLock, getSuspension, setSuspension, whois, updateDelayedEvent,
         olderUpdateDelayedEvent,
     ]

@@ -17,7 +17,13 @@ extension ClientServices {
         (
             .chat,
             [
-                Endpoint(.put, "/marker", prefixes: ["/_warbler/test/v1"]) { call in
+                Endpoint(
+                    .put,
+                    "/marker",
+                    prefixes: ["/_warbler/test/v1"],
+                    by: .userOrService,
+                    counts: .request
+                ) { call in
                     guard let value = try call.body().integer("value") else {
                         throw MatrixError.invalidParam("'value' must be an integer")
                     }
@@ -25,7 +31,13 @@ extension ClientServices {
                     try await call.perform(.setTestMarker(marker), in: markerPartition)
                     return .empty
                 },
-                Endpoint(.get, "/marker", prefixes: ["/_warbler/test/v1"]) { call in
+                Endpoint(
+                    .get,
+                    "/marker",
+                    prefixes: ["/_warbler/test/v1"],
+                    by: .userOrService,
+                    counts: .request
+                ) { call in
                     guard let value = try await call.gateway.reading.testMarker(in: markerPartition)
                     else { throw MatrixError.notFound("No marker has been set") }
                     return Reply(["value": .integer(Int64(bitPattern: value))])

@@ -227,7 +227,15 @@ final class DetectionResponder {
                     } else {
                         .revokeCredentials(RevokeCredentials(userID: user))
                     }
-                _ = try await gateway.perform(action, in: gateway.node.map.partition(of: user))
+                let partition = gateway.node.map.partition(of: user)
+                _ = try await gateway.perform(action, in: partition)
+                if detection.deviceID?.namesCredential == true {
+                    // This command also ends the user's CLI logins and agent grants.
+                    _ = try await gateway.perform(
+                        .endBrowserSessions(EndBrowserSessions(of: user)),
+                        in: partition
+                    )
+                }
             }
         } catch let error as MatrixError where error.isFinal {
             one.response = .alert

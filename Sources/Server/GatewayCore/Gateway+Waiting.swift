@@ -7,6 +7,9 @@ extension Gateway {
     package func waiting<Value: Sendable>(
         _ body: @escaping @Sendable () async throws -> Value
     ) throws -> Value {
-        try blocking(on: executor, body)
+        guard let request = RunningRequest.current.get() else {
+            return try blocking(on: executor, body)
+        }
+        return try blocking(on: request.call.fairExecutor, body)
     }
 }

@@ -1,6 +1,7 @@
 import Accounts
 import AuditLog
 import GatewayCore
+import HTTPService
 import Homeserver
 import MatrixModel
 import MatrixRules
@@ -16,8 +17,9 @@ struct AgentTools {
 
     let accounts: AccountService
     let grant: AgentGrant
-    let address: IPAddress
+    let caller: Call
 
+    private var address: IPAddress { caller.request.remoteAddress }
     private var gateway: Gateway { accounts.gateway }
 
     /// The tools that the grant's scopes allow.
@@ -36,9 +38,13 @@ struct AgentTools {
     func call(_ tool: Tool, _ arguments: ToolArguments) async throws -> JSONValue {
         func content(_ text: String) -> JSONValue { [["type": "text", "text": .string(text)]] }
         do {
+            if let measure = tool.measure { try caller.checkThrottle(of: measure) }
             let result = try await run(tool, arguments)
             if tool != .sendMessage { count("agent.read", .done) }
             let text = String(decoding: result.serialized(), as: UTF8.self)
+            if let measure = tool.measure {
+                caller.record(measure == .messages ? 1 : text.utf8.count, as: measure)
+            }
             return ["content": content(text), "structuredContent": result, "isError": false]
         } catch let error as MatrixError where error.status < 500 {
             count(tool == .sendMessage ? "agent.send" : "agent.read", .refused)
@@ -176,5 +182,16 @@ struct AgentTools {
             bytesLeft -= message.body.utf8.count
         }
         return ["messages": .array(entries)]
+    }
+}
+
+extension Tool {
+    /// The quantity to which the tool contributes in anomaly detection.
+    fileprivate var measure: Activity.Measure? {
+        switch self {
+        case .listRooms, .findUsers: nil
+        case .readMessages, .readThread, .searchMessages: .historyBytes
+        case .sendMessage: .messages
+        }
     }
 }

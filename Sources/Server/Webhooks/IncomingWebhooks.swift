@@ -28,44 +28,50 @@ package struct IncomingWebhooks: Sendable {
     }
 
     package func add(to router: inout Router<HTTPRoute>) {
-        let route = HTTPRoute(
-            bodyBytesMax: Self.limits.bytes,
-            handle: { request, responder in
-                let network = ByteString(request.remoteAddress.network.description)
-                gateway.run(request.template, responder, for: network) {
-                    let webhook = try await authenticate(request, from: network)
-                    responder.setAccount(webhook.row.account.raw)
-                    try await post(request, as: webhook)
-                    let type = HTTPHeader("Content-Type", "text/plain")
-                    return HTTPResponse(status: 200, headers: [type], body: Array("ok".utf8))
-                }
+        let endpoint = ServiceEndpoint<Self>(
+            .post,
+            "{secret}",
+            prefixes: [Self.prefix],
+            byHolderOf: CredentialVerifier(
+                secret: { call, _ in call.path("secret") },
+                verify: { try await $1.webhook(of: $0) }
+            ),
+            counts: .message,
+            rate: .message,
+            body: .bytes(Self.limits.bytes),
+            work: .raw { call, webhooks in
+                try await webhooks.post(call.request, as: call.credential(Integration.self))
+                let type = HTTPHeader("Content-Type", "text/plain")
+                return HTTPResponse(status: 200, headers: [type], body: Array("ok".utf8))
+            } refuse: {
+                $0.gateway.response(to: $1)
             }
         )
-        // Like a login, the route checks its own credential.
-        router.add(.post, Self.prefix + "{secret}", for: .login, route)
+        EndpointTable([(.login, [endpoint])]).add(to: &router, gateway: gateway, services: self)
     }
 
-    private func authenticate(
-        _ request: HTTPRequest,
-        from network: ByteString
-    ) async throws -> Integration {
-        let call = Call(anonymous: request, gateway)
-        try call.admit(nil)
+    private func webhook(of call: Call) async throws -> CredentialHolder {
         let mac = AccessToken.mac(call.path("secret"), key: gateway.node.tokenKey)
         guard
             let known = try await gateway.integration(
                 .incomingWebhook,
                 withTokenMAC: mac,
-                from: network
+                from: call.network
             )
         else { throw Self.unknownWebhook }
-        try call.admit(.bot, of: known.row.account)
-        try gateway.limit(.message, known.row.account)
         guard let found = try await gateway.confirmedIntegration(known.id),
             Cipher.constantTimeEquals(found.row.tokenMAC, mac)
         else { throw Self.unknownWebhook }
         guard found.isActive else { throw MatrixError.integrationInactive }
-        return found
+        return CredentialHolder(
+            of: found,
+            actingAs: found.row.account,
+            roles: [.bot],
+            at: .client,
+            queue: ByteString(found.row.account),
+            use: .manyNetworks,
+            restrictionError: .integrationInactive
+        )
     }
 
     private func post(_ request: HTTPRequest, as webhook: Integration) async throws {

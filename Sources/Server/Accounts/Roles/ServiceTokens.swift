@@ -1,6 +1,6 @@
 import Encryption
 package import GatewayCore
-package import HTTPService
+import HTTPService
 package import Homeserver
 import Identity
 package import MatrixModel
@@ -39,12 +39,9 @@ extension Gateway {
         )
     }
 
-    /// Authenticates a request that carries a service token, and applies the IP rules of both the
-    /// token's role and the creator's role.
-    package func serviceToken(of request: HTTPRequest) async throws -> ServiceTokenRow {
-        let call = Call(anonymous: request, self)
-        try call.admit(nil, at: .admin)
-        let network = ByteString(request.remoteAddress.network.description)
+    /// Verifies a service token. The credential is a `ServiceTokenRow`.
+    package func holderOfServiceToken(in call: Call) async throws -> CredentialHolder {
+        let (request, network) = (call.request, call.network)
         guard let text = request.bearerToken, AccessToken.partition(of: text, .service) != nil
         else {
             try limit(.unknownToken, network)
@@ -52,22 +49,23 @@ extension Gateway {
         }
         let mac = AccessToken.mac(text, key: node.tokenKey)
         let id = ServiceTokenRow.id(ofMAC: mac)
-        // A known token is not a guess, so guesses from the same network do not block it. It has its
-        // own limit, so a stolen token cannot keep its creator from revoking it.
-        if try reading.localAccess().serviceToken(id) == nil {
-            try limit(.unknownToken, network)
-        } else {
-            try limit(.other, ByteString("service token \(id)"))
-        }
+        // A known token is not a guess, so guesses from the same network do not block it.
+        if try reading.localAccess().serviceToken(id) == nil { try limit(.unknownToken, network) }
         guard let token = try await reading.latestAccess().serviceToken(id),
             Cipher.constantTimeEquals(token.mac, mac)
         else { throw Self.invalidServiceToken }
-        // That read also brought the IP rules and the roles up to date.
-        for role in [token.role, role(of: token.creator)] {
-            try call.admit(role, of: token.creator, at: .admin)
-        }
         switch try await state(of: token) {
-        case .active: return token
+        case .active:
+            // Each token has its own limit, so a stolen one cannot block its revocation.
+            return CredentialHolder(
+                of: token,
+                actingAs: token.creator,
+                roles: [token.role, role(of: token.creator)],
+                at: .admin,
+                queue: "service tokens of \(token.creator)",
+                ratePrincipal: "service token \(id)",
+                use: .manyNetworks
+            )
         case .ended: throw Self.invalidServiceToken
         case .suspended:
             throw MatrixError(

@@ -12,7 +12,7 @@ import Synchronization
 
 /// The HTTPS endpoints for remote commands: a streaming endpoint for `warbler`, and the JSON API.
 ///
-/// Both authenticate the caller and run each command on its own thread, because a command can block
+/// Both run each command on its own thread, because a command can block
 /// for hours. `AdminDispatcher` authorizes the command.
 package final class RemoteAdminAPI: Sendable {
     /// A function that runs a command and returns its result or its failure.
@@ -33,16 +33,16 @@ package final class RemoteAdminAPI: Sendable {
     /// An authenticated caller.
     private struct Caller: Sendable {
         let userID: UserID
-        let address: IPAddress
-        let credential: Credential
+        let call: Call
+        let token: AdminCaller.ServiceToken?
 
-        enum Credential: Sendable {
-            case login(String)
-            case serviceToken(AdminCaller.ServiceToken)
-        }
-
-        var token: AdminCaller.ServiceToken? {
-            if case .serviceToken(let token) = credential { token } else { nil }
+        init(_ call: Call) throws {
+            self.call = call
+            let row = try? call.credential(ServiceTokenRow.self)
+            userID = try row?.creator ?? call.credential(RoleHolder.self).userID
+            token = row.map {
+                AdminCaller.ServiceToken(id: $0.id, name: $0.name, role: $0.role.name)
+            }
         }
 
         /// A user's tokens have their own slots, so they cannot keep the user from revoking them.
@@ -60,40 +60,69 @@ package final class RemoteAdminAPI: Sendable {
         self.run = run
     }
 
+    /// Adds the routes. They need only a login, because each command has its own permission.
     package func add(to router: inout Router<HTTPRoute>) {
-        let streaming = route { [self] in try await stream($0, to: $1) }
-        let json = route { [self] in try await respond(to: $0, $1) }
-        let description = route { [gateway] request, responder in
-            try Call(anonymous: request, gateway).admit(nil, at: .admin)
-            try gateway.limit(.other, ByteString(request.remoteAddress.network.description))
-            responder.respond(HTTPResponse(json: OpenAPIDocument.bytes))
+        let streaming = endpoint("/_matrix/client/unstable/warbler/command") {
+            try await $0.holderOfCLILogin()
+        } handle: { [self] in
+            try stream($0, to: $1)
         }
-        // The routes need only a login, because each command has its own permission.
-        router.add(.post, "/_matrix/client/unstable/warbler/command", for: .login, streaming)
-        router.add(.post, JSONAPI.prefix + "{command}", for: .login, json)
-        router.add(.get, JSONAPI.prefix + "openapi.json", for: .discover, description)
+        let json = endpoint(JSONAPI.prefix + "{command}") { call in
+            let login = call.request.bearerToken.flatMap {
+                call.accounts.deviceGrant.holder(of: $0, now: call.time)
+            }
+            guard login == nil else { return try await call.holderOfCLILogin() }
+            return try await call.gateway.holderOfServiceToken(in: call.base)
+        } handle: { [self] in
+            try respond(to: $0, $1)
+        }
+        let description = ServiceEndpoint<AccountService>(
+            .get,
+            "openapi.json",
+            prefixes: [JSONAPI.prefix],
+            by: .anyone,
+            from: .admin,
+            counts: .request,
+            work: .raw { _, _ in
+                HTTPResponse(json: OpenAPIDocument.bytes)
+            } refuse: {
+                $0.gateway.response(to: $1)
+            }
+        )
+        EndpointTable([(.login, [streaming, json]), (.discover, [description])])
+            .add(to: &router, gateway: gateway, services: accounts)
     }
 
-    private func route(
-        _ handle: @escaping @Sendable (HTTPRequest, Responder) async throws -> Void
-    ) -> HTTPRoute {
-        HTTPRoute(
-            bodyBytesMax: Self.requestBytesMax,
-            handle: { [gateway] request, responder in
-                let network = ByteString(request.remoteAddress.network.description)
-                gateway.run(request.template, responder, for: network) {
-                    try await handle(request, responder)
-                    return nil
-                }
+    private func endpoint(
+        _ path: String,
+        verify: @escaping @Sendable (AccountCall) async throws -> CredentialHolder,
+        handle: @escaping @Sendable (Call, Responder) throws -> Void
+    ) -> ServiceEndpoint<AccountService> {
+        ServiceEndpoint(
+            .post,
+            path,
+            prefixes: [""],
+            byHolderOf: CredentialVerifier(
+                secret: { call, _ in call.request.bearerToken },
+                verify: { try await verify(AccountCall($0, $1)) }
+            ),
+            from: .admin,
+            counts: .request,
+            body: .bytes(Self.requestBytesMax),
+            work: .deferred { call, responder, _ in
+                try await call.reconfirmIfLate()
+                try handle(call, responder)
+                return nil
+            } refuse: { call, error, _ in
+                call.gateway.response(to: error)
             }
         )
     }
 
     /// Serves `warbler`, which receives progress lines and then the result.
-    private func stream(_ request: HTTPRequest, to responder: Responder) async throws {
-        let caller = try await loggedInCaller(of: request)
-        responder.setAccount(caller.userID.raw)
-        guard let command = try? AdminRequest(line: request.body) else {
+    private func stream(_ call: Call, to responder: Responder) throws {
+        let caller = try Caller(call)
+        guard let command = try? AdminRequest(line: call.request.body) else {
             let failure = AdminFailure.badArgument("The request is not a valid admin command.")
             return AdminResponseStream(to: responder, gateway.timers)
                 .send(AdminReply.failure(failure).line, isLast: true)
@@ -108,41 +137,17 @@ package final class RemoteAdminAPI: Sendable {
     }
 
     /// Serves the JSON API, which accepts service tokens and the tokens of remote CLI logins.
-    private func respond(to request: HTTPRequest, _ responder: Responder) async throws {
-        let login = request.bearerToken.flatMap {
-            accounts.deviceGrant.holder(of: $0, now: gateway.time)
-        }
-        let caller =
-            login == nil
-            ? try await serviceCaller(of: request) : try await loggedInCaller(of: request)
-        responder.setAccount(caller.userID.raw)
-        let name = Call(anonymous: request, gateway).path("command")
+    private func respond(to call: Call, _ responder: Responder) throws {
+        let (caller, name) = (try Caller(call), call.path("command"))
         let command: AdminRequest
         do throws(AdminFailure) {
-            command = try JSONAPI.request(name, body: request.body)
+            command = try JSONAPI.request(name, body: call.request.body)
         } catch { return responder.respond(JSONAPI.response(to: name, .failure(error))) }
         try reserveSlot(for: caller)
         start(command, by: caller) { _ in
         } finish: {
             responder.respond(JSONAPI.response(to: name, $0))
         }
-    }
-
-    private func loggedInCaller(of request: HTTPRequest) async throws -> Caller {
-        Caller(
-            userID: try await accounts.cliUser(of: request).userID,
-            address: request.remoteAddress,
-            credential: .login(request.bearerToken ?? "")
-        )
-    }
-
-    private func serviceCaller(of request: HTTPRequest) async throws -> Caller {
-        let token = try await gateway.serviceToken(of: request)
-        return Caller(
-            userID: token.creator,
-            address: request.remoteAddress,
-            credential: .serviceToken(.init(id: token.id, name: token.name, role: token.role.name))
-        )
     }
 
     private func reserveSlot(for caller: Caller) throws {
@@ -161,17 +166,17 @@ package final class RemoteAdminAPI: Sendable {
         progress: @escaping @Sendable (AdminValue) -> Void,
         finish: @escaping @Sendable (AdminReply) -> Void
     ) {
-        let thread = DedicatedThread { [self] in
+        caller.call.runOnThread { [self] in
             var command = command
             command.caller = .remote(
                 userID: caller.userID.raw,
-                address: caller.address.description,
+                address: caller.call.request.remoteAddress.description,
                 token: caller.token
             )
             var reply = run(command, progress)
             // A token that was created just after a recovery of the account would outlast the
             // recovery. Its secret is therefore returned only to a login that is still valid.
-            if command.matches(\.tokenCreate), case .result = reply, !isStillLoggedIn(caller) {
+            if command.matches(\.tokenCreate), case .result = reply, !caller.call.isStillAdmitted {
                 reply = .failure(.denied("Your login has ended. Run `warbler login` again."))
             }
             inFlight.withLock { slots in
@@ -179,15 +184,5 @@ package final class RemoteAdminAPI: Sendable {
             }
             finish(reply)
         }
-        thread.start()
-        thread.detach()
-    }
-
-    private func isStillLoggedIn(_ caller: Caller) -> Bool {
-        guard case .login(let token) = caller.credential else { return false }
-        let holder = try? gateway.waiting { [accounts] in
-            try await accounts.cliLoginHolder(of: token)
-        }
-        return holder != nil
     }
 }

@@ -14,6 +14,8 @@ extension Endpoint {
         .post,
         "/account/password",
         by: .userOnly,
+        counts: .request,
+        options: .whileSuspended,
         work: .account { call in
             let body = try call.body()
             guard try call.gateway.maySetOwnPassword(await call.ownAccount()) else {

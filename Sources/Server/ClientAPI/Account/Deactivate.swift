@@ -15,6 +15,8 @@ extension Endpoint {
         .post,
         "/account/deactivate",
         by: .userOnly,
+        counts: .request,
+        options: .whileSuspended,
         work: .account { call in
             let body = try call.optionalBody()
             let erase = try body.flag("erase") ?? false

@@ -15,7 +15,9 @@ extension Endpoint {
         .get,
         "/admin/lock/{userId}",
         prefixes: APIPrefixes.first,
-        by: .anyone,
+        byHolderOf: .cliLogin,
+        from: .clientOrAdmin,
+        counts: .request,
         work: .account { call in
             let account = try await call.inspectedAccount(as: "user.show")
             return Reply { $0.member("locked", !account.locks.isEmpty) }
@@ -26,7 +28,9 @@ extension Endpoint {
         .put,
         "/admin/lock/{userId}",
         prefixes: APIPrefixes.first,
-        by: .anyone,
+        byHolderOf: .cliLogin,
+        from: .clientOrAdmin,
+        counts: .request,
         work: .account { call in
             let account = try await call.restrict(.byAdministrator)
             return Reply { $0.member("locked", !account.locks.isEmpty) }
@@ -37,7 +41,9 @@ extension Endpoint {
         .get,
         "/admin/suspend/{userId}",
         prefixes: APIPrefixes.first,
-        by: .anyone,
+        byHolderOf: .cliLogin,
+        from: .clientOrAdmin,
+        counts: .request,
         work: .account { call in
             let account = try await call.inspectedAccount(as: "user.show")
             return Reply { $0.member("suspended", account.isSuspended) }
@@ -48,7 +54,9 @@ extension Endpoint {
         .put,
         "/admin/suspend/{userId}",
         prefixes: APIPrefixes.first,
-        by: .anyone,
+        byHolderOf: .cliLogin,
+        from: .clientOrAdmin,
+        counts: .request,
         work: .account { call in
             let account = try await call.restrict(.suspension)
             return Reply { $0.member("suspended", account.isSuspended) }
@@ -58,7 +66,9 @@ extension Endpoint {
     static let whois = Endpoint(
         .get,
         "/admin/whois/{userId}",
-        by: .anyone,
+        byHolderOf: .cliLogin,
+        from: .clientOrAdmin,
+        counts: .request,
         work: .account { call in
             let account = try await call.inspectedAccount(as: "user.whois", allowsRoles: true)
             let devices = try account.deviceIDs().map { device -> JSONValue.Member in
@@ -75,13 +85,22 @@ extension Endpoint {
     )
 }
 
+extension CredentialVerifier where Services == ClientServices {
+    fileprivate static var cliLogin: Self {
+        Self(
+            secret: { call, _ in call.request.bearerToken },
+            verify: { try await AccountCall($0, $1.accounts).administrator() }
+        )
+    }
+}
+
 extension AccountCall {
     /// Returns the account in the path, and records the read in the audit log.
     fileprivate func inspectedAccount(
         as name: String,
         allowsRoles: Bool = false
     ) async throws -> AccountView {
-        let actor = try await administrator()
+        let actor = try base.credential(RoleHolder.self)
         let (account, event) = try await target(of: actor, .readUsers, name, allowsRoles)
         try await gateway.record(event)
         return account
@@ -89,7 +108,7 @@ extension AccountCall {
 
     /// Sets or lifts a lock or a suspension of the account in the path, and returns the account.
     fileprivate func restrict(_ reason: AccountLocks) async throws -> AccountView {
-        let actor = try await administrator()
+        let actor = try base.credential(RoleHolder.self)
         let isLock = reason != .suspension
         guard let isOn = try isLock ? body().flag("locked") : body().flag("suspended") else {
             throw MatrixError.missingParam(isLock ? "locked" : "suspended")
@@ -105,17 +124,14 @@ extension AccountCall {
 
     /// Authenticates the caller. A valid Matrix session gets status 403, because 401 would log its
     /// client out.
-    private func administrator() async throws -> RoleHolder {
+    fileprivate func administrator() async throws -> CredentialHolder {
         guard let token = request.bearerToken else {
             throw MatrixError(.missingToken, "Missing access token")
         }
         guard let mac = try? gateway.mac(of: token) else {
-            return try await accounts.cliUser(of: request)
+            return try await holderOfCLILogin()
         }
-        let guess = Gateway.Cost(
-            .unknownToken,
-            ByteString(request.remoteAddress.network.description)
-        )
+        let guess = Gateway.Cost(.unknownToken, base.network)
         try gateway.take([guess])
         let session = try await gateway.confirmedSession(mac)
         gateway.refund([guess])

@@ -16,7 +16,8 @@ extension Endpoint {
     static let register = Endpoint(
         .post,
         "/register",
-        by: .anyone,
+        by: .anyoneOrService,
+        counts: .request,
         rate: .loginPerAddress,
         work: .account { call in
             switch call.request.query("kind") ?? "user" {

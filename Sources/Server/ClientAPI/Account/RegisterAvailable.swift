@@ -11,6 +11,7 @@ extension Endpoint {
         .get,
         "/register/available",
         by: .anyone,
+        counts: .request,
         rate: .loginPerAddress
     ) { call in
         guard let name = call.request.query("username") else {

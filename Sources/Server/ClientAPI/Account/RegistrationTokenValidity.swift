@@ -11,6 +11,7 @@ extension Endpoint {
         "/register/m.login.registration_token/validity",
         prefixes: APIPrefixes.first,
         by: .anyone,
+        counts: .request,
         rate: .loginPerAddress
     ) { call in
         guard let token = call.request.query("token") else {

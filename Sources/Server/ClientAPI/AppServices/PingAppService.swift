@@ -9,7 +9,9 @@ extension Endpoint {
     static let pingAppService = Endpoint(
         .post,
         "/appservice/{appserviceId}/ping",
-        prefixes: APIPrefixes.first
+        prefixes: APIPrefixes.first,
+        by: .userOrService,
+        counts: .request
     ) { call in
         guard let service = call.appService,
             service.appService?.id.sameBytes(as: call.path("appserviceId")) == true

@@ -16,7 +16,9 @@ extension Endpoint {
         .get,
         "/delayed_events",
         prefixes: delayedEventPrefixes,
-        by: .userOnly
+        by: .userOnly,
+        counts: .request,
+        options: .returnsSecret
     ) { call in
         let pending = try await call.delayedEvents()
         return Reply { reply in
@@ -37,10 +39,12 @@ extension Endpoint {
         .post,
         "/delayed_events/{delayId}/{action}",
         prefixes: delayedEventPrefixes,
-        by: .anyone
-    ) { call in
-        try await call.applyToDelayedEvent(call.path("action"))
-    }
+        byHolderOf: .delayID,
+        counts: .request,
+        work: .json { call, _ in
+            try await call.applyToDelayedEvent(call.path("action"))
+        }
+    )
 }
 
 /// `POST /_matrix/client/unstable/org.matrix.msc4140/delayed_events/{delayId}`: the older form,
@@ -50,10 +54,12 @@ extension Endpoint {
         .post,
         "/delayed_events/{delayId}",
         prefixes: delayedEventPrefixes,
-        by: .anyone
-    ) { call in
-        try await call.applyToDelayedEvent(call.body().requiredText("action"))
-    }
+        byHolderOf: .delayID,
+        counts: .request,
+        work: .json { call, _ in
+            try await call.applyToDelayedEvent(call.body().requiredText("action"))
+        }
+    )
 }
 
 extension Call {
@@ -86,7 +92,7 @@ extension Call {
         guard let action = DelayedEventAction(rawValue: name) else {
             throw MatrixError.invalidParam("The action must be restart, cancel or send")
         }
-        try await updateDelayedEvent(path("delayId"), action)
+        try await updateDelayedEvent(action)
         return .empty
     }
 }

@@ -10,7 +10,9 @@ extension Endpoint {
     static let rtcTransports = Endpoint(
         .get,
         "/rtc/transports",
-        prefixes: rtcPrefixes
+        prefixes: rtcPrefixes,
+        by: .userOrService,
+        counts: .request
     ) { call in
         Reply(["rtc_transports": call.settings.rtcTransports ?? .array([])])
     }

@@ -16,6 +16,9 @@ extension Endpoint {
         .post,
         "/keys/device_signing/upload",
         prefixes: APIPrefixes.releases + ["/_matrix/client/unstable"],
+        by: .userOrService,
+        counts: .request,
+        options: .whileSuspended,
         work: .json { call, services in
             try await call.checkMayChangeKeys()
             let body = try call.body()

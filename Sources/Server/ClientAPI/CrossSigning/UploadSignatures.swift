@@ -9,7 +9,13 @@ import Queries
 /// `POST /_matrix/client/v3/keys/signatures/upload`
 /// <https://spec.matrix.org/v1.19/client-server-api/#post_matrixclientv3keyssignaturesupload>
 extension Endpoint {
-    static let uploadSignatures = Endpoint(.post, "/keys/signatures/upload") { call in
+    static let uploadSignatures = Endpoint(
+        .post,
+        "/keys/signatures/upload",
+        by: .userOrService,
+        counts: .request,
+        options: .whileSuspended
+    ) { call in
         let body = try call.body()
         // Check the count first, because invalid entries also cost time.
         guard body.members.reduce(0, { $0 + max(1, $1.value.count) }) <= AddSignatures.countMax

@@ -9,7 +9,13 @@ import Queries
 /// `POST /_matrix/client/v3/keys/claim`
 /// <https://spec.matrix.org/v1.19/client-server-api/#post_matrixclientv3keysclaim>
 extension Endpoint {
-    static let claimKeys = Endpoint(.post, "/keys/claim") { call in
+    static let claimKeys = Endpoint(
+        .post,
+        "/keys/claim",
+        by: .userOrService,
+        counts: .request,
+        options: .whileSuspended
+    ) { call in
         let commands = try call.claims(try call.body().requiredObject("one_time_keys"))
         let outcomes = await call.forEach(commands) { command in
             (command.userID, try await call.claim(command))

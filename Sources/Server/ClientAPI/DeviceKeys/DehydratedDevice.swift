@@ -17,7 +17,9 @@ extension Endpoint {
         .put,
         "/dehydrated_device",
         prefixes: unstable,
-        by: .userOnly
+        by: .userOnly,
+        counts: .request,
+        options: .whileSuspended
     ) { call in
         let body = try call.body()
         let id = DeviceID(try body.requiredText("device_id"))
@@ -50,7 +52,8 @@ extension Endpoint {
         .get,
         "/dehydrated_device",
         prefixes: unstable,
-        by: .userOnly
+        by: .userOnly,
+        counts: .request
     ) { call in
         let (id, data) = try await call.dehydratedDevice()
         return Reply { writer in
@@ -63,7 +66,9 @@ extension Endpoint {
         .delete,
         "/dehydrated_device",
         prefixes: unstable,
-        by: .userOnly
+        by: .userOnly,
+        counts: .request,
+        options: .whileSuspended
     ) { call in
         let id = try await call.dehydratedDevice().id
         try await call.perform(
@@ -79,7 +84,9 @@ extension Endpoint {
         .post,
         "/dehydrated_device/{deviceId}/events",
         prefixes: unstable,
-        by: .userOnly
+        by: .userOnly,
+        counts: .request,
+        options: .whileSuspended
     ) { call in
         let token = try call.optionalBody().text("next_batch")
         guard let since = token.map({ UInt64($0) }) ?? 0 else {

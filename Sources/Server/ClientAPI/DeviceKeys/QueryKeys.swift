@@ -8,7 +8,13 @@ import Sync
 /// `POST /_matrix/client/v3/keys/query`
 /// <https://spec.matrix.org/v1.19/client-server-api/#post_matrixclientv3keysquery>
 extension Endpoint {
-    static let queryKeys = Endpoint(.post, "/keys/query") { call in
+    static let queryKeys = Endpoint(
+        .post,
+        "/keys/query",
+        by: .userOrService,
+        counts: .request,
+        options: .whileSuspended
+    ) { call in
         let wanted = try call.body().requiredObject("device_keys")
         // Bots query all members of a room at once.
         guard wanted.count <= 10_000 else {
@@ -96,7 +102,8 @@ extension JSONWriter {
 /// `GET /_matrix/client/v3/keys/changes`
 /// <https://spec.matrix.org/v1.19/client-server-api/#get_matrixclientv3keyschanges>
 extension Endpoint {
-    static let keyChanges = Endpoint(.get, "/keys/changes") { call in
+    static let keyChanges = Endpoint(.get, "/keys/changes", by: .userOrService, counts: .request) {
+        call in
         guard let from = call.request.query("from"), let to = call.request.query("to") else {
             throw MatrixError.missingParam("from and to")
         }

@@ -10,7 +10,10 @@ extension Endpoint {
     static let sendToDevice = Endpoint(
         .put,
         "/sendToDevice/{eventType}/{txnId}",
-        body: .toDevice
+        by: .userOrService,
+        counts: .request,
+        body: .toDevice,
+        options: .whileSuspended
     ) { call in
         let type = call.path("eventType")
         try MatrixError.checkKey(type, "The event type")

@@ -10,7 +10,13 @@ import Sync
 /// `POST /_matrix/client/v3/keys/upload`
 /// <https://spec.matrix.org/v1.19/client-server-api/#post_matrixclientv3keysupload>
 extension Endpoint {
-    static let uploadKeys = Endpoint(.post, "/keys/upload") { call in
+    static let uploadKeys = Endpoint(
+        .post,
+        "/keys/upload",
+        by: .userOrService,
+        counts: .request,
+        options: .whileSuspended
+    ) { call in
         let body = try call.optionalBody()
         let command = UploadKeys(
             userID: call.user,

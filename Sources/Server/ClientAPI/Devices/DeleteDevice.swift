@@ -11,6 +11,9 @@ extension Endpoint {
     static let deleteDevice = Endpoint(
         .delete,
         "/devices/{deviceId}",
+        by: .userOrService,
+        counts: .request,
+        options: .whileSuspended,
         work: .account { call in
             let device = try call.base.deviceID()
             let body = try call.optionalBody()

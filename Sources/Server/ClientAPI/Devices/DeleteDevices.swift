@@ -11,6 +11,9 @@ extension Endpoint {
     static let deleteDevices = Endpoint(
         .post,
         "/delete_devices",
+        by: .userOrService,
+        counts: .request,
+        options: .whileSuspended,
         work: .account { call in
             let body = try call.body()
             guard let devices = try body.texts("devices") else {

@@ -9,7 +9,7 @@ import Queries
 /// `GET /_matrix/client/v3/devices`
 /// <https://spec.matrix.org/v1.15/client-server-api/#get_matrixclientv3devices>
 extension Endpoint {
-    static let devices = Endpoint(.get, "/devices") { call in
+    static let devices = Endpoint(.get, "/devices", by: .userOrService, counts: .request) { call in
         let account = try await call.ownAccount()
         return Reply(["devices": .array(try account.devices().map(call.describe))])
     }

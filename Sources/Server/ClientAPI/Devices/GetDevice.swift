@@ -7,7 +7,12 @@ import Queries
 /// `GET /_matrix/client/v3/devices/{deviceId}`
 /// <https://spec.matrix.org/v1.15/client-server-api/#get_matrixclientv3devicesdeviceid>
 extension Endpoint {
-    static let getDevice = Endpoint(.get, "/devices/{deviceId}") { call in
+    static let getDevice = Endpoint(
+        .get,
+        "/devices/{deviceId}",
+        by: .userOrService,
+        counts: .request
+    ) { call in
         guard let device = try await call.ownAccount().device(call.lookupKey("deviceId")) else {
             throw MatrixError.notFound("Device not found")
         }

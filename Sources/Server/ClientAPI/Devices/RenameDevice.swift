@@ -9,7 +9,13 @@ import Queries
 /// `PUT /_matrix/client/v3/devices/{deviceId}`
 /// <https://spec.matrix.org/v1.15/client-server-api/#put_matrixclientv3devicesdeviceid>
 extension Endpoint {
-    static let renameDevice = Endpoint(.put, "/devices/{deviceId}") { call in
+    static let renameDevice = Endpoint(
+        .put,
+        "/devices/{deviceId}",
+        by: .userOrService,
+        counts: .request,
+        options: .whileSuspended
+    ) { call in
         let device = try call.deviceID()
         let name = try call.body().text("display_name")
         guard name?.utf8.count ?? 0 <= NewDevice.nameBytesMax else {

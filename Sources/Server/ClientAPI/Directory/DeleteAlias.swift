@@ -13,6 +13,8 @@ extension Endpoint {
     static let deleteAlias = Endpoint(
         .delete,
         "/directory/room/{roomAlias}",
+        by: .userOrService,
+        counts: .request,
         rate: .message
     ) { call in
         let alias = try call.localAlias()

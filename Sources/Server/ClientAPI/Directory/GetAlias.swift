@@ -10,7 +10,13 @@ import Queries
 /// Some clients send no access token here. Without a token, the alias of a private room gets the
 /// same response as an unknown alias, unless the room directory is configured to be public.
 extension Endpoint {
-    static let getAlias = Endpoint(.get, "/directory/room/{roomAlias}", by: .anyoneOrUser) { call in
+    static let getAlias = Endpoint(
+        .get,
+        "/directory/room/{roomAlias}",
+        by: .anyoneOrUser,
+        counts: .request,
+        options: .localReads
+    ) { call in
         let alias = try call.alias()
         let unknown = MatrixError.notFound("Room alias not found")
         guard let roomID = try await call.roomID(of: alias) else { throw unknown }

@@ -9,7 +9,9 @@ extension Endpoint {
     static let getListing = Endpoint(
         .get,
         "/directory/list/room/{roomId}",
-        by: .anyone
+        by: .anyone,
+        counts: .request,
+        options: .localReads
     ) { call in
         let room = try await call.room(try call.roomID())
         return Reply(["visibility": try room.isPublished() ? "public" : "private"])

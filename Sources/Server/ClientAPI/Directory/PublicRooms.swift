@@ -7,7 +7,13 @@ import Queries
 /// `GET /_matrix/client/v3/publicRooms`
 /// <https://spec.matrix.org/v1.15/client-server-api/#get_matrixclientv3publicrooms>
 extension Endpoint {
-    static let publicRooms = Endpoint(.get, "/publicRooms", by: .directoryReader) { call in
+    static let publicRooms = Endpoint(
+        .get,
+        "/publicRooms",
+        by: .directoryReader,
+        counts: .request,
+        options: .localReads
+    ) { call in
         var request = PublicRoomsRequest()
         if let limit = try call.number("limit") { request.limit = limit }
         request.since = call.request.query("since")
@@ -18,7 +24,13 @@ extension Endpoint {
 /// `POST /_matrix/client/v3/publicRooms`
 /// <https://spec.matrix.org/v1.15/client-server-api/#post_matrixclientv3publicrooms>
 extension Endpoint {
-    static let searchPublicRooms = Endpoint(.post, "/publicRooms") { call in
+    static let searchPublicRooms = Endpoint(
+        .post,
+        "/publicRooms",
+        by: .userOrService,
+        counts: .request,
+        options: [.whileSuspended, .localReads]
+    ) { call in
         try await call.publicRooms(
             try PublicRoomsRequest(body: try call.optionalBody()),
             server: call.request.query("server")

@@ -6,7 +6,13 @@ import Queries
 /// `POST /_matrix/client/v3/user_directory/search`
 /// <https://spec.matrix.org/v1.19/client-server-api/#post_matrixclientv3user_directorysearch>
 extension Endpoint {
-    static let searchUsers = Endpoint(.post, "/user_directory/search") { call in
+    static let searchUsers = Endpoint(
+        .post,
+        "/user_directory/search",
+        by: .userOrService,
+        counts: .request,
+        options: [.whileSuspended, .localReads]
+    ) { call in
         let body = try call.body()
         let term = try body.requiredText("search_term")
         let limit = try body.integer("limit")
@@ -23,7 +29,14 @@ extension Endpoint {
 /// `GET /_matrix/client/v1/mutual_rooms`
 /// <https://spec.matrix.org/v1.19/client-server-api/#get_matrixclientv1mutual_rooms>
 extension Endpoint {
-    static let mutualRooms = Endpoint(.get, "/mutual_rooms", prefixes: APIPrefixes.first) { call in
+    static let mutualRooms = Endpoint(
+        .get,
+        "/mutual_rooms",
+        prefixes: APIPrefixes.first,
+        by: .userOrService,
+        counts: .request,
+        options: .localReads
+    ) { call in
         guard let text = call.request.query("user_id") else {
             throw MatrixError.missingParam("user_id")
         }

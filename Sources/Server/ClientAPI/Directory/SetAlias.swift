@@ -8,7 +8,13 @@ import Queries
 /// `PUT /_matrix/client/v3/directory/room/{roomAlias}`
 /// <https://spec.matrix.org/v1.15/client-server-api/#put_matrixclientv3directoryroomroomalias>
 extension Endpoint {
-    static let setAlias = Endpoint(.put, "/directory/room/{roomAlias}", rate: .message) { call in
+    static let setAlias = Endpoint(
+        .put,
+        "/directory/room/{roomAlias}",
+        by: .userOrService,
+        counts: .request,
+        rate: .message
+    ) { call in
         let alias = try call.localAlias()
         try await call.checkMayManage(alias)
         guard let roomID = RoomID(try call.body().requiredText("room_id")) else {

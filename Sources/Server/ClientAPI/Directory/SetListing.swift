@@ -9,6 +9,8 @@ extension Endpoint {
     static let setListing = Endpoint(
         .put,
         "/directory/list/room/{roomId}",
+        by: .userOrService,
+        counts: .request,
         rate: .message
     ) { call in
         let roomID = try call.roomID()

@@ -6,7 +6,8 @@ import MatrixModel
 /// `GET /_matrix/client/v3/capabilities`
 /// <https://spec.matrix.org/v1.15/client-server-api/#get_matrixclientv3capabilities>
 extension Endpoint {
-    static let capabilities = Endpoint(.get, "/capabilities") { call in
+    static let capabilities = Endpoint(.get, "/capabilities", by: .userOrService, counts: .request)
+    { call in
         var maySetPassword = true
         if call.settings.ldap != nil || !call.settings.openIDProviders.isEmpty {
             maySetPassword = try call.gateway.maySetOwnPassword(await call.ownAccount())

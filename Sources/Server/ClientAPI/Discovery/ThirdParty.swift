@@ -9,7 +9,8 @@ import Primitives
 /// This server stores no such IDs, but clients call the endpoint at startup and treat an error as a
 /// server failure.
 extension Endpoint {
-    static let thirdPartyIDs = Endpoint(.get, "/account/3pid") { _ in Reply(["threepids": []]) }
+    static let thirdPartyIDs = Endpoint(.get, "/account/3pid", by: .userOrService, counts: .request)
+    { _ in Reply(["threepids": []]) }
 }
 
 /// `GET /_matrix/client/v3/thirdparty/…`
@@ -17,26 +18,56 @@ extension Endpoint {
 ///
 /// The application services answer these lookups. A service that fails is omitted.
 extension Endpoint {
-    static let thirdPartyProtocols = Endpoint(.get, "/thirdparty/protocols") { call in
+    static let thirdPartyProtocols = Endpoint(
+        .get,
+        "/thirdparty/protocols",
+        by: .userOrService,
+        counts: .request
+    ) { call in
         Reply(JSONValue.object(await call.protocols { _ in true }))
     }
-    static let thirdPartyProtocol = Endpoint(.get, "/thirdparty/protocol/{protocol}") { call in
+    static let thirdPartyProtocol = Endpoint(
+        .get,
+        "/thirdparty/protocol/{protocol}",
+        by: .userOrService,
+        counts: .request
+    ) { call in
         let found = await call.protocols { $0.sameBytes(as: call.path("protocol")) }
         guard let metadata = found.first?.value else {
             throw MatrixError.notFound("No application service provides this protocol")
         }
         return Reply(metadata)
     }
-    static let thirdPartyRooms = Endpoint(.get, "/thirdparty/location") { call in
+    static let thirdPartyRooms = Endpoint(
+        .get,
+        "/thirdparty/location",
+        by: .userOrService,
+        counts: .request
+    ) { call in
         await call.lookUp("location", nil)
     }
-    static let thirdPartyProtocolRooms = Endpoint(.get, "/thirdparty/location/{protocol}") { call in
+    static let thirdPartyProtocolRooms = Endpoint(
+        .get,
+        "/thirdparty/location/{protocol}",
+        by: .userOrService,
+        counts: .request
+    ) { call in
         await call.lookUp("location", call.path("protocol"))
     }
-    static let thirdPartyUsers = Endpoint(.get, "/thirdparty/user") { call in
+    static let thirdPartyUsers = Endpoint(
+        .get,
+        "/thirdparty/user",
+        by: .userOrService,
+        counts: .request
+    ) { call in
         await call.lookUp("user", nil)
     }
-    static let thirdPartyProtocolUsers = Endpoint(.get, "/thirdparty/user/{protocol}") { call in
+    static let thirdPartyProtocolUsers = Endpoint(
+        .get,
+        "/thirdparty/user/{protocol}",
+        by: .userOrService,
+        counts: .request
+    ) { call in
         await call.lookUp("user", call.path("protocol"))
     }
 }

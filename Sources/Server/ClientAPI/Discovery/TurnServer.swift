@@ -11,7 +11,13 @@ import Primitives
 /// The TURN server has no accounts. It accepts a username that contains an expiry time, with an
 /// HMAC of that username under the shared secret as the password.
 extension Endpoint {
-    static let turnServer = Endpoint(.get, "/voip/turnServer") { call in
+    static let turnServer = Endpoint(
+        .get,
+        "/voip/turnServer",
+        by: .userOrService,
+        counts: .request,
+        options: .returnsSecret
+    ) { call in
         guard let relay = call.settings.turnServer else { return .empty }
         let end = call.time.milliseconds / 1_000 + UInt64(relay.seconds)
         let name = "\(end):\(call.user)"

@@ -5,7 +5,14 @@ import MatrixModel
 /// `GET /_matrix/client/versions`
 /// <https://spec.matrix.org/v1.19/client-server-api/#get_matrixclientversions>
 extension Endpoint {
-    static let versions = Endpoint(.get, "/_matrix/client/versions", prefixes: [""], by: .anyone) {
+    static let versions = Endpoint(
+        .get,
+        "/_matrix/client/versions",
+        prefixes: [""],
+        by: .anyone,
+        from: .anywhere,
+        counts: .request
+    ) {
         call in
         Reply([
             "versions": .array(["r0.6.1"] + (1...15).map { .string("v1.\($0)") }),

@@ -9,7 +9,9 @@ extension Endpoint {
         .get,
         "/.well-known/matrix/client",
         prefixes: [""],
-        by: .anyone
+        by: .anyone,
+        from: .anywhere,
+        counts: .request
     ) { call in
         guard let url = call.settings.publicBaseURL else {
             throw MatrixError.notFound("This server has no public base URL configured")

@@ -9,7 +9,14 @@ import Queries
 /// `/_matrix/client/v3/room_keys/keys`, for all rooms, one room or one session.
 /// <https://spec.matrix.org/v1.19/client-server-api/#server-side-key-backups>
 extension Endpoint {
-    static let putAllKeys = Endpoint(.put, "/room_keys/keys", body: .toDevice) { call in
+    static let putAllKeys = Endpoint(
+        .put,
+        "/room_keys/keys",
+        by: .userOrService,
+        counts: .request,
+        body: .toDevice,
+        options: .whileSuspended
+    ) { call in
         let body = try call.largeBody()
         var keys: [BackUpKeys.Key] = []
         // A backup accepts any text as a room ID; only its length is checked.
@@ -22,28 +29,50 @@ extension Endpoint {
         return try await call.backUp(keys)
     }
 
-    static let putRoomKeys = Endpoint(.put, "/room_keys/keys/{roomId}", body: .toDevice) { call in
+    static let putRoomKeys = Endpoint(
+        .put,
+        "/room_keys/keys/{roomId}",
+        by: .userOrService,
+        counts: .request,
+        body: .toDevice,
+        options: .whileSuspended
+    ) { call in
         let sessions = try call.largeBody().requiredObject("sessions")
         return try await call.backUp(try call.keys(sessions, in: call.lookupKey("roomId")))
     }
 
-    static let putKey = Endpoint(.put, "/room_keys/keys/{roomId}/{sessionId}") { call in
+    static let putKey = Endpoint(
+        .put,
+        "/room_keys/keys/{roomId}/{sessionId}",
+        by: .userOrService,
+        counts: .request,
+        options: .whileSuspended
+    ) { call in
         try await call.backUp([try call.key(try call.body(), call.keyID)])
     }
 
     static let getAllKeys = Endpoint(
         .get,
         "/room_keys/keys",
+        by: .userOrService,
+        counts: .request,
         work: .transfer { try await $0.backedUpKeys(in: nil, using: $1) }
     )
 
     static let getRoomKeys = Endpoint(
         .get,
         "/room_keys/keys/{roomId}",
+        by: .userOrService,
+        counts: .request,
         work: .transfer { try await $0.backedUpKeys(in: $0.lookupKey("roomId"), using: $1) }
     )
 
-    static let getKey = Endpoint(.get, "/room_keys/keys/{roomId}/{sessionId}") { call in
+    static let getKey = Endpoint(
+        .get,
+        "/room_keys/keys/{roomId}/{sessionId}",
+        by: .userOrService,
+        counts: .request
+    ) { call in
         let (view, version) = try await call.keyBackup()
         guard let key = try view.backedUpKey(of: call.user, version, call.keyID) else {
             throw MatrixError.notFound("Room key not found in the key backup")
@@ -51,15 +80,33 @@ extension Endpoint {
         return Reply(key)
     }
 
-    static let deleteAllKeys = Endpoint(.delete, "/room_keys/keys") { call in
+    static let deleteAllKeys = Endpoint(
+        .delete,
+        "/room_keys/keys",
+        by: .userOrService,
+        counts: .request,
+        options: .whileSuspended
+    ) { call in
         try await call.deleteKeys(in: nil)
     }
 
-    static let deleteRoomKeys = Endpoint(.delete, "/room_keys/keys/{roomId}") { call in
+    static let deleteRoomKeys = Endpoint(
+        .delete,
+        "/room_keys/keys/{roomId}",
+        by: .userOrService,
+        counts: .request,
+        options: .whileSuspended
+    ) { call in
         try await call.deleteKeys(in: call.lookupKey("roomId"))
     }
 
-    static let deleteKey = Endpoint(.delete, "/room_keys/keys/{roomId}/{sessionId}") { call in
+    static let deleteKey = Endpoint(
+        .delete,
+        "/room_keys/keys/{roomId}/{sessionId}",
+        by: .userOrService,
+        counts: .request,
+        options: .whileSuspended
+    ) { call in
         try await call.backUp([BackUpKeys.Key(id: call.keyID, row: nil)])
     }
 }

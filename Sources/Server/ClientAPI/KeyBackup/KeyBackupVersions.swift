@@ -9,20 +9,42 @@ import Queries
 /// `/_matrix/client/v3/room_keys/version`
 /// <https://spec.matrix.org/v1.19/client-server-api/#server-side-key-backups>
 extension Endpoint {
-    static let createKeyBackup = Endpoint(.post, "/room_keys/version") { call in
+    static let createKeyBackup = Endpoint(
+        .post,
+        "/room_keys/version",
+        by: .userOrService,
+        counts: .request,
+        options: .whileSuspended
+    ) { call in
         let version = try await call.setKeyBackup(0, try call.body())
         return Reply(["version": .string(version)])
     }
 
-    static let newestKeyBackup = Endpoint(.get, "/room_keys/version") { call in
+    static let newestKeyBackup = Endpoint(
+        .get,
+        "/room_keys/version",
+        by: .userOrService,
+        counts: .request
+    ) { call in
         try await call.describeKeyBackup(nil)
     }
 
-    static let getKeyBackup = Endpoint(.get, "/room_keys/version/{version}") { call in
+    static let getKeyBackup = Endpoint(
+        .get,
+        "/room_keys/version/{version}",
+        by: .userOrService,
+        counts: .request
+    ) { call in
         try await call.describeKeyBackup(try call.version(call.path("version")))
     }
 
-    static let changeKeyBackup = Endpoint(.put, "/room_keys/version/{version}") { call in
+    static let changeKeyBackup = Endpoint(
+        .put,
+        "/room_keys/version/{version}",
+        by: .userOrService,
+        counts: .request,
+        options: .whileSuspended
+    ) { call in
         let version = try call.version(call.path("version"))
         let body = try call.body()
         guard try body.text("version").map({ $0 == call.path("version") }) ?? true else {
@@ -34,7 +56,13 @@ extension Endpoint {
         return .empty
     }
 
-    static let deleteKeyBackup = Endpoint(.delete, "/room_keys/version/{version}") { call in
+    static let deleteKeyBackup = Endpoint(
+        .delete,
+        "/room_keys/version/{version}",
+        by: .userOrService,
+        counts: .request,
+        options: .whileSuspended
+    ) { call in
         let version = try call.version(call.path("version"))
         try await call.checkMayChangeKeys()
         try await call.perform(

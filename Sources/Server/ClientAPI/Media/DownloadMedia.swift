@@ -17,6 +17,8 @@ extension Endpoint {
         .get,
         "/download/{serverName}/{mediaId}",
         prefixes: APIPrefixes.mediaReading,
+        by: .userOrService,
+        counts: .download,
         rate: .download,
         work: .transfer { try await $0.download(from: $1) }
     )
@@ -29,6 +31,8 @@ extension Endpoint {
         .get,
         "/download/{serverName}/{mediaId}/{fileName}",
         prefixes: APIPrefixes.mediaReading,
+        by: .userOrService,
+        counts: .download,
         rate: .download,
         work: .transfer { try await $0.download(from: $1, as: $0.path("fileName")) }
     )
@@ -123,7 +127,6 @@ extension Call {
     ) -> BodySource {
         let next = Mutex(range.lowerBound)
         let (gateway, user, template) = (gateway, user, request.template)
-        let (session, address) = (session, request.remoteAddress)
         return BodySource(count: range.count) { take in
             files.fileQueue.submit(for: ByteString(user)) {
                 let start = next.withLock { $0 }
@@ -132,12 +135,7 @@ extension Call {
                 do throws(BlobError) {
                     let bytes = try file.read(start..<end)
                     next.withLock { $0 = end }
-                    gateway.activity.record(
-                        session,
-                        from: address,
-                        .downloadBytes,
-                        amount: bytes.count
-                    )
+                    record(bytes.count, as: .downloadBytes)
                     take(bytes)
                 } catch {
                     gateway.reportError(error, template)

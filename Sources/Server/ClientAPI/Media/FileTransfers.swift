@@ -43,8 +43,7 @@ extension EndpointWork where Services == ClientServices {
             let files = services.files
             // An upload may take minutes, so it must not delay the user's other requests.
             let executor = PerUserExecutor(for: call.user, files.fileQueue)
-            let caller = ByteString(call.user)
-            call.gateway.run(call.request.template, responder, for: caller, on: executor) {
+            call.run(responder, on: executor) {
                 try await TransferSlot(for: call, files).hold { try await respond(call, files) }
             }
         }

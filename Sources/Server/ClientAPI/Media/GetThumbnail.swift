@@ -13,6 +13,8 @@ extension Endpoint {
         .get,
         "/thumbnail/{serverName}/{mediaId}",
         prefixes: APIPrefixes.mediaReading,
+        by: .userOrService,
+        counts: .download,
         rate: .download,
         work: .transfer { try await $0.thumbnail(from: $1) }
     )

@@ -15,6 +15,8 @@ extension Endpoint {
         .get,
         "/preview_url",
         prefixes: APIPrefixes.mediaReading,
+        by: .userOrService,
+        counts: .request,
         rate: .urlPreview,
         work: .transfer { HTTPResponse(json: try await $0.preview(from: $1).body) }
     )

@@ -13,7 +13,13 @@ import Queries
 /// `GET /_matrix/client/v1/media/config`
 /// <https://spec.matrix.org/v1.19/client-server-api/#get_matrixclientv1mediaconfig>
 extension Endpoint {
-    static let mediaConfig = Endpoint(.get, "/config", prefixes: APIPrefixes.mediaReading) { call in
+    static let mediaConfig = Endpoint(
+        .get,
+        "/config",
+        prefixes: APIPrefixes.mediaReading,
+        by: .userOrService,
+        counts: .request
+    ) { call in
         Reply(["m.upload.size": .integer(Int64(call.settings.limits.uploadBytes))])
     }
 }
@@ -25,6 +31,8 @@ extension Endpoint {
         .post,
         "/upload",
         prefixes: APIPrefixes.mediaReleases,
+        by: .userOrService,
+        counts: .request,
         rate: .upload,
         body: .upload,
         work: .transfer { call, files in
@@ -42,6 +50,8 @@ extension Endpoint {
         .post,
         "/create",
         prefixes: ["/_matrix/media/v1"],
+        by: .userOrService,
+        counts: .request,
         rate: .upload
     ) { call in
         let id = call.mintMediaID()
@@ -67,6 +77,8 @@ extension Endpoint {
         .put,
         "/upload/{serverName}/{mediaId}",
         prefixes: APIPrefixes.mediaReleases,
+        by: .userOrService,
+        counts: .request,
         rate: .upload,
         body: .upload,
         work: .transfer { call, files in
@@ -121,7 +133,8 @@ extension Call {
             try writer.append(bytes)
         }
         let size = UInt64(writer.size)
-        try await reconfirmAppService()
+        // A caller who has lost access must not cause the replication of a file.
+        try await reconfirm()
         // Of several uploads to one ID, all but the first fail here and leave no data.
         if isAwaited { try await checkAwaited(id) }
         let blob = try writer.finish()

@@ -8,7 +8,13 @@ import Queries
 /// `POST /_matrix/client/v3/rooms/{roomId}/invite`
 /// <https://spec.matrix.org/v1.15/client-server-api/#post_matrixclientv3roomsroomidinvite>
 extension Endpoint {
-    static let invite = Endpoint(.post, "/rooms/{roomId}/invite", rate: .invite) { call in
+    static let invite = Endpoint(
+        .post,
+        "/rooms/{roomId}/invite",
+        by: .userOrService,
+        counts: .request,
+        rate: .invite
+    ) { call in
         let roomID = try call.roomID()
         let (user, reason) = try call.target(try call.body())
         try call.countInvitations(1)

@@ -9,7 +9,13 @@ import Queries
 /// `POST /_matrix/client/v3/join/{roomIdOrAlias}`
 /// <https://spec.matrix.org/v1.15/client-server-api/#post_matrixclientv3joinroomidoralias>
 extension Endpoint {
-    static let joinByAlias = Endpoint(.post, "/join/{roomIdOrAlias}", rate: .join) { call in
+    static let joinByAlias = Endpoint(
+        .post,
+        "/join/{roomIdOrAlias}",
+        by: .userOrService,
+        counts: .request,
+        rate: .join
+    ) { call in
         let reason = try call.optionalBody().text("reason")
         return try await call.join(try await call.resolve(call.path("roomIdOrAlias")), reason)
     }
@@ -18,7 +24,13 @@ extension Endpoint {
 /// `POST /_matrix/client/v3/rooms/{roomId}/join`
 /// <https://spec.matrix.org/v1.15/client-server-api/#post_matrixclientv3roomsroomidjoin>
 extension Endpoint {
-    static let join = Endpoint(.post, "/rooms/{roomId}/join", rate: .join) { call in
+    static let join = Endpoint(
+        .post,
+        "/rooms/{roomId}/join",
+        by: .userOrService,
+        counts: .request,
+        rate: .join
+    ) { call in
         let reason = try call.optionalBody().text("reason")
         return try await call.join(try call.roomID(), reason)
     }

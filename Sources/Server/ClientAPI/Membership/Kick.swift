@@ -5,7 +5,13 @@ import MatrixRules
 /// `POST /_matrix/client/v3/rooms/{roomId}/kick`
 /// <https://spec.matrix.org/v1.15/client-server-api/#post_matrixclientv3roomsroomidkick>
 extension Endpoint {
-    static let kick = Endpoint(.post, "/rooms/{roomId}/kick", rate: .message) { call in
+    static let kick = Endpoint(
+        .post,
+        "/rooms/{roomId}/kick",
+        by: .userOrService,
+        counts: .request,
+        rate: .message
+    ) { call in
         let roomID = try call.roomID()
         let (user, reason) = try call.target(try call.body())
         try await call.change(

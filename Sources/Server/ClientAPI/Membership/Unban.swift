@@ -5,7 +5,13 @@ import MatrixRules
 /// `POST /_matrix/client/v3/rooms/{roomId}/unban`
 /// <https://spec.matrix.org/v1.15/client-server-api/#post_matrixclientv3roomsroomidunban>
 extension Endpoint {
-    static let unban = Endpoint(.post, "/rooms/{roomId}/unban", rate: .message) { call in
+    static let unban = Endpoint(
+        .post,
+        "/rooms/{roomId}/unban",
+        by: .userOrService,
+        counts: .request,
+        rate: .message
+    ) { call in
         let roomID = try call.roomID()
         let (user, reason) = try call.target(try call.body())
         try await call.change(

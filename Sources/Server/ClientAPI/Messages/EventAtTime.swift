@@ -10,7 +10,10 @@ extension Endpoint {
     static let eventAtTime = Endpoint(
         .get,
         "/rooms/{roomId}/timestamp_to_event",
-        prefixes: APIPrefixes.first
+        prefixes: APIPrefixes.first,
+        by: .userOrService,
+        counts: .request,
+        options: .localReads
     ) { call in
         let roomID = try call.roomID()
         guard let text = call.request.query("ts") else { throw MatrixError.missingParam("ts") }

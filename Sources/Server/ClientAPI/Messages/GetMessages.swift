@@ -6,7 +6,13 @@ import Queries
 /// `GET /_matrix/client/v3/rooms/{roomId}/messages`
 /// <https://spec.matrix.org/v1.15/client-server-api/#get_matrixclientv3roomsroomidmessages>
 extension Endpoint {
-    static let getMessages = Endpoint(.get, "/rooms/{roomId}/messages") { call in
+    static let getMessages = Endpoint(
+        .get,
+        "/rooms/{roomId}/messages",
+        by: .userOrService,
+        counts: .history,
+        options: .localReads
+    ) { call in
         let request = call.request
         let roomID: RoomID = call.lookupKey("roomId")
         let from = request.query("from")

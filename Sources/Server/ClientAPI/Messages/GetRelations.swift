@@ -9,19 +9,28 @@ extension Endpoint {
     static let relations = Endpoint(
         .get,
         "/rooms/{roomId}/relations/{eventId}",
-        prefixes: APIPrefixes.first
+        prefixes: APIPrefixes.first,
+        by: .userOrService,
+        counts: .history,
+        options: .localReads
     ) { try await $0.relations() }
 
     static let relationsOfKind = Endpoint(
         .get,
         "/rooms/{roomId}/relations/{eventId}/{relType}",
-        prefixes: APIPrefixes.first
+        prefixes: APIPrefixes.first,
+        by: .userOrService,
+        counts: .history,
+        options: .localReads
     ) { try await $0.relations(kind: $0.lookupKey("relType")) }
 
     static let relationsOfType = Endpoint(
         .get,
         "/rooms/{roomId}/relations/{eventId}/{relType}/{eventType}",
-        prefixes: APIPrefixes.first
+        prefixes: APIPrefixes.first,
+        by: .userOrService,
+        counts: .history,
+        options: .localReads
     ) { try await $0.relations(kind: $0.lookupKey("relType"), type: $0.lookupKey("eventType")) }
 }
 

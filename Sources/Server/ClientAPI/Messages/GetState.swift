@@ -9,7 +9,10 @@ import Queries
 extension Endpoint {
     static let getState = Endpoint(
         .get,
-        "/rooms/{roomId}/state/{eventType}/{stateKey}"
+        "/rooms/{roomId}/state/{eventType}/{stateKey}",
+        by: .userOrService,
+        counts: .request,
+        options: .localReads
     ) { call in
         try await call.state(call.lookupKey("eventType"), call.lookupKey("stateKey"))
     }
@@ -19,7 +22,10 @@ extension Endpoint {
 extension Endpoint {
     static let getStateWithoutKey = Endpoint(
         .get,
-        "/rooms/{roomId}/state/{eventType}"
+        "/rooms/{roomId}/state/{eventType}",
+        by: .userOrService,
+        counts: .request,
+        options: .localReads
     ) { call in
         try await call.state(call.lookupKey("eventType"), "")
     }

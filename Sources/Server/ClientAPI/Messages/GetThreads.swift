@@ -6,7 +6,14 @@ import Queries
 /// `GET /_matrix/client/v1/rooms/{roomId}/threads`
 /// <https://spec.matrix.org/v1.19/client-server-api/#get_matrixclientv1roomsroomidthreads>
 extension Endpoint {
-    static let threads = Endpoint(.get, "/rooms/{roomId}/threads", prefixes: APIPrefixes.first) {
+    static let threads = Endpoint(
+        .get,
+        "/rooms/{roomId}/threads",
+        prefixes: APIPrefixes.first,
+        by: .userOrService,
+        counts: .history,
+        options: .localReads
+    ) {
         call in
         let roomID: RoomID = call.lookupKey("roomId")
         return Reply(

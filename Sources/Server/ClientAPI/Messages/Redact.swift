@@ -10,7 +10,10 @@ extension Endpoint {
     static let redact = Endpoint(
         .put,
         "/rooms/{roomId}/redact/{eventId}/{txnId}",
+        by: .userOrService,
+        counts: .request,
         rate: .message,
+        options: .whileSuspended,
         work: .start { call, responder in
             call.send(responder) { () throws(MatrixError) in
                 guard let target = EventID(call.path("eventId")) else {

@@ -8,7 +8,14 @@ import Primitives
 /// `POST /_matrix/client/v3/rooms/{roomId}/report`
 /// <https://spec.matrix.org/v1.19/client-server-api/#post_matrixclientv3roomsroomidreport>
 extension Endpoint {
-    static let reportRoom = Endpoint(.post, "/rooms/{roomId}/report", rate: .report) { call in
+    static let reportRoom = Endpoint(
+        .post,
+        "/rooms/{roomId}/report",
+        by: .userOrService,
+        counts: .request,
+        rate: .report,
+        options: .whileSuspended
+    ) { call in
         try await call.report(try call.roomID())
     }
 }
@@ -19,7 +26,10 @@ extension Endpoint {
     static let reportEvent = Endpoint(
         .post,
         "/rooms/{roomId}/report/{eventId}",
-        rate: .report
+        by: .userOrService,
+        counts: .request,
+        rate: .report,
+        options: .whileSuspended
     ) { call in
         guard let eventID = EventID(call.path("eventId")) else {
             throw MatrixError.invalidParam("Invalid event ID")
@@ -31,7 +41,14 @@ extension Endpoint {
 /// `POST /_matrix/client/v3/users/{userId}/report`
 /// <https://spec.matrix.org/v1.19/client-server-api/#post_matrixclientv3usersuseridreport>
 extension Endpoint {
-    static let reportUser = Endpoint(.post, "/users/{userId}/report", rate: .report) { call in
+    static let reportUser = Endpoint(
+        .post,
+        "/users/{userId}/report",
+        by: .userOrService,
+        counts: .request,
+        rate: .report,
+        options: .whileSuspended
+    ) { call in
         guard let userID = UserID(call.path("userId")) else {
             throw MatrixError.invalidParam("Invalid user ID")
         }

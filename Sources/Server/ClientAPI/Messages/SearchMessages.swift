@@ -6,7 +6,14 @@ import Queries
 /// `POST /_matrix/client/v3/search`
 /// <https://spec.matrix.org/v1.19/client-server-api/#post_matrixclientv3search>
 extension Endpoint {
-    static let searchMessages = Endpoint(.post, "/search", rate: .search) { call in
+    static let searchMessages = Endpoint(
+        .post,
+        "/search",
+        by: .userOrService,
+        counts: .history,
+        rate: .search,
+        options: [.whileSuspended, .localReads]
+    ) { call in
         let categories = try call.body().requiredObject("search_categories")
         var roomEvents: [UInt8]?
         if let criteria = try categories.object("room_events") {

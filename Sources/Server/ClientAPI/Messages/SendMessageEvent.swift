@@ -14,7 +14,10 @@ extension Endpoint {
     static let sendMessageEvent = Endpoint(
         .put,
         "/rooms/{roomId}/send/{eventType}/{txnId}",
+        by: .userOrService,
+        counts: .message,
         rate: .message,
+        options: .whileSuspended,
         work: .start { call, responder in
             let type = ByteString(call.path("eventType"))
             if !call.settings.newRoomEncryption.mayForbid(type) {
@@ -28,10 +31,11 @@ extension Endpoint {
                 }
             }
             // The room's state must not be read on an event loop.
-            call.gateway.run(call.request.template, responder) {
+            call.run(responder) {
                 let roomID = try call.roomID()
                 let content = try await call.content(in: roomID)
                 try await call.checkEncryption(of: type, in: roomID)
+                try await call.reconfirmIfLate()
                 call.sendMessage(content, responder)
                 return nil
             }
@@ -92,7 +96,7 @@ extension Call {
             )
             if let delay {
                 let id = commandID("delay/" + route, roomID, transactionID)
-                gateway.run(request.template, responder, for: ByteString(user)) {
+                run(responder) {
                     let reply = try await sendLater(event, afterMilliseconds: delay, as: id)
                     return HTTPResponse(json: reply.body)
                 }
@@ -107,10 +111,11 @@ extension Call {
                 gateway.submit(command, to: partition(of: roomID), self, responder, \.eventReply)
                 return
             }
-            gateway.run(request.template, responder) {
+            run(responder) {
                 guard try await latest(roomID).room(roomID)?.sender(of: target) == user else {
                     throw MatrixError.suspended
                 }
+                try await reconfirmIfLate()
                 gateway.submit(command, to: partition(of: roomID), self, responder, \.eventReply)
                 return nil
             }

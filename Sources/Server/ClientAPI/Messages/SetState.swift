@@ -14,6 +14,8 @@ extension Endpoint {
     static let setState = Endpoint(
         .put,
         "/rooms/{roomId}/state/{eventType}/{stateKey}",
+        by: .userOrService,
+        counts: .request,
         rate: .message
     ) { call in
         try await call.setState(
@@ -28,6 +30,8 @@ extension Endpoint {
     static let setStateWithoutKey = Endpoint(
         .put,
         "/rooms/{roomId}/state/{eventType}",
+        by: .userOrService,
+        counts: .request,
         rate: .message
     ) { call in
         try await call.setState(ByteString(call.path("eventType")), "")

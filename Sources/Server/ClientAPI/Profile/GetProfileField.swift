@@ -10,7 +10,9 @@ extension Endpoint {
     static let getProfileField = Endpoint(
         .get,
         "/profile/{userId}/{keyName}",
-        by: .profileReader
+        by: .profileReader,
+        counts: .request,
+        options: .localReads
     ) { call in
         let profile = try await call.profile()
         switch call.path("keyName") {

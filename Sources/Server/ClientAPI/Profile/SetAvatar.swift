@@ -10,6 +10,8 @@ extension Endpoint {
     static let setAvatar = Endpoint(
         .put,
         "/profile/{userId}/avatar_url",
+        by: .userOrService,
+        counts: .request,
         rate: .profile
     ) { call in
         _ = try call.ownUser()

@@ -12,6 +12,8 @@ extension Endpoint {
     static let setDisplayName = Endpoint(
         .put,
         "/profile/{userId}/displayname",
+        by: .userOrService,
+        counts: .request,
         rate: .profile
     ) { call in
         _ = try call.ownUser()

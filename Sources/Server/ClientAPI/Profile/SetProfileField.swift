@@ -10,6 +10,8 @@ extension Endpoint {
     static let setProfileField = Endpoint(
         .put,
         "/profile/{userId}/{keyName}",
+        by: .userOrService,
+        counts: .request,
         rate: .profile
     ) { call in
         let name = try call.profileField()
@@ -37,6 +39,8 @@ extension Endpoint {
     static let deleteProfileField = Endpoint(
         .delete,
         "/profile/{userId}/{keyName}",
+        by: .userOrService,
+        counts: .request,
         rate: .profile
     ) { call in
         let name = try call.profileField()

@@ -6,7 +6,13 @@ import Queries
 /// `GET /_matrix/client/v3/notifications`
 /// <https://spec.matrix.org/v1.19/client-server-api/#get_matrixclientv3notifications>
 extension Endpoint {
-    static let notifications = Endpoint(.get, "/notifications") { call in
+    static let notifications = Endpoint(
+        .get,
+        "/notifications",
+        by: .userOrService,
+        counts: .history,
+        options: .localReads
+    ) { call in
         // Read the account first, then the rooms that it has joined.
         let rooms = try await call.ownAccount().roomsJoined()
         return Reply(

@@ -8,7 +8,10 @@ import MatrixRules
 extension Endpoint {
     static let getPushRuleActions = Endpoint(
         .get,
-        "/pushrules/global/{kind}/{ruleId}/actions"
+        "/pushrules/global/{kind}/{ruleId}/actions",
+        by: .userOrService,
+        counts: .request,
+        options: .localReads
     ) { call in
         Reply(["actions": .array(try await call.pushRule().rule.actions)])
     }
@@ -20,7 +23,10 @@ extension Endpoint {
     static let setPushRuleActions = Endpoint(
         .put,
         "/pushrules/global/{kind}/{ruleId}/actions",
-        body: .accountData
+        by: .userOrService,
+        counts: .request,
+        body: .accountData,
+        options: .whileSuspended
     ) { call in
         let kind = try call.pushRuleKind()
         guard let actions = try call.body().field("actions") else {

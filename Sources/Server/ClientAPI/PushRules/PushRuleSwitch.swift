@@ -8,7 +8,10 @@ import MatrixRules
 extension Endpoint {
     static let getPushRuleEnabled = Endpoint(
         .get,
-        "/pushrules/global/{kind}/{ruleId}/enabled"
+        "/pushrules/global/{kind}/{ruleId}/enabled",
+        by: .userOrService,
+        counts: .request,
+        options: .localReads
     ) { call in
         Reply(["enabled": .bool(try await call.pushRule().rule.isEnabled)])
     }
@@ -20,7 +23,10 @@ extension Endpoint {
     static let setPushRuleEnabled = Endpoint(
         .put,
         "/pushrules/global/{kind}/{ruleId}/enabled",
-        body: .accountData
+        by: .userOrService,
+        counts: .request,
+        body: .accountData,
+        options: .whileSuspended
     ) { call in
         let kind = try call.pushRuleKind()
         guard let isEnabled = try call.body().flag("enabled") else {

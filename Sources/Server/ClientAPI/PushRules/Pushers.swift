@@ -10,7 +10,13 @@ import Queries
 /// `GET /_matrix/client/v3/pushers`
 /// <https://spec.matrix.org/v1.19/client-server-api/#get_matrixclientv3pushers>
 extension Endpoint {
-    static let pushers = Endpoint(.get, "/pushers") { call in
+    static let pushers = Endpoint(
+        .get,
+        "/pushers",
+        by: .userOrService,
+        counts: .request,
+        options: .localReads
+    ) { call in
         let pushers = try await call.latest(call.user).pushers(of: call.user)
         return Reply { writer in
             writer.key("pushers")
@@ -24,7 +30,13 @@ extension Endpoint {
 /// `POST /_matrix/client/v3/pushers/set`
 /// <https://spec.matrix.org/v1.19/client-server-api/#post_matrixclientv3pushersset>
 extension Endpoint {
-    static let setPusher = Endpoint(.post, "/pushers/set", by: .userOnly) { call in
+    static let setPusher = Endpoint(
+        .post,
+        "/pushers/set",
+        by: .userOnly,
+        counts: .request,
+        options: .whileSuspended
+    ) { call in
         let body = try call.body()
         let app = try body.requiredText("app_id")
         let pushKey = try body.requiredText("pushkey")

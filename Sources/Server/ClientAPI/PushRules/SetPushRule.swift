@@ -8,7 +8,10 @@ extension Endpoint {
     static let setPushRule = Endpoint(
         .put,
         "/pushrules/global/{kind}/{ruleId}",
-        body: .accountData
+        by: .userOrService,
+        counts: .request,
+        body: .accountData,
+        options: .whileSuspended
     ) { call in
         let kind = try call.pushRuleKind()
         let body = try call.body()
@@ -31,7 +34,13 @@ extension Endpoint {
 /// `DELETE /_matrix/client/v3/pushrules/global/{kind}/{ruleId}`
 /// <https://spec.matrix.org/v1.15/client-server-api/#delete_matrixclientv3pushrulesglobalkindruleid>
 extension Endpoint {
-    static let deletePushRule = Endpoint(.delete, "/pushrules/global/{kind}/{ruleId}") { call in
+    static let deletePushRule = Endpoint(
+        .delete,
+        "/pushrules/global/{kind}/{ruleId}",
+        by: .userOrService,
+        counts: .request,
+        options: .whileSuspended
+    ) { call in
         let kind = try call.pushRuleKind()
         return try await call.editPushRules { rules throws(PushRuleError) in
             try rules.remove(kind, call.path("ruleId"))

@@ -7,7 +7,13 @@ import Queries
 /// `POST /_matrix/client/v3/rooms/{roomId}/read_markers`
 /// <https://spec.matrix.org/v1.15/client-server-api/#post_matrixclientv3roomsroomidread_markers>
 extension Endpoint {
-    static let readMarkers = Endpoint(.post, "/rooms/{roomId}/read_markers") { call in
+    static let readMarkers = Endpoint(
+        .post,
+        "/rooms/{roomId}/read_markers",
+        by: .userOrService,
+        counts: .request,
+        options: .whileSuspended
+    ) { call in
         let roomID = try call.roomID()
         let body = try call.optionalBody()
         let fullyRead = try body.text("m.fully_read")

@@ -13,7 +13,10 @@ import Queries
 extension Endpoint {
     static let setReceipt = Endpoint(
         .post,
-        "/rooms/{roomId}/receipt/{receiptType}/{eventId}"
+        "/rooms/{roomId}/receipt/{receiptType}/{eventId}",
+        by: .userOrService,
+        counts: .request,
+        options: .whileSuspended
     ) { call in
         let roomID = try call.roomID()
         let thread = try call.optionalBody().thread()

@@ -11,6 +11,8 @@ extension Endpoint {
     static let typing = Endpoint(
         .put,
         "/rooms/{roomId}/typing/{userId}",
+        by: .userOrService,
+        counts: .request,
         rate: .typing
     ) { call in
         let roomID = try call.roomID()

@@ -11,7 +11,13 @@ import Queries
 /// `POST /_matrix/client/v3/createRoom`
 /// <https://spec.matrix.org/v1.15/client-server-api/#post_matrixclientv3createroom>
 extension Endpoint {
-    static let createRoom = Endpoint(.post, "/createRoom", rate: .createRoom) { call in
+    static let createRoom = Endpoint(
+        .post,
+        "/createRoom",
+        by: .userOrService,
+        counts: .request,
+        rate: .createRoom
+    ) { call in
         let body = try call.optionalBody()
         var request = try NewRoomRequest(
             body,
@@ -142,7 +148,7 @@ extension Call {
 
     func countInvitations(_ count: Int) throws(MatrixError) {
         guard count > 0, !isExemptFromLimits else { return }
-        try observeInvitations(count)
+        try observe(count, as: .invitations)
         let now = MonotonicTime.now
         let cost = Double(count)
         guard gateway.limiter.take(.invitesPerDay, user, cost: cost, now: now) == nil else {

@@ -9,14 +9,20 @@ extension Endpoint {
     static let roomSummary = Endpoint(
         .get,
         "/room_summary/{roomIdOrAlias}",
-        prefixes: APIPrefixes.first
+        prefixes: APIPrefixes.first,
+        by: .userOrService,
+        counts: .request,
+        options: .localReads
     ) { try await $0.roomSummary() }
 
     /// The unstable path, which is the only one that Element Web uses.
     static let olderRoomSummary = Endpoint(
         .get,
         "/summary/{roomIdOrAlias}",
-        prefixes: ["/_matrix/client/unstable/im.nheko.summary"]
+        prefixes: ["/_matrix/client/unstable/im.nheko.summary"],
+        by: .userOrService,
+        counts: .request,
+        options: .localReads
     ) { try await $0.roomSummary() }
 }
 
@@ -34,7 +40,10 @@ extension Endpoint {
     static let hierarchy = Endpoint(
         .get,
         "/rooms/{roomId}/hierarchy",
-        prefixes: APIPrefixes.first
+        prefixes: APIPrefixes.first,
+        by: .userOrService,
+        counts: .request,
+        options: .localReads
     ) { call in
         var request = HierarchyRequest()
         request.from = call.request.query("from")

@@ -16,6 +16,8 @@ extension Endpoint {
     static let upgradeRoom = Endpoint(
         .post,
         "/rooms/{roomId}/upgrade",
+        by: .userOrService,
+        counts: .request,
         rate: .createRoom
     ) { call in
         let roomID = try call.roomID()

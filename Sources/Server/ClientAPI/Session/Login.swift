@@ -14,7 +14,8 @@ extension Endpoint {
     static let login = Endpoint(
         .post,
         "/login",
-        by: .anyone,
+        by: .anyoneOrService,
+        counts: .request,
         rate: .loginPerAddress,
         work: .account { call in
             let body = try call.body()

@@ -6,7 +6,7 @@ import MatrixModel
 /// `GET /_matrix/client/v3/login`
 /// <https://spec.matrix.org/v1.19/client-server-api/#get_matrixclientv3login>
 extension Endpoint {
-    static let loginFlows = Endpoint(.get, "/login", by: .anyone) { call in
+    static let loginFlows = Endpoint(.get, "/login", by: .anyone, counts: .request) { call in
         var flows: [JSONValue] = [
             ["type": "m.login.password"], ["type": "m.login.token", "get_login_token": true],
         ]

@@ -14,6 +14,8 @@ extension Endpoint {
         "/login/get_token",
         prefixes: APIPrefixes.first,
         by: .userOnly,
+        counts: .request,
+        options: [.whileSuspended, .returnsSecret],
         work: .account { call in
             let account = try await call.confirm(try call.optionalBody())
             return Reply([

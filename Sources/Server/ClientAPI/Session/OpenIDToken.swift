@@ -1,3 +1,4 @@
+import Encryption
 import GatewayCore
 import HTTPService
 import Homeserver
@@ -12,12 +13,19 @@ extension Endpoint {
     static let requestOpenIDToken = Endpoint(
         .post,
         "/user/{userId}/openid/request_token",
-        by: .userOnly
+        by: .userOnly,
+        counts: .request,
+        options: .returnsSecret
     ) { call in
         let user = try call.ownUser()
         _ = try call.optionalBody()
         let node = call.gateway.node
-        let text = OpenIDText.mint(for: user, secret: node.random(AccessToken.secretCount))
+        let secret = node.random(AccessToken.secretCount)
+        let text = OpenIDText.mint(
+            for: user,
+            secret: secret,
+            sessionMAC: call.authenticated?.mac.bytes ?? []
+        )
         let token = ExpiringName(
             AccessToken.mac(text, key: node.tokenKey),
             until: call.time.adding(milliseconds: UInt64(lifetimeSeconds) * 1_000)
@@ -42,7 +50,8 @@ extension Endpoint {
         .get,
         "/openid/userinfo",
         prefixes: ["/_matrix/federation/v1"],
-        by: .anyone
+        by: .anyone,
+        counts: .request
     ) { call in
         guard let text = call.request.query("access_token") else {
             throw MatrixError.missingParam("access_token")
@@ -51,7 +60,8 @@ extension Endpoint {
         guard let user = OpenIDText.user(of: text),
             let account = try await call.latest(user).account(user), !account.isDeactivated,
             account.locks.isEmpty,
-            try account.openIDTokens().unexpired(at: call.time).contains(mac)
+            try account.openIDTokens().unexpired(at: call.time).contains(mac),
+            try OpenIDText.hasSession(text, in: account)
         else { throw MatrixError.unknownToken() }
         return Reply(["sub": .string(user.raw)])
     }
@@ -59,12 +69,29 @@ extension Endpoint {
 
 /// The format of an OpenID token: `wot_<user>.<secret>`, both in Base64url. The token includes the
 /// user ID because its purpose is to identify the user, and the ID locates the account's row.
+/// The secret ends with a tag that binds the token to the session that requested it.
 private enum OpenIDText {
     private static let prefix = "wot_"
 
-    static func mint(for user: UserID, secret: [UInt8]) -> String {
+    static func mint(for user: UserID, secret: [UInt8], sessionMAC: [UInt8]) -> String {
         prefix + Base64.encode(user.utf8, urlSafe: true) + "."
-            + Base64.encode(secret, urlSafe: true)
+            + Base64.encode(tagged(secret, sessionMAC), urlSafe: true)
+    }
+
+    private static func tagged(_ secret: [UInt8], _ sessionMAC: [UInt8]) -> [UInt8] {
+        secret + Cipher.sha256(secret + sessionMAC).prefix(16)
+    }
+
+    /// Returns whether the session that requested a genuine token still exists.
+    static func hasSession(_ text: String, in account: AccountView) throws -> Bool {
+        let encoded = text.utf8.drop { $0 != UInt8(ascii: ".") }.dropFirst()
+        let bytes = Base64.decode(encoded, urlSafe: true) ?? []
+        // Release 0.9.0 issues tokens without a tag.
+        guard bytes.count > AccessToken.secretCount else { return true }
+        let secret = Array(bytes.prefix(AccessToken.secretCount))
+        return try account.deviceIDs().contains { id in
+            try account.device(id).map { tagged(secret, $0.tokenMAC) } == bytes
+        }
     }
 
     /// Returns the user that a token claims to belong to.

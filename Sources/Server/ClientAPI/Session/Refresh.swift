@@ -16,6 +16,8 @@ extension Endpoint {
         .post,
         "/refresh",
         by: .anyone,
+        from: .anywhere,
+        counts: .request,
         body: .filter,
         work: .tokenRefresh { call, services in
             var response: JSONValue = [:]

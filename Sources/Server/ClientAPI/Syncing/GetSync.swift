@@ -14,6 +14,8 @@ extension Endpoint {
     static let sync = Endpoint(
         .get,
         "/sync",
+        by: .userOrService,
+        counts: .sync,
         work: .startWithServices { call, responder, services in
             do throws(MatrixError) {
                 call.wait(try call.syncRequest(), responder, in: services.syncs)
@@ -41,7 +43,7 @@ extension Call {
         )
         let partition = session.partition
         let (user, address) = (user, self.request.remoteAddress)
-        let (authenticated, template) = (authenticated, self.request.template)
+        let isInitial = request.since == nil
         let ticket = syncs.start(request) { result in
             switch result {
             // This node may have lost contact with the cluster during a long wait.
@@ -55,20 +57,31 @@ extension Call {
             case .success(let body)
             where authenticated?.mac.service != nil
                 || gateway.tokenFreshness.mayLackRevocation(partition):
-                gateway.run(template, responder) {
-                    if appService != nil {
-                        try await reconfirmAppService()
-                    } else if let authenticated {
-                        _ = try await gateway.confirmedSession(authenticated.mac)
-                    }
-                    return HTTPResponse(json: body)
+                run(responder) {
+                    try await reconfirm()
+                    return syncResponse(body, isInitial: isInitial)
                 }
-            case .success(let body): responder.respond(HTTPResponse(json: body))
+            case .success(let body): responder.respond(syncResponse(body, isInitial: isInitial))
             case .failure(let error): responder.respond(gateway.response(to: error))
             }
         }
         responder.onClose { syncs.cancel(ticket) }
         confirmSession(of: ticket, in: syncs)
+    }
+
+    /// The size up to which an incremental response is live traffic, and not message history.
+    private static let liveSyncBytesMax = 16 << 10
+
+    /// Counts a response as history unless it is live traffic, which a throttle must not delay.
+    private func syncResponse(_ body: [UInt8], isInitial: Bool) -> HTTPResponse {
+        do throws(MatrixError) {
+            if isInitial || body.count > Self.liveSyncBytesMax {
+                try observe(body.count, as: .historyBytes)
+            }
+            return HTTPResponse(json: body)
+        } catch {
+            return gateway.response(to: error)
+        }
     }
 
     /// Checks the session again after the long poll is registered. This detects a token that was

@@ -11,11 +11,13 @@ extension Endpoint {
         .post,
         "/org.matrix.simplified_msc3575/sync",
         prefixes: ["/_matrix/client/unstable"],
+        by: .userOrService,
+        counts: .sync,
+        options: .whileSuspended,
         work: .startWithServices { call, responder, services in
             // Parsing a large body on the event loop would delay the other clients of that loop.
             guard call.request.body.count <= SlidingRequest.smallBodyBytesMax else {
-                let executor = call.gateway.userExecutor(for: call.user)
-                return call.gateway.run(call.request.template, responder, on: executor) {
+                return call.run(responder) {
                     call.wait(try call.slidingRequest(), responder, in: services.syncs)
                     return nil
                 }

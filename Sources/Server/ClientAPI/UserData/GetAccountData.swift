@@ -8,7 +8,13 @@ import Queries
 /// `GET /_matrix/client/v3/user/{userId}/account_data/{type}`
 /// <https://spec.matrix.org/v1.15/client-server-api/#get_matrixclientv3useruseridaccount_datatype>
 extension Endpoint {
-    static let getAccountData = Endpoint(.get, "/user/{userId}/account_data/{type}") { call in
+    static let getAccountData = Endpoint(
+        .get,
+        "/user/{userId}/account_data/{type}",
+        by: .userOrService,
+        counts: .request,
+        options: .localReads
+    ) { call in
         _ = try call.ownUser()
         let type = try call.accountDataType()
         // Push rules are returned in full, including the server's defaults.
@@ -22,7 +28,10 @@ extension Endpoint {
 extension Endpoint {
     static let getRoomAccountData = Endpoint(
         .get,
-        "/user/{userId}/rooms/{roomId}/account_data/{type}"
+        "/user/{userId}/rooms/{roomId}/account_data/{type}",
+        by: .userOrService,
+        counts: .request,
+        options: .localReads
     ) { call in
         _ = try call.ownUser()
         let roomID = try call.roomID()

@@ -14,7 +14,13 @@ import Queries
 /// If presence is disabled, every user is offline, as the specification prescribes for users
 /// without presence data.
 extension Endpoint {
-    static let getPresence = Endpoint(.get, "/presence/{userId}/status") { call in
+    static let getPresence = Endpoint(
+        .get,
+        "/presence/{userId}/status",
+        by: .userOrService,
+        counts: .request,
+        options: .localReads
+    ) { call in
         guard let user = UserID(call.path("userId")) else {
             throw MatrixError.invalidParam("Invalid user ID")
         }
@@ -36,7 +42,12 @@ extension Endpoint {
 extension Endpoint {
     private static let statusBytesMax = 500
 
-    static let setPresence = Endpoint(.put, "/presence/{userId}/status") { call in
+    static let setPresence = Endpoint(
+        .put,
+        "/presence/{userId}/status",
+        by: .userOrService,
+        counts: .request
+    ) { call in
         let user = try call.ownUser()
         let body = try call.body()
         guard let presence = Presence(try body.requiredText("presence")) else {

@@ -11,7 +11,10 @@ extension Endpoint {
     static let setAccountData = Endpoint(
         .put,
         "/user/{userId}/account_data/{type}",
-        body: .accountData
+        by: .userOrService,
+        counts: .request,
+        body: .accountData,
+        options: .whileSuspended
     ) { call in
         try await call.setAccountData(room: nil)
     }
@@ -23,7 +26,10 @@ extension Endpoint {
     static let setRoomAccountData = Endpoint(
         .put,
         "/user/{userId}/rooms/{roomId}/account_data/{type}",
-        body: .accountData
+        by: .userOrService,
+        counts: .request,
+        body: .accountData,
+        options: .whileSuspended
     ) { call in
         try await call.setAccountData(room: try call.roomID())
     }

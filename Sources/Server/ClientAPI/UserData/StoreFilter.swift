@@ -11,7 +11,14 @@ import Sync
 /// `POST /_matrix/client/v3/user/{userId}/filter`
 /// <https://spec.matrix.org/v1.15/client-server-api/#post_matrixclientv3useruseridfilter>
 extension Endpoint {
-    static let storeFilter = Endpoint(.post, "/user/{userId}/filter", body: .filter) { call in
+    static let storeFilter = Endpoint(
+        .post,
+        "/user/{userId}/filter",
+        by: .userOrService,
+        counts: .request,
+        body: .filter,
+        options: [.whileSuspended, .localReads]
+    ) { call in
         let user = try call.ownUser()
         let body = try call.body()
         try SyncFilter(parsing: body).checkIDs()

@@ -9,7 +9,13 @@ import Queries
 /// `GET /_matrix/client/v3/user/{userId}/rooms/{roomId}/tags`
 /// <https://spec.matrix.org/v1.15/client-server-api/#get_matrixclientv3useruseridroomsroomidtags>
 extension Endpoint {
-    static let getTags = Endpoint(.get, "/user/{userId}/rooms/{roomId}/tags") { call in
+    static let getTags = Endpoint(
+        .get,
+        "/user/{userId}/rooms/{roomId}/tags",
+        by: .userOrService,
+        counts: .request,
+        options: .localReads
+    ) { call in
         _ = try call.ownUser()
         return Reply(["tags": .object(try await call.tags(of: try call.roomID()).value)])
     }
@@ -21,7 +27,10 @@ extension Endpoint {
     static let setTag = Endpoint(
         .put,
         "/user/{userId}/rooms/{roomId}/tags/{tag}",
-        body: .accountData
+        by: .userOrService,
+        counts: .request,
+        body: .accountData,
+        options: .whileSuspended
     ) { call in
         let tag = try call.tag()
         let body = try call.optionalBody()
@@ -48,7 +57,10 @@ extension Endpoint {
 extension Endpoint {
     static let deleteTag = Endpoint(
         .delete,
-        "/user/{userId}/rooms/{roomId}/tags/{tag}"
+        "/user/{userId}/rooms/{roomId}/tags/{tag}",
+        by: .userOrService,
+        counts: .request,
+        options: .whileSuspended
     ) { call in
         let tag = try call.tag()
         try await call.editTags { tags in tags.removeAll { ByteString($0.key) == tag } }

@@ -12,7 +12,7 @@ import WebUI
 
 /// The HTTP endpoint of the admin console.
 ///
-/// It authenticates each request and then renders the response on a thread of its own, because
+/// It renders each response on a thread of its own, because
 /// admin commands block. `AdminDispatcher` authorizes and audits the commands.
 package final class ConsoleServer: Sendable {
     /// The maximum number of requests that run on this node, including abandoned ones.
@@ -22,7 +22,7 @@ package final class ConsoleServer: Sendable {
     /// The time after which the browser learns that an action continues in the background. It is
     /// shorter than the timeouts of common reverse proxies.
     private static let actionWaitMilliseconds = 25_000
-    private static let templates = ["/console", "/console/{page...}"]
+    static let templates = ["/console", "/console/{page...}"]
 
     private static let busy = MatrixError(
         .limitExceeded,
@@ -44,38 +44,31 @@ package final class ConsoleServer: Sendable {
 
     /// Adds the routes. They need only a login, because each command has its own permission.
     package func add(to router: inout Router<HTTPRoute>) {
-        let route = HTTPRoute(
-            bodyBytesMax: Self.formBytesMax,
-            handle: { [self] request, responder in handle(request, responder) }
+        let session = CredentialVerifier<AccountService>(
+            secret: { AccountCall($0, $1).cookie("person") },
+            verify: { [health] call, accounts in
+                guard call.settings.oauth != nil, !health.lacksQuorum else { return nil }
+                return try await AccountCall(call, accounts).consoleUser()
+            }
         )
-        for template in Self.templates {
-            router.add(.get, template, for: .login, route)
-            router.add(.post, template, for: .login, route)
+        let work = EndpointWork<AccountService>.deferred { [self] call, responder, accounts in
+            try await respond(to: AccountCall(call, accounts), responder)
+        } refuse: { [self] call, error, accounts in
+            response(to: error, of: AccountCall(call, accounts))
         }
-    }
-
-    /// Adds the page that a node serves until it is ready, which it never becomes without a quorum.
-    package static func addStartupPage(to router: inout Router<HTTPRoute>, _ health: Health) {
-        let route = HTTPRoute(handle: { request, responder in
-            let outage: Outage = health.lacksQuorum ? .noQuorum : .starting
-            responder.respond(outage.response(in: PageLanguage(request), branding: nil))
-        })
-        for template in templates { router.add(.get, template, for: .discover, route) }
-    }
-
-    private func handle(_ request: HTTPRequest, _ responder: Responder) {
-        let call = AccountCall(Call(anonymous: request, gateway), accounts)
-        let network = ByteString(request.remoteAddress.network.description)
-        gateway.run(
-            request.template,
-            responder,
-            for: network,
-            formattingErrorsWith: { [self] error in response(to: error, of: call) }
-        ) { [self] in
-            try call.admit(nil, at: .admin)
-            try gateway.limit(.other, network)
-            return try await respond(to: call, responder)
+        let endpoints = [HTTPMethod.get, .post].map {
+            ServiceEndpoint(
+                $0,
+                "",
+                prefixes: Self.templates,
+                byHolderOf: session,
+                from: .admin,
+                counts: .request,
+                body: .bytes(Self.formBytesMax),
+                work: work
+            )
         }
+        EndpointTable([(.login, endpoints)]).add(to: &router, gateway: gateway, services: accounts)
     }
 
     /// Returns the response, or nil if a thread has taken over the request.
@@ -90,12 +83,11 @@ package final class ConsoleServer: Sendable {
             return call.response(.staleForm)
         }
         let update = request.header("x-console-update").flatMap(ConsoleContext.Update.init)
-        guard let holder = try await call.consoleUser() else {
+        guard let holder = try? call.base.credential(RoleHolder.self) else {
             return update == nil
                 ? call.consoleLoginRedirect
                 : HTTPResponse(status: 401, headers: Page.headers, body: [])
         }
-        responder.setAccount(holder.userID.raw)
         let path = request.path.split(separator: "/").dropFirst().joined(separator: "/")
         if path == "session" { return HTTPResponse(status: 204, headers: Page.headers, body: []) }
         if path == "sign-out", form != nil { return try await call.signOutOfConsole() }
@@ -114,6 +106,7 @@ package final class ConsoleServer: Sendable {
             clientAddress: request.remoteAddress.description,
             dispatcher: dispatcher
         )
+        try await call.base.reconfirmIfLate()
         try start(RequestHandler(context: context, call: call), responder)
         return nil
     }
@@ -132,19 +125,18 @@ package final class ConsoleServer: Sendable {
                 responder.respond(handler.stillRunning)
             }
         }
-        let thread = DedicatedThread { [self] in
+        handler.call.base.runOnThread { [self] in
             let response = handler.response()
             inFlight.withLock { users in
                 if let index = users.firstIndex(of: user) { users.remove(at: index) }
             }
             responder.respond(response)
         }
-        thread.start()
-        thread.detach()
     }
 
     private func response(to error: MatrixError, of call: AccountCall) -> HTTPResponse {
         if error == .addressNotAllowed { return call.response(.addressBlocked) }
+        if error.status == 401, !health.lacksQuorum { return call.consoleLoginRedirect }
         if error.status == 429 { return call.response(.tooManyRequests) }
         return call.response(health.lacksQuorum ? .noQuorum : .unavailable)
     }

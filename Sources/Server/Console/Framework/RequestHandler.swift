@@ -70,17 +70,14 @@ struct RequestHandler: Sendable {
             let result = try action.perform(context)
             // A token or a link that was created just after the session was revoked would outlast
             // the revocation. It is therefore shown only to a session that is still valid.
-            if case .secret = result, !isStillSignedIn { return call.consoleLoginRedirect }
+            if case .secret = result, !call.base.isStillAdmitted {
+                return call.consoleLoginRedirect
+            }
             return resultPage(of: action, result)
         } catch let failure as AdminFailure where failure.code != Health.withoutQuorum.code {
             let problem = context.message(failure.message)
             return try formPage(of: action, problem: problem, status: failure.status)
         }
-    }
-
-    private var isStillSignedIn: Bool {
-        let holder = try? call.gateway.waiting { [call] in try await call.consoleUser() }
-        return holder != nil
     }
 
     private func formPage(

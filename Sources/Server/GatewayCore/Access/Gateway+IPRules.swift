@@ -24,9 +24,15 @@ extension Gateway {
     }
 
     /// Returns whether the IP rules allow a request before it is authenticated.
-    package func admits(_ request: HTTPRequest, to endpoint: BoundEndpoint) -> Bool {
-        guard let listeners = endpoint.descriptor.listeners else { return true }
-        return listeners.contains { admits(request.remoteAddress, as: nil, at: $0) }
+    func admits(_ request: HTTPRequest, to endpoint: BoundEndpoint) -> Bool {
+        let address = request.remoteAddress
+        return switch endpoint.descriptor.origin {
+        case .anywhere: true
+        case .client: admits(address, as: nil, at: .client)
+        case .admin: admits(address, as: nil, at: .admin)
+        case .clientOrAdmin:
+            admits(address, as: nil, at: .client) || admits(address, as: nil, at: .admin)
+        }
     }
 
     /// Rejects a request that an IP rule blocks, for routes that are not gateway endpoints.
@@ -36,30 +42,6 @@ extension Gateway {
     }
 
     static let refusalMilliseconds = 1_000
-
-    /// Rejects a locked or IP-blocked caller after a delay. Clients retry immediately, and repeat a
-    /// sync as soon as it returns, so the delay prevents a busy loop.
-    func rejectAfterDelay(
-        _ error: MatrixError,
-        _ endpoint: BoundEndpoint,
-        _ call: Call,
-        _ responder: Responder
-    ) {
-        if error == .addressNotAllowed {
-            let user = call.authenticated?.session.userID
-            countBlockedRequest(of: user, from: call.request.remoteAddress)
-        }
-        let requestedTimeout =
-            endpoint.descriptor.isSync ? call.request.query("timeout").flatMap { Int($0) } ?? 0 : 0
-        let timeoutMax = Int(settings.limits.longPollMilliseconds)
-        let pause =
-            endpoint.descriptor.isSync
-            ? min(max(requestedTimeout, 10_000), timeoutMax) : Self.refusalMilliseconds
-        responder.respond(
-            endpoint.work.errorFormatter(call)?(error) ?? response(to: error),
-            after: pause
-        )
-    }
 }
 
 extension Responder {
@@ -74,39 +56,13 @@ extension Call {
     ///
     /// - Parameter user: The account that the audit log names if the request is blocked.
     package func admit(
-        _ role: Role?,
+        _ role: @autoclosure () -> Role?,
         of user: UserID? = nil,
         at listener: Listener = .client
     ) throws(MatrixError) {
-        guard gateway.admits(request.remoteAddress, as: role, at: listener) else {
+        guard gateway.admits(request.remoteAddress, as: role(), at: listener) else {
             gateway.countBlockedRequest(of: user, from: request.remoteAddress)
             throw .addressNotAllowed
-        }
-    }
-}
-
-extension EndpointDescriptor {
-    /// Returns the listeners of which at least one must allow a request to `path`, or nil if the
-    /// path is exempt from IP rules.
-    static func listeners(of path: String) -> [Listener]? {
-        switch path {
-        // Clients need these paths to refresh their tokens. If they were blocked, a client that
-        // left the allowed network would log out and lose its keys. A login at the token endpoint
-        // checks the IP rules itself.
-        case "/refresh", "/warbler/token", "/auth_metadata",
-            "/warbler/.well-known/openid-configuration",
-            "/warbler/keys", "/_matrix/client/versions", "/.well-known/matrix/client":
-            nil
-        // These paths only revoke access.
-        case "/warbler/revoke", "/warbler/logout/{provider}": nil
-        case "/warbler/device", "/warbler/console": [.admin]
-        case "/warbler/logo": [.client, .admin]
-        // The login in the request determines which listener applies.
-        case "/warbler/login", "/warbler/provider/{provider}", "/warbler/callback/{provider}",
-            "/warbler/continue", "/admin/lock/{userId}", "/admin/suspend/{userId}",
-            "/admin/whois/{userId}":
-            [.client, .admin]
-        default: [.client]
         }
     }
 }

@@ -177,12 +177,6 @@ extension Call {
         )
     }
 
-    /// Throws if the token belongs to an application service and has stopped working since the
-    /// request began.
-    package func reconfirmAppService() async throws {
-        if let service = authenticated?.mac.service { try await gateway.activeAppService(service) }
-    }
-
     /// Whether an application service acts as its sender, or is registered without rate limits.
     package var isExemptFromLimits: Bool {
         guard let service = appService else { return false }

@@ -65,15 +65,15 @@ extension Call {
     /// Restarts, cancels or sends a delayed event. The delay ID is the only credential.
     ///
     /// - Throws: A 404 error if the ID is invalid, or if the event has been sent or cancelled.
-    package func updateDelayedEvent(_ delayID: String, _ action: DelayedEventAction) async throws {
-        guard let id = gateway.verified(delayID) else { throw MatrixError.delayedEventNotFound }
+    package func updateDelayedEvent(_ action: DelayedEventAction) async throws {
+        let id = try credential(DelayedEventID.self)
         let command: Command.Action =
             action == .restart
             ? .restartDelayedEvent(RestartDelayedEvent(id))
             : .finishDelayedEvent(FinishDelayedEvent(id, sends: action == .send))
         // Scheduling has paid for the end of the event, but not for restarts that enter the log.
         if action == .restart, id.recordsRestarts {
-            try gateway.limit(.bytesPerDay, id.userID, cost: Double(command.bytesRecorded))
+            try gateway.limit(.bytesPerDay, ratePrincipal, cost: Double(command.bytesRecorded))
         }
         _ = try await gateway.perform(command, in: partition(of: id.userID))
     }
@@ -84,10 +84,48 @@ extension Call {
     }
 }
 
-extension Gateway {
-    /// Returns the user whose event a delay ID names, or nil if the ID is forged.
-    func owner(ofDelayID text: String) -> UserID? { verified(text)?.userID }
+extension CredentialVerifier {
+    /// The ID of a pending delayed event, in the path parameter `delayId`.
+    package static var delayID: Self {
+        Self(
+            secret: { call, _ in call.path("delayId") },
+            verify: { call, _ in try await call.holderOfDelayID() }
+        )
+    }
+}
 
+extension Call {
+    fileprivate func holderOfDelayID() async throws -> CredentialHolder {
+        guard let id = gateway.verified(path("delayId")) else {
+            throw MatrixError.delayedEventNotFound
+        }
+        // The leader checks the event again, so a heartbeat needs no read barrier here.
+        if let local = try delayHolder(of: id, in: gateway.reading.localView()) { return local }
+        // Another node may have just scheduled the event.
+        try gateway.checkLimit(.other, network)
+        guard let found = try await delayHolder(of: id, in: latest(id.userID)) else {
+            throw MatrixError.delayedEventNotFound
+        }
+        return found
+    }
+
+    private func delayHolder(of id: DelayedEventID, in view: ReadView) throws -> CredentialHolder? {
+        guard let hasDevice = try view.hasDevice(ofDelayedEvent: id) else { return nil }
+        // The limits are not the user's own, because the user may have passed the ID to another
+        // service. A device that was signed out must not block the heartbeats of the others.
+        return CredentialHolder(
+            of: id,
+            actingAs: id.userID,
+            roles: [gateway.role(of: id.userID)],
+            at: .client,
+            queue: ByteString("\(hasDevice ? "delayed events" : "departures") of \(id.userID)"),
+            use: .manyNetworks,
+            restrictionError: .senderRestricted
+        )
+    }
+}
+
+extension Gateway {
     /// Returns the encoded ID followed by its MAC (`Specs/Reference/Formats/AccessToken.md`).
     fileprivate func delayID(of id: DelayedEventID) -> String {
         var writer = ByteWriter()

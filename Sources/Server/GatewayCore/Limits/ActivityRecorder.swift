@@ -1,6 +1,6 @@
 import HTTPService
 package import Homeserver
-package import Identity
+import Identity
 package import MatrixModel
 package import Primitives
 import Queries
@@ -32,16 +32,16 @@ package final class ActivityRecorder: Sendable {
     /// Starts recording. The caller must then call `take` regularly.
     package func enable() { enabled.store(true, ordering: .relaxed) }
 
-    /// Records a request of a session, and adds `amount` to one of its measures.
-    package func record(
-        _ session: Session,
-        from address: IPAddress,
-        _ measure: Activity.Measure = .messages,
-        amount: Int = 0
+    /// Records a request of a credential, and adds `amount` to one of its measures.
+    fileprivate func record(
+        _ amount: Int,
+        as measure: Activity.Measure,
+        by user: UserID,
+        on device: DeviceID,
+        from network: IPAddress
     ) {
         guard isEnabled else { return }
-        let network = address.site
-        let source = Source(userID: session.userID, deviceID: session.deviceID, network: network)
+        let source = Source(userID: user, deviceID: device, network: network)
         buffer.withLock { buffer in
             var position = buffer.activity.sessions.count
             if let known = buffer.positions[source] {
@@ -126,25 +126,19 @@ extension Gateway {
         activity.record(action)
     }
 
-    /// Records an authenticated request.
-    ///
-    /// - Throws: `M_LIMIT_EXCEEDED` if a detection throttles the request.
-    func observe(
-        _ session: Session,
-        from address: IPAddress,
-        calling endpoint: BoundEndpoint
-    ) throws(MatrixError) {
-        let measure = endpoint.measure
-        if activity.isThrottled(
-            .init(.sharedSession, userID: session.userID, network: address.site)
-        ) {
-            try limit(.throttledRequest, ByteString("\(session.userID) \(address.site)"))
-        }
-        if let measure { try checkThrottle(of: measure, for: session.userID) }
-        activity.record(session, from: address, amount: measure == .messages ? 1 : 0)
+    /// Records the history that the server has read on a user's behalf, outside any request.
+    package func recordHistory(bytes: Int, for user: UserID) {
+        activity.record(
+            bytes,
+            as: .historyBytes,
+            by: user,
+            on: DeviceID(credential: "server"),
+            from: .none
+        )
     }
 
-    fileprivate func checkThrottle(
+    /// Throws `M_LIMIT_EXCEEDED` if a detection throttles this activity of the user.
+    package func checkThrottle(
         of measure: Activity.Measure,
         for user: UserID
     ) throws(MatrixError) {
@@ -157,25 +151,49 @@ extension Gateway {
 }
 
 extension Call {
-    /// Records invitations that the caller sends.
-    ///
-    /// - Throws: `M_LIMIT_EXCEEDED` if a detection throttles the caller.
-    package func observeInvitations(_ count: Int) throws(MatrixError) {
-        try gateway.checkThrottle(of: .invitations, for: user)
-        gateway.activity.record(session, from: request.remoteAddress, .invitations, amount: count)
+    /// Records a use of the caller's credential, and adds `amount` to a measure of its account.
+    package func record(_ amount: Int, as measure: Activity.Measure) {
+        guard gateway.activity.isEnabled, let user = actingUser else { return }
+        let site = request.remoteAddress.site
+        let device: DeviceID
+        if let own = authenticated?.session.deviceID, authenticated?.appService == nil {
+            device = own
+        } else if case .oneNetwork(let name) = holder?.use {
+            device = DeviceID(credential: name)
+        } else {
+            guard amount > 0 else { return }
+            // With one name for each network, the credential never appears to be shared.
+            device = DeviceID(credential: site.description)
+        }
+        gateway.activity.record(amount, as: measure, by: user, on: device, from: site)
+    }
+
+    /// Throws `M_LIMIT_EXCEEDED` if a detection throttles this activity of the caller's account.
+    package func checkThrottle(of measure: Activity.Measure) throws(MatrixError) {
+        if let user = actingUser { try gateway.checkThrottle(of: measure, for: user) }
+    }
+
+    /// Applies the throttle of a measure, and then records the amount.
+    package func observe(_ amount: Int, as measure: Activity.Measure) throws(MatrixError) {
+        try checkThrottle(of: measure)
+        record(amount, as: measure)
+    }
+
+    func checkSharedSessionThrottle() throws(MatrixError) {
+        let address = request.remoteAddress
+        guard let user = actingUser,
+            gateway.activity.isThrottled(.init(.sharedSession, userID: user, network: address.site))
+        else { return }
+        try gateway.limit(.throttledRequest, ByteString("\(user) \(address.site)"))
     }
 }
 
-extension EndpointDescriptor {
-    private static let historyPrefixes = [
-        "/rooms/{roomId}/messages", "/rooms/{roomId}/context/", "/rooms/{roomId}/relations/",
-        "/rooms/{roomId}/event/", "/rooms/{roomId}/threads", "/notifications", "/search",
-    ]
+extension DeviceID {
+    private static let credentialPrefix = "credential:"
 
-    /// The quantity to which the endpoint's requests contribute, if any.
-    var measure: Activity.Measure? {
-        if rate == .download { return .downloadBytes }
-        if path.hasPrefix("/rooms/{roomId}/send/") { return .messages }
-        return Self.historyPrefixes.contains { path.hasPrefix($0) } ? .historyBytes : nil
-    }
+    /// Creates the name under which anomaly detection tracks a credential that has no device.
+    fileprivate init(credential name: String) { self.init(trusted: Self.credentialPrefix + name) }
+
+    /// Whether the ID has the form of such a name. A client can also choose it for a real device.
+    package var namesCredential: Bool { raw.hasPrefix(Self.credentialPrefix) }
 }

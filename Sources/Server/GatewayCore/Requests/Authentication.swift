@@ -38,15 +38,11 @@ extension Gateway {
 
     /// Returns the error for a missing token, with a specific message if the client sent the token
     /// in the URL.
-    func missingToken(in request: HTTPRequest) -> MatrixError {
+    func missingToken(in request: HTTPRequest, to endpoint: BoundEndpoint) -> MatrixError {
         guard request.query("access_token") != nil else {
             // These paths take no token in the specification. A server that serves no anonymous
             // downloads must report the file as not found.
-            let isLegacyDownload = APIPrefixes.mediaReleases.contains {
-                request.template.hasPrefix($0 + "/download/")
-                    || request.template.hasPrefix($0 + "/thumbnail/")
-            }
-            guard isLegacyDownload else { return .missingToken }
+            guard endpoint.isLegacyDownload else { return .missingToken }
             return .notFound("Downloads require an access token. Use /_matrix/client/v1/media.")
         }
         return MatrixError(

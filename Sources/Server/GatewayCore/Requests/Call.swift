@@ -12,8 +12,13 @@ package import Queries
 package struct Call: Sendable {
     package let gateway: Gateway
     package let request: HTTPRequest
-    /// The caller's session. Nil only for endpoints that do not require authentication.
-    package let authenticated: Authenticated?
+    let endpoint: BoundEndpoint
+    /// The caller's session. Nil only for endpoints that do not require a Matrix token.
+    package internal(set) var authenticated: Authenticated?
+    /// The caller, if the request has a valid credential that is not a Matrix token.
+    var holder: CredentialHolder?
+    /// Whether the caller's account is locked or suspended.
+    var restrictions = Restrictions(isLocked: false, isSuspended: false)
     /// The consistency of `latest` and of the reads that are based on it.
     package internal(set) var consistency = ReadConsistency.linearizable
 
@@ -137,13 +142,6 @@ package struct Call: Sendable {
 
     package func partition(of id: some ByteStringRepresentable) -> PartitionID {
         gateway.node.map.partition(of: id)
-    }
-}
-
-extension Call {
-    /// Creates a call without a Matrix session, for a route that authenticates its own requests.
-    package init(anonymous request: HTTPRequest, _ gateway: Gateway) {
-        self.init(gateway: gateway, request: request, authenticated: nil)
     }
 }
 

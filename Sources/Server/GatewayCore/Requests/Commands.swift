@@ -52,7 +52,10 @@ extension Gateway {
         confinedTo partition: PartitionID? = nil,
         _ operation: @escaping Submission
     ) async throws(MatrixError) -> CommandResult {
-        let submit = recording(operation, by: Call.currentUser.get(), confinedTo: partition)
+        let request = RunningRequest.current.get()
+        try await request?.beginEffect()
+        let user = request?.call.authenticated?.session.userID
+        let submit = recording(operation, by: user, confinedTo: partition)
         let result = await withCheckedContinuation { continuation in
             submit { [self] outcome in
                 proceed(after: outcome, retry, submit) { continuation.resume(returning: $0) }

@@ -19,7 +19,9 @@ package struct EndpointTable<Services: Sendable>: Sendable {
     /// The method and path of every route, for tests and documentation.
     package var routes: [(method: HTTPMethod, template: String, answersSecret: Bool)] {
         groups.flatMap(\.endpoints).map(\.descriptor).flatMap { endpoint in
-            endpoint.templates.map { (endpoint.method, $0, endpoint.returnsSecret) }
+            endpoint.templates.map {
+                (endpoint.method, $0, endpoint.options.contains(.returnsSecret))
+            }
         }
     }
 
@@ -32,27 +34,33 @@ package struct EndpointTable<Services: Sendable>: Sendable {
         refreshPaths.contains(ByteString(path))
     }
 
-    /// Binds every endpoint to `services` and adds it to `router`, behind the gateway's checks.
+    /// Binds every endpoint to `services` and adds it to `router`, behind admission.
     package func add(to router: inout Router<HTTPRoute>, gateway: Gateway, services: Services) {
         for (action, endpoints) in groups {
             for endpoint in endpoints {
-                let handler = endpoint.work.bind(services)
-                gateway.add(BoundEndpoint(endpoint.descriptor, handler), for: action, to: &router)
+                let descriptor = endpoint.descriptor
+                for (prefix, template) in zip(descriptor.prefixes, descriptor.templates) {
+                    let bound = BoundEndpoint(endpoint, services, prefix: prefix)
+                    gateway.add(bound, at: template, for: action, to: &router)
+                }
             }
         }
     }
 }
 
 /// A registered endpoint. It is not generic, so requests run only specialised code.
-package final class BoundEndpoint: Sendable {
+final class BoundEndpoint: Sendable {
     let descriptor: EndpointDescriptor
     let work: EndpointHandler
-    /// The value of `descriptor.measure`, which is too slow to compute for each request.
-    let measure: Activity.Measure?
+    let verifier: CredentialVerifier<Void>?
+    /// Whether this is a download in an API version in which downloads need no token.
+    let isLegacyDownload: Bool
 
-    init(_ descriptor: EndpointDescriptor, _ work: EndpointHandler) {
-        self.descriptor = descriptor
-        self.work = work
-        measure = descriptor.measure
+    init<Services>(_ endpoint: ServiceEndpoint<Services>, _ services: Services, prefix: String) {
+        descriptor = endpoint.descriptor
+        work = endpoint.work.bind(services)
+        verifier = endpoint.verifier?.bound(to: services)
+        isLegacyDownload =
+            endpoint.descriptor.counts == .download && APIPrefixes.mediaReleases.contains(prefix)
     }
 }

@@ -3,20 +3,12 @@ package import MatrixModel
 
 /// The handler of a registered endpoint. Its closures have already captured their services.
 enum EndpointHandler: Sendable {
-    typealias ErrorFormatter = @Sendable (MatrixError) -> HTTPResponse
-
     case json(@Sendable (Call) async throws -> Reply)
     case start(@Sendable (Call, Responder) -> Void)
     case raw(
-        @Sendable (Call) async throws -> HTTPResponse,
+        @Sendable (Call, Responder) async throws -> HTTPResponse?,
         refuse: @Sendable (Call, MatrixError) -> HTTPResponse
     )
-
-    /// Returns the endpoint's own error formatter, or nil if it returns standard Matrix errors.
-    func errorFormatter(_ call: Call) -> ErrorFormatter? {
-        guard case .raw(_, let refuse) = self else { return nil }
-        return { refuse(call, $0) }
-    }
 }
 
 /// The handler of an endpoint, as a function of the services of its module.
@@ -51,8 +43,20 @@ package struct EndpointWork<Services: Sendable>: Sendable {
         refuse: @escaping @Sendable (Call, MatrixError) -> HTTPResponse
     ) -> Self {
         Self(
-            bind: { services in .raw({ try await respond($0, services) }, refuse: refuse) },
+            bind: { services in
+                .raw({ call, _ in try await respond(call, services) }, refuse: refuse)
+            },
             formatsOwnErrors: true
         )
+    }
+
+    /// Like `raw`, for a handler that returns nil after it has passed the responder on.
+    package static func deferred(
+        _ respond: @escaping @Sendable (Call, Responder, Services) async throws -> HTTPResponse?,
+        refuse: @escaping @Sendable (Call, MatrixError, Services) -> HTTPResponse
+    ) -> Self {
+        Self(bind: { services in
+            .raw({ try await respond($0, $1, services) }, refuse: { refuse($0, $1, services) })
+        })
     }
 }

@@ -1,4 +1,3 @@
-import HTTPService
 import Identity
 package import MatrixModel
 package import Primitives
@@ -7,22 +6,6 @@ package import Queries
 /// Reads for endpoints. Each read waits until this node has applied all previously acknowledged
 /// writes, unless the call has a weaker `consistency`.
 extension Call {
-    /// The user whose request the current task handles, to whom the gateway attributes its writes.
-    static let currentUser = TaskLocal<UserID?>(wrappedValue: nil)
-
-    /// Runs the handler of an endpoint with the consistency that the endpoint needs.
-    func run(
-        _ handler: @Sendable (Call) async throws -> Reply,
-        for endpoint: EndpointDescriptor
-    ) async throws -> Reply {
-        try await Self.currentUser.withValue(authenticated?.session.userID) {
-            guard gateway.reading.readsLocally, endpoint.readsLocally else {
-                return try await handler(self)
-            }
-            return try await locally(handler)
-        }
-    }
-
     /// Returns a copy of the call whose reads have the given consistency.
     package func with(_ consistency: ReadConsistency) -> Call {
         var call = self

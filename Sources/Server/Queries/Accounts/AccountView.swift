@@ -198,7 +198,8 @@ package struct AccountView: Sendable {
         /// The display name, or nil if there is none or it was erased.
         package let name: String?
         package let createdAt: WallTime
-        fileprivate let tokenMAC: [UInt8]
+        /// The MAC of the device's token, which changes with each login.
+        package let tokenMAC: [UInt8]
     }
 
     /// Returns the time of the last recorded use of a device. Most requests are not recorded.

@@ -1,6 +1,7 @@
 package import Homeserver
 package import MatrixModel
 import Primitives
+import Projections
 
 /// A decrypted delayed event that has not been sent or cancelled yet.
 package struct PendingDelayedEvent: Sendable {
@@ -10,6 +11,17 @@ package struct PendingDelayedEvent: Sendable {
 }
 
 extension ReadView {
+    /// Returns whether the device that scheduled an event still exists, or nil if the event is not
+    /// pending.
+    package func hasDevice(ofDelayedEvent id: DelayedEventID) throws(MatrixError) -> Bool? {
+        try mappingErrors {
+            let rows = home(of: id.userID)
+            guard let row = try rows[rows.keys.delayedEvent(id)] else { return nil }
+            guard let device = try decryptor.decrypt(row, id)?.send.deviceID else { return false }
+            return try rows.device(id.userID, device) != nil
+        }
+    }
+
     /// Returns a user's pending delayed events in the order in which their recorded delays end.
     /// Events for erased rooms are omitted.
     package func delayedEvents(of user: UserID) throws(MatrixError) -> [PendingDelayedEvent] {

@@ -9,6 +9,8 @@ extension Endpoint {
         "/warbler/logo",
         prefixes: ["/_matrix/client/unstable"],
         by: .anyone,
+        from: .clientOrAdmin,
+        counts: .request,
         work: .anyPage { call in
             let branding = call.settings.branding
             // While nodes have different logos, a browser must not keep one under another's URL.

@@ -12,6 +12,8 @@ extension Endpoint {
         "/auth_metadata",
         prefixes: APIPrefixes.first + ["/_matrix/client/unstable/org.matrix.msc2965"],
         by: .anyone,
+        from: .anywhere,
+        counts: .request,
         work: .tokenRefresh { call, accounts in try AccountCall(call, accounts).authMetadata() }
     )
 
@@ -21,6 +23,8 @@ extension Endpoint {
         "/warbler/.well-known/openid-configuration",
         prefixes: ["/_matrix/client/unstable"],
         by: .anyone,
+        from: .anywhere,
+        counts: .request,
         work: .tokenRefresh { call, accounts in try AccountCall(call, accounts).authMetadata() }
     )
 
@@ -30,6 +34,8 @@ extension Endpoint {
         "/warbler/keys",
         prefixes: ["/_matrix/client/unstable"],
         by: .anyone,
+        from: .anywhere,
+        counts: .request,
         work: .json { _, accounts in Reply(accounts.oauth.identities.keySet) }
     )
 }

@@ -15,6 +15,8 @@ extension Endpoint {
         "/warbler/token",
         prefixes: ["/_matrix/client/unstable"],
         by: .anyone,
+        from: .anywhere,
+        counts: .request,
         body: .filter,
         work: .oauth { call in
             let fields = try OAuthFields(call.request.formItems)

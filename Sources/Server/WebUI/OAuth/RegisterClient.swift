@@ -12,6 +12,7 @@ extension Endpoint {
         "/warbler/clients",
         prefixes: ["/_matrix/client/unstable"],
         by: .anyone,
+        counts: .request,
         body: .filter,
         work: .oauth { call in
             let metadata = try call.body()

@@ -14,6 +14,8 @@ extension Endpoint {
         "/warbler/revoke",
         prefixes: ["/_matrix/client/unstable"],
         by: .anyone,
+        from: .anywhere,
+        counts: .request,
         body: .filter,
         work: .oauth { call in
             let text = try OAuthFields(call.request.formItems).requiredValue("token")

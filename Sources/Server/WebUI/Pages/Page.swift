@@ -223,7 +223,9 @@ extension EndpointWork where Services == AccountService {
             guard call.settings.oauth != nil else {
                 return PageError.pagesDisabled.response(status: 404, in: PageLanguage(call))
             }
-            return try await handler(call)
+            var response = try await handler(call)
+            response.account = try? await call.sessionUser()?.userID.raw
+            return response
         }
     }
 
@@ -235,10 +237,7 @@ extension EndpointWork where Services == AccountService {
             try await Branding.$current.withValue(call.settings.branding) {
                 let language = PageLanguage(call)
                 do {
-                    let call = AccountCall(call, accounts)
-                    var response = try await handler(call)
-                    response.account = try? await call.sessionUser()?.userID.raw
-                    return response
+                    return try await handler(AccountCall(call, accounts))
                 } catch let refusal as OAuthError {
                     return PageError.badRequest(refusal.message).response(status: 400, in: language)
                 } catch let problem as PageError {
@@ -248,7 +247,9 @@ extension EndpointWork where Services == AccountService {
         } refuse: { call, error in
             let problem = error == .addressNotAllowed ? PageError.addressNotAllowed : .busy
             return Branding.$current.withValue(call.settings.branding) {
-                problem.response(status: error.status, in: PageLanguage(call))
+                error == .locked
+                    ? PageError.locked.response(status: 400, in: PageLanguage(call))
+                    : problem.response(status: error.status, in: PageLanguage(call))
             }
             .withRetryAfter(from: error)
         }

@@ -21,6 +21,8 @@ extension Endpoint {
         "/warbler/device",
         prefixes: ["/_matrix/client/unstable"],
         by: .anyone,
+        from: .admin,
+        counts: .request,
         rate: .loginPerAddress,
         body: .filter,
         work: .oauth { call in

@@ -15,6 +15,8 @@ extension Endpoint {
         "/warbler/device",
         prefixes: ["/_matrix/client/unstable"],
         by: .anyone,
+        from: .admin,
+        counts: .request,
         work: .page { call in
             let language = PageLanguage(call)
             guard let typed = try OAuthFields(call.request.queryItems)["user_code"] else {

@@ -14,13 +14,14 @@ extension Endpoint {
         .get,
         "/warbler/account",
         prefixes: ["/_matrix/client/unstable"],
-        by: .anyone,
+        byHolderOf: .browserSession,
+        counts: .request,
         work: .page { call in
             let fields = try OAuthFields(call.request.queryItems)
             let action = fields["action"].flatMap { AccountAction(rawValue: $0) }
             let language = PageLanguage(call, requested: fields["ui_locales"])
             if let id = fields["proposal"] { return try await call.proposalPage(id, in: language) }
-            guard let owner = try await call.accountOwner() else {
+            guard let owner = try? call.base.credential(AccountOwner.self) else {
                 let place = action == .reset ? PageLogin.Account.crossSigningReset : .everything
                 return try await call.beginLogin(
                     for: .account(place),
@@ -36,13 +37,15 @@ extension Endpoint {
         .post,
         "/warbler/account",
         prefixes: ["/_matrix/client/unstable"],
-        by: .anyone,
+        byHolderOf: .browserSession,
+        counts: .request,
         body: .filter,
+        options: .whileSuspended,
         work: .page { call in
             let language = PageLanguage(call)
             guard call.isFromOwnPage else { throw PageError.stale }
             let fields = try OAuthFields(call.request.formItems)
-            guard let owner = try await call.accountOwner() else {
+            guard let owner = try? call.base.credential(AccountOwner.self) else {
                 return try await call.beginLogin(
                     for: .account(.everything),
                     in: language,

@@ -1,8 +1,8 @@
 package import Accounts
 import Encryption
-import GatewayCore
+package import GatewayCore
 package import HTTPService
-package import Homeserver
+import Homeserver
 import Identity
 import MatrixModel
 import Primitives
@@ -15,6 +15,8 @@ extension Endpoint {
         "/warbler/console",
         prefixes: ["/_matrix/client/unstable"],
         by: .anyone,
+        from: .admin,
+        counts: .request,
         work: .page { call in
             // Require a new login, because an attacker who finds a browser that is logged in to My
             // account has neither the password nor the second factor.
@@ -78,18 +80,11 @@ extension AccountCall {
 
     /// Returns the user of the console session, or nil if there is no session or it has ended. The
     /// lookup is never cached and reflects earlier changes on all nodes.
-    ///
-    /// - Throws: A `MatrixError` if an IP rule or a rate limit blocks the request.
-    package func consoleUser() async throws -> RoleHolder? {
+    /// The credential is a `RoleHolder`.
+    package func consoleUser() async throws -> CredentialHolder? {
         guard let user = try await sessionUser(), let sealed = cookie("console") else {
             return nil
         }
-        // Limit by session, so that a stolen cookie that has been revoked cannot use up the limit
-        // of its user's other sessions.
-        try gateway.limit(
-            .other,
-            ByteString("console \(user.userID) \(user.authenticatedAt.milliseconds)")
-        )
         guard let account = try await gateway.account(user.userID),
             account.passwordVersion == user.passwordVersion,
             try account.cliLogins().contains(Self.loginName(of: user)),
@@ -108,8 +103,7 @@ extension AccountCall {
                 CredentialHash(.consoleSession, of: user.userID, sealed.utf8)
             )
         else { return nil }
-        try base.admit(holder.role, of: holder.userID, at: .admin)
-        return holder
+        return user.holder(of: holder, named: "console", role: holder.role, at: .admin)
     }
 
     /// The value that the console's forms carry. Other sites cannot read it or derive it.

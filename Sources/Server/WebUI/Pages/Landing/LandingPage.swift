@@ -9,6 +9,7 @@ extension Endpoint {
         "/",
         prefixes: [""],
         by: .anyone,
+        counts: .request,
         work: .anyPage { call in
             LandingPage(settings: call.settings, language: PageLanguage(call)).response
         }

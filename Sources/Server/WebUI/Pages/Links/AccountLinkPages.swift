@@ -15,6 +15,7 @@ extension Endpoint {
         "/warbler/link",
         prefixes: ["/_matrix/client/unstable"],
         by: .anyone,
+        counts: .request,
         work: .page { call in
             let text = try OAuthFields(call.request.queryItems).requiredValue("token")
             let link = try await call.link(text)
@@ -29,6 +30,7 @@ extension Endpoint {
         "/warbler/link",
         prefixes: ["/_matrix/client/unstable"],
         by: .anyone,
+        counts: .request,
         rate: .loginPerAddress,
         body: .filter,
         work: .page { call in

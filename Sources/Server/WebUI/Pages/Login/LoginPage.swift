@@ -17,6 +17,8 @@ extension Endpoint {
         "/warbler/login",
         prefixes: ["/_matrix/client/unstable"],
         by: .anyone,
+        from: .clientOrAdmin,
+        counts: .request,
         work: .page { call in
             let fields = try OAuthFields(call.request.queryItems)
             let id = try fields.requiredValue("client_id")
@@ -49,6 +51,8 @@ extension Endpoint {
         "/warbler/login",
         prefixes: ["/_matrix/client/unstable"],
         by: .anyone,
+        from: .clientOrAdmin,
+        counts: .request,
         body: .filter,
         work: .page { call in
             let fields = try OAuthFields(call.request.formItems)

@@ -13,6 +13,7 @@ extension Endpoint {
         "/warbler/register",
         prefixes: ["/_matrix/client/unstable"],
         by: .anyone,
+        counts: .request,
         body: .filter,
         work: .page { call in
             let fields = try OAuthFields(call.request.formItems)

@@ -11,13 +11,20 @@ import Primitives
 /// (<https://spec.matrix.org/v1.19/client-server-api/#client-login-via-sso>), and the fallback
 /// pages for their user-interactive authentication.
 extension Endpoint {
-    static let singleSignOn = Endpoint(.get, "/login/sso/redirect", by: .anyone, work: .toSSO)
+    static let singleSignOn = Endpoint(
+        .get,
+        "/login/sso/redirect",
+        by: .anyone,
+        counts: .request,
+        work: .toSSO
+    )
 
     /// All provider IDs lead to the same login page.
     static let namedSingleSignOn = Endpoint(
         .get,
         "/login/sso/redirect/{idpId}",
         by: .anyone,
+        counts: .request,
         work: .toSSO
     )
 
@@ -26,6 +33,7 @@ extension Endpoint {
         "/warbler/sso",
         prefixes: ["/_matrix/client/unstable"],
         by: .anyone,
+        counts: .request,
         work: .page { call in
             let text = try OAuthFields(call.request.queryItems).requiredValue("redirectUrl")
             guard let address = RedirectAddress(legacyClient: text) else {
@@ -41,6 +49,7 @@ extension Endpoint {
         .get,
         "/auth/{authType}/fallback/web",
         by: .anyone,
+        counts: .request,
         work: .page { call in
             guard call.path("authType") == Challenge.Stage.loginPage.rawValue else {
                 throw OAuthError(.invalidRequest, "This authentication type has no fallback page")
@@ -60,6 +69,7 @@ extension Endpoint {
         "/warbler/confirm",
         prefixes: ["/_matrix/client/unstable"],
         by: .anyone,
+        counts: .request,
         work: .page { call in
             let session = try OAuthFields(call.request.queryItems).requiredValue("session")
             guard

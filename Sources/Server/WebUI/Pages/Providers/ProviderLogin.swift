@@ -17,6 +17,8 @@ extension Endpoint {
         "/warbler/provider/{provider}",
         prefixes: ["/_matrix/client/unstable"],
         by: .anyone,
+        from: .clientOrAdmin,
+        counts: .request,
         work: .page { call in
             let fields = try OAuthFields(call.request.queryItems)
             let page = fields["login"] ?? ""
@@ -35,6 +37,8 @@ extension Endpoint {
         "/warbler/callback/{provider}",
         prefixes: ["/_matrix/client/unstable"],
         by: .anyone,
+        from: .clientOrAdmin,
+        counts: .request,
         work: .page { call in
             let fields = try OAuthFields(call.request.queryItems)
             let client = try call.provider()
@@ -57,6 +61,8 @@ extension Endpoint {
         "/warbler/continue",
         prefixes: ["/_matrix/client/unstable"],
         by: .anyone,
+        from: .clientOrAdmin,
+        counts: .request,
         work: .page { call in
             let fields = try OAuthFields(call.request.queryItems)
             let login = try await call.pendingLogin(fields["login"])

@@ -20,6 +20,8 @@ extension Endpoint {
         "/warbler/logout/{provider}",
         prefixes: ["/_matrix/client/unstable"],
         by: .anyone,
+        from: .anywhere,
+        counts: .request,
         body: .filter,
         work: .oauth { call in
             let token = try OAuthFields(call.request.formItems).requiredValue("logout_token")

@@ -1,0 +1,16 @@
+import Accounts
+import GatewayCore
+package import HTTPService
+import Homeserver
+package import NodeRuntime
+
+extension ConsoleServer {
+    /// Adds the page that a node serves until it is ready, which it never becomes without a quorum.
+    package static func addStartupPage(to router: inout Router<HTTPRoute>, _ health: Health) {
+        let route = HTTPRoute(handle: { request, responder in
+            let outage: Outage = health.lacksQuorum ? .noQuorum : .starting
+            responder.respond(outage.response(in: PageLanguage(request), branding: nil))
+        })
+        for template in templates { router.add(.get, template, for: .discover, route) }
+    }
+}

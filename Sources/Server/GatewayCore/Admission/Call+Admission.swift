@@ -1,0 +1,152 @@
+import ChangeFeeds
+import HTTPService
+import Homeserver
+import Identity
+package import MatrixModel
+import Platform
+package import Primitives
+import Queries
+
+/// The second half of admission, which is the same for every credential. See
+/// `Specs/Explanation/Admission.md`.
+extension Call {
+    /// The caller's network, as the principal of a rate limit.
+    package var network: ByteString { ByteString(request.remoteAddress.network.description) }
+
+    /// The account as which the caller acts, or nil for an anonymous caller.
+    var actingUser: UserID? { authenticated?.session.userID ?? holder?.userID }
+
+    /// The principal that pays for the request and its CPU time.
+    var ratePrincipal: ByteString {
+        if let user = authenticated?.session.userID { return ByteString(user) }
+        return holder?.ratePrincipal ?? network
+    }
+
+    /// The caller's place in the fair queue. An application service has one place, however many
+    /// users it acts as.
+    var fairExecutor: PerUserExecutor {
+        let principal = ratePrincipal
+        let service = authenticated?.mac.service.map { ByteString($0.id.raw) }
+        return gateway.fairExecutor(for: service ?? holder?.queue ?? principal, charging: principal)
+    }
+
+    /// Authorizes the request, then charges and records it, and then starts its handler.
+    func admitAndStart(_ responder: Responder) {
+        let (rate, counts) = (endpoint.descriptor.rate, endpoint.descriptor.counts)
+        if let user = actingUser { responder.setAccount(user.raw) }
+        do throws(MatrixError) {
+            try checkOrigin()
+            // A soft logout keeps the device, its keys and its pending messages.
+            if let lease = authenticated?.mac.lease, lease.endsAt <= time {
+                throw .unknownToken(softLogout: true)
+            }
+            try checkPermitted()
+            try checkSharedSessionThrottle()
+            if let measure = counts.measure { try checkThrottle(of: measure) }
+            // CPU time is charged to `other`, which a webhook would otherwise never consult.
+            if holder != nil, rate != .other { try gateway.checkLimit(.other, ratePrincipal) }
+            if !isExemptFromLimits { try gateway.limit(rate, ratePrincipal) }
+        } catch {
+            return refuseAdmission(error, responder)
+        }
+        let isService = authenticated?.appService != nil
+        // A bridge relays the traffic and the history of another network, which resembles spam.
+        record(counts == .message && !isService ? 1 : 0, as: .messages)
+        if let session = authenticated?.session {
+            gateway.lastSeen.record(session, time: time, address: request.remoteAddress.description)
+            switch rate {
+            // These requests show that the user is active.
+            case .message, .typing:
+                if !isService { gateway.reading.presence?.recordActivity(session.userID) }
+            default: break
+            }
+        }
+        switch endpoint.work {
+        case .start(let start): start(self, responder)
+        case .raw(let respond, _): run(responder) { try await respond(self, responder) }
+        case .json(let handler): run(responder) { try await response(from: handler) }
+        }
+    }
+
+    /// Throws unless the IP rules of the caller's roles allow the address.
+    func checkOrigin() throws(MatrixError) {
+        guard let user = actingUser else { return }
+        if let holder {
+            for role in holder.roles { try admit(role, of: user, at: holder.listener) }
+        } else {
+            try admit(gateway.role(of: user), of: user)
+        }
+    }
+
+    /// Throws unless the endpoint is open to this kind of caller, and to its account's state.
+    func checkPermitted() throws(MatrixError) {
+        if endpoint.descriptor.caller == .userOnly, authenticated?.mac.service != nil {
+            throw .forbidden("An application service cannot use this endpoint")
+        }
+        if restrictions.isLocked, !endpoint.descriptor.options.contains(.whileLocked) {
+            throw holder?.restrictionError ?? .locked
+        }
+        if restrictions.isSuspended, !endpoint.descriptor.options.contains(.whileSuspended) {
+            throw holder?.restrictionError ?? .suspended
+        }
+    }
+
+    private func response(
+        from handler: @Sendable (Call) async throws -> Reply
+    ) async throws -> HTTPResponse {
+        let options = endpoint.descriptor.options
+        let reply =
+            options.contains(.localReads) ? try await locally(handler) : try await handler(self)
+        var response = HTTPResponse(status: reply.status, json: reply.body)
+        response.allowsCompression = !options.contains(.returnsSecret)
+        return response
+    }
+
+    // MARK: Refusals
+
+    /// Refuses a request before its handler has started.
+    func refuseAdmission(_ error: MatrixError, _ responder: Responder) {
+        guard error == .locked || error == .addressNotAllowed else {
+            return respond(slowingRepeats: error, responder)
+        }
+        // Clients retry immediately, and repeat a sync as soon as it returns, so the delay prevents
+        // a busy loop.
+        var pause = Gateway.refusalMilliseconds
+        if endpoint.descriptor.counts == .sync {
+            let timeout = request.query("timeout").flatMap { Int($0) } ?? 0
+            pause = min(max(timeout, 10_000), Int(settings.limits.longPollMilliseconds))
+        }
+        responder.respond(response(to: error), after: pause)
+    }
+
+    /// Sends the error of a task in the endpoint's format.
+    func refuse(_ error: MatrixError, _ responder: Responder) {
+        if error == .addressNotAllowed || error.status == 429 {
+            refuseAdmission(error, responder)
+        } else {
+            responder.respond(response(to: error))
+        }
+    }
+
+    /// Sends an error, with a delay if the caller keeps sending requests that are refused.
+    /// Otherwise those requests could cost the server more than serving other users.
+    private func respond(slowingRepeats error: MatrixError, _ responder: Responder) {
+        // A client whose token has expired must be able to refresh it without delay.
+        guard error.status != 401,
+            let pause = gateway.limiter.take(.refused, ratePrincipal, now: .now)
+        else { return responder.respond(response(to: error)) }
+        responder.respond(response(to: error), after: Int(min(pause, 1_000)))
+    }
+
+    private func response(to error: MatrixError) -> HTTPResponse {
+        guard case .raw(_, let format) = endpoint.work else { return gateway.response(to: error) }
+        return format(self, error)
+    }
+}
+
+extension MatrixError {
+    package static let suspended = MatrixError(
+        .userSuspended,
+        "You cannot do this while your account is suspended. Contact an administrator."
+    )
+}
