@@ -1,7 +1,7 @@
 import Foundation
 import Testing
 
-/// Tests that no route is added without an action.
+/// Tests that no route is added without an action, and that every route passes admission.
 @Suite("Actions")
 struct ActionTests {
     @Test("No route is added without its action")
@@ -9,5 +9,48 @@ struct ActionTests {
         let files = SourceTree.swiftFiles(under: "Server")
         let third = try SourceTree.words(#"[rR]outer\.add\([^,]+,[^,]+,\s*(\w+:?)"#, in: files)
         #expect(third == ["for:"])
+    }
+
+    /// The files that may register a route themselves. None of their routes takes a credential.
+    private static let routesWithoutAdmission: Set = [
+        // These routes must respond before the gateway exists.
+        "Server/NodeRuntime/Health/Probes.swift", "Server/WarblerServer/HTTPFrontend.swift",
+        "Server/Console/Framework/ConsoleServer+Startup.swift",
+        // These routes exist only with `--bench`.
+        "Server/NodeRuntime/Benchmark/AppendRoute.swift",
+        "Server/NodeRuntime/Benchmark/MembersRoute.swift",
+    ]
+
+    private func files(under directory: String, matching pattern: String) throws -> Set<String> {
+        let files = SourceTree.swiftFiles(under: directory).filter {
+            !$0.hasPrefix("Server/HTTPService/")
+        }
+        return Set(try files.filter { try !SourceTree.words("(\(pattern))", in: [$0]).isEmpty })
+    }
+
+    @Test("No route bypasses admission")
+    func admission() throws {
+        // Any other file may name `HTTPRoute` only to pass a router on to an `EndpointTable`.
+        let pattern =
+            #"(?<!Router<)\bHTTPRoute\b|[rR]outer\.add\(|\.add\(\s*\.(get|put|post|delete)\b"#
+        let admitting = [
+            "Server/GatewayCore/Admission/Gateway+Routes.swift",
+            "Server/GatewayCore/Access/Router+Actions.swift",
+        ]
+        let found = try files(under: "Server", matching: pattern)
+        #expect(found == Self.routesWithoutAdmission.union(admitting))
+        let credentials = try files(
+            under: "Server",
+            matching: #"bearerToken|cookie\(|"authorization""#
+        )
+        #expect(credentials.isDisjoint(with: Self.routesWithoutAdmission))
+    }
+
+    @Test("The gateway derives no policy from the text of a path")
+    func paths() throws {
+        let pattern =
+            #"\b(path|template)(\.(hasPrefix|hasSuffix|contains)| [=!]= )|switch \S*\b(path|template)\b"#
+        let found = try files(under: "Server/GatewayCore", matching: pattern)
+        #expect(found.isEmpty)
     }
 }

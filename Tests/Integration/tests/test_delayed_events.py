@@ -231,8 +231,9 @@ def test_restricted_account_sends_no_delayed_event(context, restriction, undo):
         update(node.port, on_request, "send")
     with refused(*{"lock": (401, "M_USER_LOCKED"), "suspend": (403, "M_USER_SUSPENDED")}[restriction]):
         scene.later(scene.ben, "new")
-    update(node.port, on_timer, "restart")
-    # This delay ends after the restarted one, including its grace period.
+    with refused(403, "M_FORBIDDEN"):
+        update(node.port, on_timer, "restart")
+    # This delay ends after the other one.
     scene.later(scene.anna, "witness", 12)
     eventually(scene.texts, "the later event is sent")
     node.cli("user", undo, "ben")
