@@ -35,6 +35,8 @@ SETTINGS = {"partitions": {"count": 4}, "logging": {"level": "info"}}
 #: (Specs/Reference/Formats/LogRecord.md).
 RECORDS_PER_TABLE_BLOCK = 8_192 // 96 + 1
 CORRUPT_STATUS = 2
+#: Presence is not stored, and depends on the timing of the requests.
+NO_PRESENCE = quote('{"presence":{"not_types":["m.presence"]}}')
 
 
 def kind_of(path, data):
@@ -65,7 +67,7 @@ def _collect_responses(sample, port, found):
         with client.clone(port) as reader:
             user = quote(client.user)
             paths = [
-                "/_matrix/client/v3/sync?full_state=true&timeout=0",
+                f"/_matrix/client/v3/sync?full_state=true&timeout=0&filter={NO_PRESENCE}",
                 f"/_matrix/client/v3/profile/{user}",
                 f"/_matrix/client/v3/user/{user}/account_data/org.warbler.settings",
                 "/_matrix/client/v3/pushrules/",
