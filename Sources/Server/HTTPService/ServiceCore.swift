@@ -258,12 +258,13 @@ struct ReservedResponse {
         to address: IPAddress,
         _ service: ServiceCore
     ) {
-        guard response.body.count > threshold else {
+        let bytes = response.source?.bufferedBytes ?? response.body.count
+        guard bytes > threshold else {
             self.response = response
             hold = nil
             return
         }
-        hold = service.reserveResponse(response.body.count, to: address)
+        hold = service.reserveResponse(bytes, to: address)
         self.response = hold == nil ? service.response(to: .overloaded) : response
     }
 }

@@ -49,7 +49,7 @@ final class AdminResponseStream: Sendable {
             return state.responder.take()
         }
         guard let responder else { return flush() }
-        let source = BodySource(count: nil) { [self] take in
+        let source = BodySource(count: nil, chunkBytes: bytes.count) { [self] take in
             state.withLock { $0.take = take }
             flush()
         }

@@ -20,15 +20,16 @@ extension Call {
         let first = try measured.next()
         if measured.isFinished { return HTTPResponse(json: first) }
         return try await TransferSlot(for: self, files, weight: backupWeight).hold {
-            var count = first.count
+            var (count, largest) = (first.count, first.count)
             while !measured.isFinished {
                 gateway.countAsRequest(by: user)
                 await Task.yield()
-                count += try measured.next().count
+                let size = try measured.next().count
+                (count, largest) = (count + size, max(largest, size))
             }
             return HTTPResponse(
                 headers: [HTTPHeader("Content-Type", "application/json")],
-                source: source(all, count: count, using: files)
+                source: source(all, count: count, chunkBytes: largest, using: files)
             )
         }
     }
@@ -36,12 +37,13 @@ extension Call {
     private func source(
         _ all: KeyBackupChunks,
         count: Int,
+        chunkBytes: Int,
         using files: FileTransfers
     ) -> BodySource {
         let chunks = Mutex(all)
         let end = MonotonicTime.now.adding(milliseconds: backupMilliseconds)
         let (queue, user) = (files.fileQueue, user)
-        return BodySource(count: count) { take in
+        return BodySource(count: count, chunkBytes: chunkBytes) { take in
             queue.submit(for: ByteString(user)) {
                 // If the user was erased meanwhile, there is less data than was measured.
                 let chunk = chunks.withLock { $0.isFinished ? nil : try? $0.next() }

@@ -127,7 +127,7 @@ extension Call {
     ) -> BodySource {
         let next = Mutex(range.lowerBound)
         let (gateway, user, template) = (gateway, user, request.template)
-        return BodySource(count: range.count) { take in
+        return BodySource(count: range.count, chunkBytes: chunkBytes) { take in
             files.fileQueue.submit(for: ByteString(user)) {
                 let start = next.withLock { $0 }
                 // End each chunk on a frame boundary, wherever the range began.
@@ -147,7 +147,7 @@ extension Call {
     }
 }
 
-private let chunkBytes = 256 * 1024
+private let chunkBytes = 128 * 1024
 /// The time to wait for a pending upload if the client specifies none.
 private let waitMilliseconds: UInt64? = 20_000
 

@@ -67,7 +67,7 @@ extension Call {
         let remaining = Mutex(bytes[...])
         return HTTPResponse(
             headers: MediaHeaders.all(type: type, name: "preview." + type.split(separator: "/")[1]),
-            source: BodySource(count: bytes.count) { take in
+            source: BodySource(count: bytes.count, chunkBytes: bytes.count) { take in
                 let chunk = remaining.withLock { remaining in
                     defer { remaining = remaining.dropFirst(chunkBytes) }
                     return Array(remaining.prefix(chunkBytes))

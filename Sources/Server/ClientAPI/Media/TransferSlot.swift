@@ -34,9 +34,7 @@ final class TransferSlot: Sendable {
         defer { withExtendedLifetime(self) {} }
         let response = try await respond()
         guard let source = response.source else { return response }
-        let held = BodySource(count: source.count) { [self] take in
-            withExtendedLifetime(self) { source.next(take) }
-        }
+        let held = source.retaining(self)
         return HTTPResponse(status: response.status, headers: response.headers, source: held)
     }
 }

@@ -65,12 +65,7 @@ extension HTTP1Connection: ChannelDuplexHandler {
     }
 
     func channelWritabilityChanged(context channelContext: ChannelHandlerContext) {
-        if channelContext.channel.isWritable {
-            context.batch {
-                pump()
-                work()
-            }
-        }
+        resumeWriting()
         channelContext.fireChannelWritabilityChanged()
     }
 

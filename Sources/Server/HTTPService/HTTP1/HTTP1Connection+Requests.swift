@@ -3,8 +3,7 @@ import NIOCore
 /// Request parsing and dispatch.
 extension HTTP1Connection {
     func readHead() -> Bool {
-        guard inboxStart < inbox.count, let channelContext, channelContext.channel.isWritable
-        else { return false }
+        guard inboxStart < inbox.count, isWritable else { return false }
         if scanner.isFresh {
             // RFC 9112 §2.2 allows one empty line before a request.
             if !hasSkippedEmptyLine, inbox[inboxStart] == 0x0d {

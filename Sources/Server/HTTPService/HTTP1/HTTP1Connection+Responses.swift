@@ -54,7 +54,19 @@ extension HTTP1Connection: ExchangeCarrier, Flushable {
 
     func flushWritten() {
         flushIsDue = false
+        let wasFull = unflushedBytes >= Self.unflushedBytesMax
+        unflushedBytes = 0
         channelContext?.flush()
+        // If the socket accepted everything, the channel reports no change of its writability.
+        if wasFull { channelContext?.eventLoop.assumeIsolated().execute { self.resumeWriting() } }
+    }
+
+    func resumeWriting() {
+        guard isWritable else { return }
+        context.batch {
+            pump()
+            work()
+        }
     }
 
     /// Rejects a malformed or oversized request and closes the connection after the response.
@@ -106,6 +118,7 @@ extension HTTP1Connection: ExchangeCarrier, Flushable {
             buffer.writeBytes(response.body[..<first])
         }
         bump(context.counters.bytesSent, by: buffer.readableBytes)
+        unflushedBytes += buffer.readableBytes
         since = context.wheel.tick
         guard body == first, !response.isOpenEnded || method == .head else {
             channelContext.write(wrapOutboundOut(buffer), promise: nil)
@@ -148,7 +161,7 @@ extension HTTP1Connection: ExchangeCarrier, Flushable {
     /// Writes more of a large body while the channel is writable.
     func pump() {
         guard let channelContext else { return }
-        while case .writing(var outflow) = stage, channelContext.channel.isWritable {
+        while case .writing(var outflow) = stage, isWritable {
             if outflow.offset == outflow.body.count, let pieces = outflow.pieces {
                 // Closing the connection prevents the client from mistaking a truncated body for a
                 // complete one.
@@ -182,6 +195,7 @@ extension HTTP1Connection: ExchangeCarrier, Flushable {
                 context
             )
             bump(context.counters.bytesSent, by: buffer.readableBytes)
+            unflushedBytes += buffer.readableBytes
             flushAfterwards()
             if end < outflow.body.count || outflow.pieces?.isComplete == false {
                 stage = .writing(outflow)

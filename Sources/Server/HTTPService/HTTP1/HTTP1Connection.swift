@@ -63,6 +63,8 @@ final class HTTP1Connection: WheelEntry {
     var inputClosed = false
     var isReadPaused = false
     var flushIsDue = false
+    /// The response bytes that were written since the last flush.
+    var unflushedBytes = 0
 
     init(context: LoopContext, peer: IPAddress, isTLS: Bool) {
         self.context = context
@@ -73,6 +75,15 @@ final class HTTP1Connection: WheelEntry {
 
     var settings: HTTPSettings { context.settings }
     var isClosed: Bool { if case .closed = stage { true } else { false } }
+
+    /// Whether the connection may produce more output.
+    ///
+    /// The channel's own flag ignores the bytes that the TLS handler buffers until the next flush.
+    var isWritable: Bool {
+        unflushedBytes < Self.unflushedBytesMax && channelContext?.channel.isWritable == true
+    }
+
+    static let unflushedBytesMax = 96 * 1024
 
     // MARK: Processing
 
@@ -100,7 +111,7 @@ final class HTTP1Connection: WheelEntry {
     private func settle() {
         switch stage {
         case .head:
-            if inputClosed, channelContext?.channel.isWritable == true {
+            if inputClosed, isWritable {
                 return end(lingers: false, flushed: nil)
             }
             if !inbox.isEmpty || isFresh { armTimeout() }
@@ -159,7 +170,7 @@ final class HTTP1Connection: WheelEntry {
         bump(context.counters.timeouts)
         since = tick
         switch stage {
-        case .head where !inbox.isEmpty && channelContext?.channel.isWritable == true:
+        case .head where !inbox.isEmpty && isWritable:
             refuse(.tooSlow)
         case .body(let intake):
             context.service.releaseBody(intake)

@@ -9,14 +9,30 @@ package struct BodySource: Sendable {
     /// An empty chunk ends a body of unknown length, and also its HTTP/1 connection. The format of
     /// such a body must allow the client to detect truncation.
     package let count: Int?
+    /// The bytes that the response occupies while the client does not read: the current chunk and
+    /// the prefetched one.
+    let bufferedBytes: Int
     /// Requests the next chunk. It is called again only after the previous chunk was consumed, and
     /// must not block.
-    package let next: @Sendable (@escaping ChunkHandler) -> Void
+    package private(set) var next: @Sendable (@escaping ChunkHandler) -> Void
 
-    package init(count: Int?, next: @escaping @Sendable (@escaping ChunkHandler) -> Void) {
-        precondition(count ?? 0 >= 0, "a body has a length")
+    /// - Parameter chunkBytes: The size of the largest chunk, for the response memory budget.
+    package init(
+        count: Int?,
+        chunkBytes: Int,
+        next: @escaping @Sendable (@escaping ChunkHandler) -> Void
+    ) {
+        precondition(count ?? 0 >= 0, "the length of a body is negative")
         self.count = count
+        bufferedBytes = min(count ?? .max, 2 * chunkBytes)
         self.next = next
+    }
+
+    /// Returns the same body, which keeps `resource` alive until the response ends.
+    package func retaining(_ resource: some Sendable) -> BodySource {
+        var source = self
+        source.next = { [next] handler in withExtendedLifetime(resource) { next(handler) } }
+        return source
     }
 }
 

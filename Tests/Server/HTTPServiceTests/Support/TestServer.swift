@@ -235,7 +235,7 @@ final class TestServer: Sendable {
             HTTPRoute { request, responder in
                 let (count, made) = (Int(request.parameters[0]), Int(request.parameters[1])!)
                 let sent = Mutex(0)
-                let source = BodySource(count: count) { take in
+                let source = BodySource(count: count, chunkBytes: 50_000) { take in
                     DispatchQueue.global().async {
                         let chunk = sent.withLock { sent in
                             let chunk = pattern.prefix(min(50_000, made - sent))
