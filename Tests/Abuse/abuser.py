@@ -8,7 +8,8 @@ import threading
 import time
 from collections import Counter
 
-from harness.wire import Connection
+from harness import http2
+from harness.wire import Connection, Transport
 
 WORKERS = 8
 API = "/_matrix/client/v3"
@@ -44,9 +45,7 @@ class Worker:
     def open(self):
         """Opens a raw connection in addition to that of `request`. Returns None if the server refuses it."""
         try:
-            connection = socket.create_connection(
-                ("127.0.0.1", self.client.connection.port), 5, (Connection.source, 0)
-            )
+            connection = Connection(self.client.connection.port, timeout=5).dial()
         except OSError:
             self.counts["refused"] += 1
             return None
@@ -54,9 +53,21 @@ class Worker:
         self.counts["opened"] += 1
         return connection
 
+    @property
+    def uses_http2(self):
+        return self.client.connection.transport is Transport.HTTP2
+
     def head(self, method, path, *more):
-        lines = [f"{method} {API}{path} HTTP/1.1", "Host: x", f"Authorization: Bearer {self.client.token}"]
-        return "\r\n".join([*lines, *more]).encode() + b"\r\n\r\n"
+        """Returns the first bytes of a raw connection, up to the body of its request."""
+        lines = [f"Authorization: Bearer {self.client.token}", *more]
+        if self.uses_http2:
+            pairs = http2.fields(method, API + path, lines)
+            return http2.PREFACE + http2.header_frames(pairs, ends_stream=method == "GET")
+        return "\r\n".join([f"{method} {API}{path} HTTP/1.1", "Host: x", *lines]).encode() + b"\r\n\r\n"
+
+    def body(self, data):
+        """Returns a part of the request body on a raw connection."""
+        return http2.data_frame(data) if self.uses_http2 else data
 
     def abandon_request(self, method, path):
         """Sends a request and closes the connection without waiting for the response."""

@@ -1,6 +1,7 @@
 """The kinds of abuse, and the log growth that each one may cause."""
 
 import json
+import ssl
 import time
 from urllib.parse import quote
 
@@ -295,14 +296,14 @@ def guessed_passwords_names_and_tokens(worker):
 def slowly_sent_requests(worker):
     """Sends headers that never end, and bodies at just above the minimum transfer rate."""
     starts = [
-        worker.head("GET", "/sync")[:-2],
+        worker.head("GET", "/sync", "X: " + "y" * 2_000)[:-2_000],
         worker.head("PUT", f"/user/{quote(worker.user)}/account_data/slow", "Content-Length: 60000"),
     ]
     held = []
     for _ in worker.rounds():
         while len(held) < 130 and (connection := worker.open()):
             connection.setblocking(False)
-            held.append((connection, (b"x: y\r\n", b"x" * 600)[len(held) % 2]))
+            held.append((connection, (b"x: y\r\n", worker.body(b"x" * 600))[len(held) % 2]))
             _push(connection, starts[(len(held) - 1) % 2])
         held = [(connection, more) for connection, more in held if _push(connection, more)]
         time.sleep(0.5)
@@ -311,7 +312,7 @@ def slowly_sent_requests(worker):
 def _push(connection, data):
     try:
         connection.send(data)
-    except BlockingIOError:
+    except (BlockingIOError, ssl.SSLWantWriteError):
         pass
     except OSError:
         connection.close()

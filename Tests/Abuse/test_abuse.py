@@ -2,17 +2,19 @@
 
 Meanwhile a second user sends, syncs and holds a long poll, alternating between the abuser's node and another
 node. That user must be served throughout, memory must return to its baseline, and log growth must stay within
-its bound. Each case lasts 5 s. In the long tier it lasts a minute, and the second user's p99 latency must not
-exceed 100 ms.
+its bound. Each case runs on every transport, and lasts 5 s.
+In the long tier it lasts a minute, and the second user's p99 latency must not exceed 100 ms.
 """
 
 import os
+import shutil
 import time
 from pathlib import Path
 
 import pytest
 
 from abuser import Abuser
+from harness.wire import Transport
 from kinds import KINDS
 from neighbour import Neighbour
 from world import World
@@ -43,8 +45,15 @@ def appended_bytes(node):
 
 
 @pytest.fixture(scope="module")
-def world(module_context):
-    return World(module_context)
+def world(request, module_context):
+    """A new cluster for each transport, because the cases use up the abuser's daily quotas."""
+    module_context.transport = request.param
+    world = World(module_context)
+    yield world
+    for node in world.cluster.nodes.values():
+        node.close()
+        shutil.rmtree(node.root)
+    module_context.nodes.clear()
 
 
 @pytest.fixture(scope="module")
@@ -83,8 +92,17 @@ def settle(baseline):
 @pytest.mark.serial
 @pytest.mark.timeout(300)
 @pytest.mark.parametrize(
-    "kind", [pytest.param(kind, id=kind.name, marks=[pytest.mark.ci] if kind.name in IN_CI else []) for kind in KINDS]
-)
+    "world, kind",
+    [
+        pytest.param(
+            transport, kind, id=f"{kind.name}-{transport.name.lower()}",
+            marks=[pytest.mark.ci] if kind.name in IN_CI and transport is Transport.PLAIN else [],
+        )
+        for transport in Transport
+        for kind in KINDS
+    ],
+    indirect=["world"],
+)  # fmt: skip
 def test_abuse_leaves_latency_memory_and_log_growth_bounded(kind, module_context, world, baseline, nodes):
     seconds = module_context.pick(SECONDS, SECONDS_LONG)
     appended_before = [appended_bytes(node) for node in nodes]

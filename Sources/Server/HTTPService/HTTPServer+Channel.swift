@@ -1,14 +1,15 @@
 import Logging
 package import NIOCore
 
-/// Runs the HTTP/1 connection handler on an existing channel, for fuzzing.
+/// Runs a connection handler on an existing channel, for fuzzing.
 extension HTTPServer {
-    /// Serves HTTP/1 on an existing channel, without a listener and without timeouts.
+    /// Serves HTTP on an existing channel, without a listener and without timeouts.
     ///
     /// The fuzzer uses this to run the connection handler on an in-memory channel. Call it on the
     /// channel's event loop.
-    package static func serveHTTP1(
+    package static func serve(
         on channel: any Channel,
+        isHTTP2: Bool,
         settings: HTTPSettings,
         router: Router<HTTPRoute>,
         accessLog: @escaping @Sendable (AccessRecord) -> Void
@@ -22,8 +23,8 @@ extension HTTPServer {
             logger: Logger(label: "http") { _ in SwiftLogNoOpLogHandler() }
         )
         let context = LoopContext(service: service, mailbox: LoopMailbox(channel.eventLoop))
-        try channel.pipeline.syncOperations.addHandler(
-            HTTP1Connection(context: context, peer: .none, isTLS: false)
-        )
+        let pipeline = channel.pipeline.syncOperations
+        if isHTTP2 { return try HTTP2Connection.install(in: pipeline, loop: context, peer: .none) }
+        try pipeline.addHandler(HTTP1Connection(context: context, peer: .none, isTLS: false))
     }
 }

@@ -2,7 +2,7 @@
 ///
 /// The raw value is also the name of the target's directory in `Tests/Fuzz/Corpus`.
 package enum FuzzTarget: String, CaseIterable, Sendable {
-    case json, http, tokens, peer, backup
+    case json, http, http2, tokens, peer, backup
 
     /// Passes one input to the parsers. A parser may reject the input, but must not crash.
     ///
@@ -11,6 +11,7 @@ package enum FuzzTarget: String, CaseIterable, Sendable {
         switch self {
         case .json: try JSONTarget.check(input)
         case .http: try HTTPTarget.check(input)
+        case .http2: try HTTP2Target.check(input)
         case .tokens: try TokenTarget.check(input)
         case .peer: try PeerTarget.check(input)
         case .backup: try BackupReaderTarget.check(input)

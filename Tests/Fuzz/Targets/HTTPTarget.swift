@@ -85,7 +85,7 @@ enum HTTPTarget {
     // MARK: Warbler
 
     /// Limits that short inputs can reach.
-    private static let settings: HTTPSettings = {
+    static let settings: HTTPSettings = {
         var settings = HTTPSettings()
         settings.requestLineBytesMax = 100
         settings.headerBytesMax = 200
@@ -107,7 +107,8 @@ enum HTTPTarget {
         }
 
         let channel = EmbeddedChannel()
-        try HTTPServer.serveHTTP1(on: channel, settings: settings, router: router) { record in
+        try HTTPServer.serve(on: channel, isHTTP2: false, settings: settings, router: router) {
+            record in
             let request = handled.withLock { $0.take() }
             responses.withLock { $0.append(Response(method: record.method, request: request)) }
         }

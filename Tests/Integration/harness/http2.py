@@ -4,7 +4,7 @@ from h2 import events
 from h2.config import H2Configuration
 from h2.connection import H2Connection
 from hpack import Encoder
-from hyperframe.frame import ContinuationFrame, DataFrame, HeadersFrame, SettingsFrame
+from hyperframe.frame import DataFrame, HeadersFrame, SettingsFrame
 
 #: The bytes that open a connection.
 PREFACE = b"PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n" + SettingsFrame(0).serialize()
@@ -18,21 +18,14 @@ def fields(method, path, lines=()):
     return [(name.encode("latin-1"), value.encode("latin-1", "replace")) for name, value in pairs]
 
 
-def header_frames(pairs, stream=1, ends_stream=True, encoder=None):
-    """Returns a header block as frames. Use one `encoder` for all blocks of a connection."""
-    block = (encoder or Encoder()).encode(pairs, huffman=False)
-    frames = [
-        (ContinuationFrame if start else HeadersFrame)(stream, block[start : start + _FRAME_BYTES])
-        for start in range(0, len(block), _FRAME_BYTES)
-    ]
-    frames[-1].flags.add("END_HEADERS")
-    if ends_stream:
-        frames[0].flags.add("END_STREAM")
-    return b"".join(frame.serialize() for frame in frames)
+def header_frames(pairs, ends_stream):
+    """Returns the head of the first stream as a frame."""
+    flags = ["END_HEADERS", "END_STREAM"] if ends_stream else ["END_HEADERS"]
+    return HeadersFrame(1, _PlainEncoder().encode(pairs), flags=flags).serialize()
 
 
-def data_frame(data, stream=1):
-    return DataFrame(stream, data).serialize()
+def data_frame(data):
+    return DataFrame(1, data).serialize()
 
 
 class _PlainEncoder(Encoder):

@@ -11,6 +11,8 @@ import pytest
 
 from harness.matrix import Client, Refused
 
+pytestmark = pytest.mark.usefixtures("transport")
+
 #: Depths around the default limit of 64, the configuration's limit and its maximum value.
 DEPTHS = (60, 63, 64, 65, 66, 90, 99, 100, 101, 126, 127, 128, 129, 130)
 JSON_DEPTH_DEFAULT = 100

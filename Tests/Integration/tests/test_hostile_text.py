@@ -16,7 +16,7 @@ from harness.cluster import Cluster
 from harness.compiler import compile_c
 from harness.remote_cli import PREFIX, PUBLIC
 from harness.matrix import Client, Refused
-from harness.wire import Connection
+from harness.wire import Connection, Transport
 
 #: Size limits keep their defaults. Only the limits on rates and daily totals are lifted.
 SETTINGS = {
@@ -101,8 +101,13 @@ class Bystander(threading.Thread):
 
 
 @pytest.mark.timeout(900)
-@pytest.mark.parametrize("stride", [pytest.param(12, id="sample", marks=pytest.mark.ci), pytest.param(1, id="all")])
-def test_hostile_text_in_every_field_stalls_no_node_and_no_other_user(context, stride):
+@pytest.mark.parametrize(
+    "transport, stride",
+    [pytest.param(Transport.HTTP2, 12, id="sample", marks=pytest.mark.ci)]
+    + [pytest.param(transport, 1, id=transport.name.lower()) for transport in Transport],
+    indirect=["transport"],
+)
+def test_hostile_text_in_every_field_stalls_no_node_and_no_other_user(context, transport, stride):
     """Sends one case in `stride`, counted across all routes."""
     numbers = itertools.count()
     cases = hostile.all_cases()
@@ -146,7 +151,7 @@ SAMPLES = 7
 
 @pytest.mark.long
 @pytest.mark.timeout(3_600)
-def test_doubling_hostile_text_at_most_triples_the_cpu_time(context):
+def test_doubling_hostile_text_at_most_triples_the_cpu_time(context, transport):
     node = context.node(settings=SETTINGS).start()
     attack = Attack([node.port], Client.register(node.port, "peer").user)
     # The ID of the CPU-time clock of another process: see clock_getcpuclockid(3).
