@@ -132,6 +132,14 @@ final class EgressConnection: ChannelInboundHandler {
         guard let attempt else { return context.close(promise: nil) }
         switch unwrapInboundIn(data) {
         case .head(let head):
+            // The decoder only copies the values, but the callers compare them.
+            if head.headers.contains(where: {
+                CombiningMarks.exceedLimit(in: ArraySlice($0.value.utf8))
+            }) {
+                self.attempt = nil
+                let reason = "a response header contains \(CombiningMarks.violation)"
+                return attempt.call.end(.failure(.unreachable(reason)))
+            }
             self.head = head
             if head.status.code == 407, route.proxyTarget != nil {
                 attempt.call.end(.failure(ProxyTunnel.refusal(status: 407)))

@@ -22,6 +22,8 @@ extension IPAddress {
         "0.0.0.0/8", "10.0.0.0/8", "100.64.0.0/10", "127.0.0.0/8", "169.254.0.0/16",
         "172.16.0.0/12", "192.0.0.0/24", "192.0.2.0/24", "192.88.99.0/24", "192.168.0.0/16",
         "198.18.0.0/15", "198.51.100.0/24", "203.0.113.0/24", "224.0.0.0/4", "240.0.0.0/4",
+        // Azure offers platform services to its virtual machines at this public address.
+        "168.63.129.16/32",
         // Protocol assignments (including Teredo), 6to4, and the two documentation ranges.
         "2001::/23", "2002::/16", "2001:db8::/32", "3fff::/20",
     ].map(network)

@@ -1,4 +1,5 @@
 import Media
+import Primitives
 
 /// The metadata of a web page. A field that the page lacks is empty.
 struct PageSummary: Sendable {
@@ -86,6 +87,7 @@ struct PageParser: Sendable {
         let lines = output.split(separator: UInt8(ascii: "\n"), omittingEmptySubsequences: false)
         var summary = PageSummary()
         for (field, line) in zip(Self.fields, lines) where summary[keyPath: field.keyPath].isEmpty {
+            guard !CombiningMarks.exceedLimit(in: line) else { continue }
             summary[keyPath: field.keyPath] = String(decoding: line, as: UTF8.self)
         }
         return summary

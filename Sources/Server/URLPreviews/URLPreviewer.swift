@@ -73,12 +73,22 @@ package final class URLPreviewer: Sendable {
     /// - Throws: If `xmllint` or the sandbox does not work.
     package init(_ policy: EgressPolicy, blocked: [IPNetwork], protecting secrets: [String]) throws
     {
+        guard !MachineAddresses.all(includingLoopback: true).isEmpty else {
+            throw Unavailable(
+                description: "cannot list this machine's addresses; allow AF_NETLINK sockets"
+            )
+        }
         parser = try PageParser(protecting: secrets)
         decoder = try ImageDecoder(protecting: secrets)
         var settings = EgressClient.Settings()
         settings.policy = policy
         settings.allowsPublicPlainHTTP = true
-        settings.isBlockedAddress = { address in blocked.contains { $0.contains(address) } }
+        settings.isBlockedAddress = { address in
+            // A request to the machine's own address would bypass its firewall.
+            let own = MachineAddresses.all(includingLoopback: true)
+            return own.isEmpty || own.contains { IPAddress($0) == address }
+                || blocked.contains { $0.contains(address) }
+        }
         // A DNS lookup cannot be cancelled, so it may occupy its thread after the deadline.
         settings.resolverThreads = Self.threads
         fetcher = PageFetcher(settings)

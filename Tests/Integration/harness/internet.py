@@ -18,6 +18,9 @@ from contextlib import suppress
 from .prerequisites import needs_root, program
 
 PUBLIC, OTHER_PUBLIC, PUBLIC_IPV6 = "93.184.216.34", "93.184.217.1", "2606:2800:220::1"
+#: The public address of the machine itself.
+OWN = "93.184.218.1"
+AZURE = "168.63.129.16"
 _PRIVATE = ("10.0.0.5", "169.254.169.254", "fd00::5", "fe80::1", "64:ff9b::7f00:1")
 _CLONE_NEWNET = 0x4000_0000
 
@@ -83,7 +86,9 @@ class Internet:
             raise needs_root("create a network namespace", os.strerror(ctypes.get_errno()))
         context.cleanup.callback(libc.setns, original.fileno(), _CLONE_NEWNET)
         commands = ["link set lo up"]
-        for address in (PUBLIC, OTHER_PUBLIC, PUBLIC_IPV6, *_PRIVATE):
+        # A local route delivers the packets without making the address one of the machine's own.
+        commands += [f"route add local {address} dev lo" for address in (PUBLIC, OTHER_PUBLIC, PUBLIC_IPV6, AZURE)]
+        for address in (OWN, *_PRIVATE):
             commands.append(f"address add {address} dev lo" + (" nodad" if ":" in address else ""))
         subprocess.run([ip, "-batch", "-"], input="\n".join(commands) + "\n", text=True, check=True)
 

@@ -14,8 +14,9 @@ import pytest
 
 from harness.cluster import Cluster
 from harness.compiler import compile_c
+from harness.hostile import long_run
 from harness.http_proxy import HTTPProxy
-from harness.internet import OTHER_PUBLIC, PUBLIC, PUBLIC_IPV6, Internet, head, page, redirect
+from harness.internet import AZURE, OTHER_PUBLIC, OWN, PUBLIC, PUBLIC_IPV6, Internet, head, page, redirect
 from harness.matrix import Client, Refused
 from harness.media import content, download, png, png_of, png_size, thumbnail
 from harness.node import NotReady
@@ -35,6 +36,7 @@ INTERNAL_HOSTS = [
     "127.0.0.1", "127.8.9.10", "localhost", "0.0.0.0", "2130706433", "0x7f.1", "0177.0.0.1", "[::1]", "[::]",
     "[::ffff:127.0.0.1]", "[::ffff:7f00:1]", "169.254.169.254", "[::ffff:169.254.169.254]", "10.0.0.5", "[fd00::5]",
     "[64:ff9b::7f00:1]", "[fe80::1%lo]", "intranet.test", "metadata.test", "mapped.test", "loopback6.test",
+    OWN, AZURE,
 ]  # fmt: skip
 INTERNAL_NAMES = {
     "intranet.test": ["10.0.0.5"], "metadata.test": ["169.254.169.254"], "mapped.test": ["::ffff:127.0.0.1"],
@@ -443,3 +445,12 @@ def test_node_with_previews_does_not_start_without_a_sandboxed_parser(context, m
     node.settings["media"]["url_previews"] = False
     node.write_config()
     node.start()
+
+
+def test_long_runs_of_combining_marks_from_a_web_server_are_refused(context):
+    internet = Internet(context)
+    _, anna = start(context, internet)
+    internet.pages["/header"] = page("<title>Text</title>", kind="text/html; a=" + long_run(4_000))
+    internet.pages["/title"] = page(f"<title>{long_run(400)}</title>")
+    for path in internet.pages:
+        assert refusal(preview, anna, SITE + path) == NO_PREVIEW

@@ -3,7 +3,10 @@ import Glibc
 /// The network addresses at which other machines may reach this machine.
 package enum MachineAddresses {
     /// Returns all addresses except loopback and link-local ones, IPv4 first.
-    package static func all() -> [String] {
+    ///
+    /// - Parameter includingLoopback: Whether to add the addresses of the loopback interface, which
+    ///   can include the virtual address of a load balancer.
+    package static func all(includingLoopback: Bool = false) -> [String] {
         var first: UnsafeMutablePointer<ifaddrs>?
         guard getifaddrs(&first) == 0 else { return [] }
         defer { freeifaddrs(first) }
@@ -12,7 +15,7 @@ package enum MachineAddresses {
         while let entry = next?.pointee {
             next = entry.ifa_next
             guard let address = entry.ifa_addr, entry.ifa_flags & UInt32(IFF_UP) != 0,
-                entry.ifa_flags & UInt32(IFF_LOOPBACK) == 0,
+                includingLoopback || entry.ifa_flags & UInt32(IFF_LOOPBACK) == 0,
                 [AF_INET, AF_INET6].contains(Int32(address.pointee.sa_family))
             else { continue }
             let isIPv4 = Int32(address.pointee.sa_family) == AF_INET
