@@ -6,6 +6,8 @@ package struct LoginPolicy: Sendable {
     package var unconfirmedMillisecondsMax: UInt64 = 30 * 86_400_000
     /// The values of `RedirectAddress.origin` that may receive a login. An empty list allows all.
     package var allowedRedirects: [String] = []
+    /// The further origins that may receive only the grant of an AI agent.
+    package var allowedAgentRedirects: [String] = []
     package var appPasswordsFor = AppPasswordUsers.all
     /// The maximum lifetime of an app password, or nil for no limit.
     package var appPasswordDaysMax: UInt64?

@@ -8,6 +8,7 @@ extension LoginPolicy {
         enforcesSSO = login.enforcesSSO
         unconfirmedMillisecondsMax = UInt64(login.unconfirmedDaysMax) * 86_400_000
         allowedRedirects = login.allowedRedirects
+        allowedAgentRedirects = login.allowedAgentRedirects
         appPasswordDaysMax = login.appPasswordDaysMax.map { UInt64($0) }
         appPasswordsFor =
             switch login.appPasswordsFor {

@@ -6,6 +6,7 @@ extension Configuration {
         package var revalidationSeconds = 3_600
         package var unconfirmedDaysMax = 30
         package var allowedRedirects: [String] = []
+        package var allowedAgentRedirects: [String] = []
         package var appPasswordsFor = AppPasswordUsers.all
         package var appPasswordDaysMax: Int?
     }
@@ -64,6 +65,15 @@ extension ConfigurationSchema {
                 allows all clients. Example: ["https://app.element.io", "io.element.android:"]
                 """
             ),
+            .texts(
+                "login.allowed_agent_redirects",
+                \.login.allowedAgentRedirects,
+                """
+                Further websites and apps that users may connect as AI agents, but that cannot
+                receive a Matrix session. The items have the same form as those of
+                `login.allowed_redirects`, which must not be empty if you use this setting.
+                """
+            ),
             .choice(
                 "login.app_passwords_for",
                 \.login.appPasswordsFor,
@@ -87,11 +97,24 @@ extension ConfigurationSchema {
 
 extension ConfigurationLoader {
     mutating func checkLogin() {
-        for text in configuration.login.allowedRedirects where !Self.isRedirectOrigin(text) {
+        let login = configuration.login
+        for (name, items) in [
+            ("login.allowed_redirects", login.allowedRedirects),
+            ("login.allowed_agent_redirects", login.allowedAgentRedirects),
+        ] {
+            for text in items where !Self.isRedirectOrigin(text) {
+                addError(
+                    whereSet(name),
+                    "`\(name)` contains the invalid item \"\(text)\". Use "
+                        + "https://HOST without a path, SCHEME: or http://localhost, in lower case."
+                )
+            }
+        }
+        if login.allowedRedirects.isEmpty, !login.allowedAgentRedirects.isEmpty {
             addError(
-                whereSet("login.allowed_redirects"),
-                "`login.allowed_redirects` contains the invalid item \"\(text)\". Use "
-                    + "https://HOST without a path, SCHEME: or http://localhost, in lower case."
+                whereSet("login.allowed_agent_redirects"),
+                "`login.allowed_agent_redirects` restricts nothing while `login.allowed_redirects` "
+                    + "is empty. List your chat clients in `login.allowed_redirects`."
             )
         }
     }

@@ -5,7 +5,7 @@ import re
 import pytest
 
 from harness import audit_log
-from harness.agents import ACCOUNT_PAGE, ENDPOINT, PASSWORD, open_page, rpc, start_node
+from harness.agents import ACCOUNT_PAGE, ENDPOINT, PASSWORD, mcp_settings, open_page, rpc, start_node
 from harness.browser import Browser, redirect_parameters
 from harness.console import ConsoleCluster
 from harness.matrix import Client
@@ -167,3 +167,22 @@ def test_agent_is_connected_approved_and_revoked_in_a_real_browser(context):
     look(window, "console-revoke")
     choose(window, "Revoke agent access")
     assert rpc(port, token).status == 401
+
+
+def assert_only_agent_scopes_are_offered(node, app):
+    assert Browser([node.port]).open(app.address()).status == 400
+    assert Browser([node.port]).open(app.address(scope="chat:read", resource=node.url + ENDPOINT)).status == 200
+
+
+@pytest.mark.ci
+def test_client_that_registered_as_an_agent_cannot_request_a_matrix_session(context):
+    node, _, app = start(context)
+    app.id = app.post("registration_endpoint", {"redirect_uris": [app.redirect]}, 201)["client_id"]
+    assert_only_agent_scopes_are_offered(node, app)
+
+
+def test_allowed_agent_cannot_request_a_matrix_session_as_a_chat_client(context):
+    port = free_port()
+    login = {"allowed_redirects": ["https://app.example.org"], "allowed_agent_redirects": ["http://localhost"]}
+    node = context.node(settings=mcp_settings(port) | {"login": login}, port=port).start()
+    assert_only_agent_scopes_are_offered(node, App([port], "PIGEON"))

@@ -66,16 +66,20 @@ extension Gateway {
 }
 
 extension LoginPolicy {
-    /// Returns whether a login may be sent to `address`.
-    package func allows(_ address: RedirectAddress) -> Bool {
+    /// Returns whether a login, or only the grant of an AI agent, may be sent to `address`.
+    package func allows(_ address: RedirectAddress, forAgent: Bool) -> Bool {
         allowedRedirects.isEmpty || allowedRedirects.contains(address.origin)
+            || forAgent && allowedAgentRedirects.contains(address.origin)
     }
 }
 
 extension AccountCall {
     /// Throws `invalid_redirect_uri` and audits the attempt unless a login may be sent to `address`.
-    package func checkRedirect(to address: RedirectAddress) throws(OAuthError) {
-        guard !settings.login.allows(address) else { return }
+    package func checkRedirect(
+        to address: RedirectAddress,
+        forAgent: Bool = false
+    ) throws(OAuthError) {
+        guard !settings.login.allows(address, forAgent: forAgent) else { return }
         gateway.countDenial(
             "login",
             reason: "redirect not allowed",
@@ -85,7 +89,8 @@ extension AccountCall {
         throw OAuthError(
             .invalidRedirectURI,
             "This website or app is not allowed to log in to this server. "
-                + "Ask your administrator to add it to `login.allowed_redirects`."
+                + "Ask your administrator to add it to "
+                + (forAgent ? "`login.allowed_agent_redirects`." : "`login.allowed_redirects`.")
         )
     }
 }

@@ -11,6 +11,8 @@ package struct OAuthClient: Sendable, Hashable {
     /// The client's name, or an empty string if it has none.
     package let name: String
     package let redirects: [RedirectAddress]
+    /// Whether the client registered as an AI agent, which must not request a Matrix session.
+    package let isAgent: Bool
 
     /// Parses and validates a registration request.
     ///
@@ -78,12 +80,13 @@ package struct OAuthClient: Sendable, Hashable {
         let displayName = (name ?? "").filter { character in
             !"\"„".contains(character) && character.unicodeScalars.allSatisfy(Self.isPlain)
         }
-        self.init(name: Self.truncated(displayName), redirects: redirects)
+        self.init(name: Self.truncated(displayName), redirects: redirects, isAgent: isLocalAgent)
     }
 
-    init(name: String, redirects: [RedirectAddress]) {
+    init(name: String, redirects: [RedirectAddress], isAgent: Bool) {
         self.name = name
         self.redirects = redirects
+        self.isAgent = isAgent
     }
 
     private static func isPlain(_ scalar: Unicode.Scalar) -> Bool {
@@ -136,7 +139,7 @@ package struct OAuthClients: Sendable {
 
     package func id(of client: OAuthClient) -> String {
         var writer = ByteWriter(reserving: 256)
-        writer.u8(1)
+        writer.u8(client.isAgent ? 2 : 1)
         writer.string(client.name)
         writer.varint(client.redirects.count)
         for redirect in client.redirects { writer.string(redirect.text) }
@@ -154,13 +157,17 @@ package struct OAuthClients: Sendable {
             return nil
         }
         var reader = ByteReader(content)
-        guard (try? reader.u8()) == 1, let name = try? reader.string(),
+        guard let kind = try? reader.u8(), (1...2).contains(kind), let name = try? reader.string(),
             let texts = try? reader.list(
                 limit: OAuthClient.addressesMax,
                 { reader throws(DecodeError) in try reader.string() }
             )
         else { return nil }
-        return OAuthClient(name: name, redirects: texts.compactMap { RedirectAddress($0) })
+        return OAuthClient(
+            name: name,
+            redirects: texts.compactMap { RedirectAddress($0) },
+            isAgent: kind == 2
+        )
     }
 
     private func mac(_ content: [UInt8]) -> [UInt8] {

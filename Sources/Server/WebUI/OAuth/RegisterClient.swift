@@ -20,9 +20,11 @@ extension Endpoint {
                 registering: metadata,
                 allowsAgents: call.settings.mcp != nil
             )
-            // A client may register more URIs than it uses here, so each login is checked again.
-            let allowed = client.redirects.first(where: call.settings.login.allows)
-            try call.checkRedirect(to: allowed ?? client.redirects[0])
+            // The redirect URI and the scope are not known yet, so each login is checked again.
+            if !client.redirects.contains(where: { call.settings.login.allows($0, forAgent: true) })
+            {
+                try call.checkRedirect(to: client.redirects[0], forAgent: client.isAgent)
+            }
             var response: JSONValue = [
                 "client_id": .string(call.accounts.oauth.clients.id(of: client)),
                 "redirect_uris": .array(client.redirects.map { .string($0.text) }),

@@ -31,8 +31,12 @@ extension Endpoint {
             // Never redirect without the user's consent, even with an error, because anyone can
             // register a redirect URI.
             let redirect = try client.redirect(try fields.requiredValue("redirect_uri"))
-            try call.checkRedirect(to: redirect)
             let request = try AuthorizationRequest(fields, from: id, to: redirect)
+            let isAgentScope = request.scope.device == nil
+            try call.checkRedirect(to: redirect, forAgent: isAgentScope)
+            guard isAgentScope || !client.isAgent else {
+                throw OAuthError(.invalidScope, "An AI agent may request only the chat: scopes")
+            }
             try call.checkAudience(of: request, resource: fields["resource"])
             let prompts = (fields["prompt"] ?? "").split(separator: " ")
             return try await call.beginLogin(
