@@ -120,7 +120,7 @@ struct LoginDetector: Sendable {
         return Detection(
             .init(.passwordGuessing, userID: user, network: source),
             evidence: """
-                \(name) had \(Int(failures.rounded())) failed or rate-limited logins within \
+                \(name) had \(Int(failures.rounded())) failed logins within \
                 about a day, \(source == nil ? "from several networks" : "mostly from one network"). \
                 The threshold is \(Int(Self.guessesMin)).
                 """

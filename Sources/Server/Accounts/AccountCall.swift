@@ -13,6 +13,8 @@ package import Queries
 package struct AccountCall: Sendable {
     package let base: Call
     package let accounts: AccountService
+    /// The evidence, other than its network, that the request comes from an account's own user.
+    package var recognition: Recognition?
 
     package init(_ base: Call, _ accounts: AccountService) {
         self.base = base

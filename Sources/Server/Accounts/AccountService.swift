@@ -15,7 +15,7 @@ package final class AccountService: Sendable {
     package let interactive: InteractiveSessions
     package let oauth: OAuthService
     package let deviceGrant: DeviceGrant
-    let networks: NetworkHasher
+    package let networks: NetworkHasher
     let notices: Mutex<NoticeQueue<PendingNotice>>
 
     /// Starts the threads that hash passwords and call providers.

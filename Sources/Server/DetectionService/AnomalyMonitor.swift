@@ -78,10 +78,13 @@ package final class AnomalyMonitor: @unchecked Sendable {
             _ = gateway.takePromotions()
             let hasher = NetworkHasher(key: gateway.node.permanentKey)
             gateway.onLogin { [recorder = gateway.activity] attempt in
-                // A denied login had the right credentials, and a token is too long to guess.
-                guard attempt.outcome != .denied, attempt.outcome != .wrongToken,
-                    let name = attempt.claimedUser
-                else { return }
+                switch attempt.outcome {
+                case .succeeded, .wrongPassword, .wrongSecondFactor: break
+                // A denied login had the right credentials, and a token is too long to guess. An
+                // attacker can exhaust a limit, so its refusals are no evidence against the caller.
+                case .denied, .wrongToken, .rateLimited: return
+                }
+                guard let name = attempt.claimedUser else { return }
                 let login = Activity.Login(
                     userID: attempt.user,
                     nameHash: UInt32(truncatingIfNeeded: hasher.name(of: name.raw)),

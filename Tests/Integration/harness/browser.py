@@ -32,6 +32,8 @@ class Browser:
     def __init__(self, ports):
         self.ports = list(ports)
         self.cookies = {}
+        #: Further header lines for every request.
+        self.headers = []
         self.address = None
         self.page = None
 
@@ -65,7 +67,7 @@ class Browser:
         parts = urlsplit(address)
         self.ports.append(self.ports.pop(0))
         cookies = "; ".join(f"{name}={value}" for name, value in self.cookies.items())
-        headers = [f"Cookie: {cookies}"] if cookies else []
+        headers = self.headers + ([f"Cookie: {cookies}"] if cookies else [])
         if method == "POST":
             headers.append(f"Origin: {parts.scheme}://{parts.netloc}")
         with Connection(self.ports[0]) as connection:

@@ -130,7 +130,7 @@ def test_default_response_throttles_a_guessing_network_but_not_its_known_users(c
     site.guess("victim")
     found = site.detected("password_guessing", "victim")
     assert (found["network"], found["state"]) == (ATTACKER, "open")
-    assert "18 failed or rate-limited logins" in found["evidence"]
+    assert "18 failed logins" in found["evidence"]
     site.assert_answered(found, "throttle", victim, lambda node: site.log_in("victim", "wrong", ATTACKER, node))
     for node in site.nodes:
         assert site.log_in("colleague", PASSWORD, ATTACKER, node) == 200

@@ -140,7 +140,10 @@ extension AccountCall {
             // A throttle allows one guess at a time, so a second charge would refuse every login.
             let ordinary = once.filter { $0.kind != .throttledGuess }
             let guess = (isCharged ? ordinary : once) + ordinary
-            guard (try? gateway.take(guess)) != nil else { return nil }
+            guard (try? gateway.take(guess)) != nil else {
+                GuessTarget.current.get()?.wasLimited.store(true, ordering: .relaxed)
+                return nil
+            }
             guard try await directory.verifyPassword(password, of: found) else { return nil }
             gateway.refund(guess)
             return found.user

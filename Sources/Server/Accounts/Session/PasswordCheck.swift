@@ -105,7 +105,7 @@ extension AccountCall {
 
     /// Returns the rate limit principal for guesses at an account from the request's network.
     package func guessPrincipal(of user: ByteString) -> ByteString {
-        "\(user) \(request.remoteAddress.household)"
+        "\(user) \(request.remoteAddress.household)\(gateway.originSuffix(of: request))"
     }
 
     /// The key by which the password hasher queues this request fairly against others.
@@ -124,10 +124,16 @@ extension AccountCall {
     package func guess(at user: ByteString, _ account: AccountView?) throws -> [Gateway.Cost] {
         let own = Gateway.Cost(.failedLogin, guessPrincipal(of: user))
         if let account, try isKnownNetwork(account) { return [own] }
-        return [
-            own, Gateway.Cost(.unknownNetworkLogin, user),
-            Gateway.Cost(.unknownNetworkLoginsPerDay, user),
-        ] + gateway.throttleCosts(ofGuessFrom: request.remoteAddress)
+        func shared(by principal: ByteString) -> [Gateway.Cost] {
+            [.init(.unknownNetworkLogin, principal), .init(.unknownNetworkLoginsPerDay, principal)]
+        }
+        switch recognition {
+        case .secondFactor(let owner) where owner == account?.userID: return [own]
+        // A cookie can be stolen, so known browsers have a limit too.
+        case .knownBrowser(let owner) where owner == account?.userID:
+            return [own] + shared(by: "browsers of \(user)")
+        default: return [own] + shared(by: user) + gateway.throttleCosts(ofGuess: request)
+        }
     }
 
     /// Returns the rate limit costs of one guess at a second factor.
@@ -156,11 +162,21 @@ extension AccountCall {
     }
 }
 
+/// Evidence that exempts a password login from the limit that anonymous clients can exhaust.
+package enum Recognition: Sendable {
+    /// The user has logged in with this browser before.
+    case knownBrowser(of: UserID)
+    /// The request contains a valid authenticator code or recovery code.
+    case secondFactor(of: UserID)
+}
+
 /// The user whose LDAP password the current task checks. An LDAP server accepts many spellings of a
 /// name, and the failures for all of them must count against one account.
 final class GuessTarget: Sendable {
     static let current = TaskLocal<GuessTarget?>(wrappedValue: nil)
     let user = Mutex<UserID?>(nil)
+    /// Whether a rate limit prevented the check. The client sees a wrong password instead.
+    let wasLimited = Atomic(false)
 }
 
 extension AccountCall {
@@ -185,7 +201,7 @@ extension AccountCall {
             } else {
                 gateway.count(AuditEvent("login", .failed), of: user, from: request.remoteAddress)
                 let outcome: LoginAttempt.Outcome =
-                    refusal.status == 429
+                    refusal.status == 429 || target.wasLimited.load(ordering: .relaxed)
                     ? .rateLimited : refusal == .addressNotAllowed ? .denied : failure
                 reportLogin(outcome, of: user, claiming: user ?? named.first)
             }

@@ -11,7 +11,7 @@ import Queries
 /// `Specs/Explanation/Admission.md`.
 extension Call {
     /// The caller's network, as the principal of a rate limit.
-    package var network: ByteString { ByteString(request.remoteAddress.network.description) }
+    package var network: ByteString { gateway.anonymousPrincipal(of: request) }
 
     /// The account as which the caller acts, or nil for an anonymous caller.
     var actingUser: UserID? { authenticated?.session.userID ?? holder?.userID }

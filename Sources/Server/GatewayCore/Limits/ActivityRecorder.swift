@@ -2,7 +2,7 @@ import HTTPService
 package import Homeserver
 import Identity
 package import MatrixModel
-package import Primitives
+import Primitives
 import Queries
 import Synchronization
 
@@ -104,17 +104,6 @@ extension Gateway {
 
     /// Returns the users who have gained permissions since the previous call, with their new roles.
     package func takePromotions() -> [UserID: Role] { roles.takePromotions() }
-
-    /// Returns the additional cost of a password guess from `address`. It is empty unless a
-    /// detection throttles the network.
-    package func throttleCosts(ofGuessFrom address: IPAddress) -> [Cost] {
-        let network = address.site
-        guard
-            activity.isThrottled(.init(.passwordGuessing, network: network))
-                || activity.isThrottled(.init(.passwordSpraying, network: network))
-        else { return [] }
-        return [Cost(.throttledGuess, ByteString(network.description))]
-    }
 
     /// Records an admin command.
     ///

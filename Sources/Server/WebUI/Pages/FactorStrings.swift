@@ -9,6 +9,8 @@ struct FactorStrings: Sendable {
     let useRecoveryCode: String
     let recoveryCode: String
     let recoveryCodesLost: String
+    let anyCode: String
+    let whyAnyCode: String
     let setUp: String
     let required: String
     let scan: String
@@ -39,6 +41,9 @@ struct FactorStrings: Sendable {
         recoveryCode: "Recovery code",
         recoveryCodesLost:
             "If you have also lost your recovery codes, ask your administrator to recover your account.",
+        anyCode: "Authenticator code or recovery code (optional)",
+        whyAnyCode:
+            "If you use two-factor authentication, a code lets you sign in while someone else is guessing your password. On the next page, enter the next authenticator code or the same recovery code.",
         setUp: "Set up authenticator app",
         required: "Your account requires two-factor authentication. Set it up now to continue.",
         scan:
@@ -63,6 +68,9 @@ struct FactorStrings: Sendable {
         recoveryCode: "Wiederherstellungscode",
         recoveryCodesLost:
             "Wenn Sie auch Ihre Wiederherstellungscodes verloren haben, kann Ihr Administrator Ihr Konto wiederherstellen.",
+        anyCode: "Authenticator-Code oder Wiederherstellungscode (optional)",
+        whyAnyCode:
+            "Mit Zwei-Faktor-Authentifizierung können Sie sich durch einen Code auch dann anmelden, wenn jemand Ihr Passwort zu erraten versucht. Geben Sie auf der nächsten Seite den nächsten Authenticator-Code oder denselben Wiederherstellungscode ein.",
         setUp: "Authenticator-App einrichten",
         required:
             "Für Ihr Konto ist die Zwei-Faktor-Authentifizierung erforderlich. Richten Sie sie jetzt ein, um fortzufahren.",
@@ -88,6 +96,8 @@ struct FactorStrings: Sendable {
         useRecoveryCode: "使用恢复代码",
         recoveryCode: "恢复代码",
         recoveryCodesLost: "如果恢复代码也已丢失，请联系管理员恢复账户。",
+        anyCode: "身份验证器代码或恢复代码（可选）",
+        whyAnyCode: "如果您已启用双重验证，即使有人正在猜测您的密码，您也可以凭代码登录。请在下一页输入下一个身份验证器代码或同一个恢复代码。",
         setUp: "设置身份验证器应用",
         required: "您的账户必须启用双重验证，请先完成设置。",
         scan: "请使用身份验证器应用（如 Aegis、FreeOTP 或密码管理器）扫描此二维码。",

@@ -69,6 +69,7 @@ extension AccountCall {
             return try await approve(code, by: authenticatedUser, during: login)
         }
         response.headers += try await beginSession(of: authenticatedUser, in: login.browser)
+        response.headers.append(knownBrowserCookie(of: authenticatedUser.userID))
         return response
     }
 

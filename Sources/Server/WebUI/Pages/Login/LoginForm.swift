@@ -46,6 +46,7 @@ struct LoginForm: Sendable {
             <label for="password">\(strings.password)</label>
             <input id="password" name="password" type="password" autocomplete="current-password" \
             required\(second)\(errorMarkup.field)>
+            \(recognitionField(after: problem))
             \(stateField)
             <button name="answer" value="login">\(strings.login)</button>
             \(register)

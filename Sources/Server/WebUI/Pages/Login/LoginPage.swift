@@ -246,7 +246,7 @@ extension AccountCall {
     private func prove(_ login: inout PageLogin, by fields: OAuthFields) async throws {
         // The limit is the same as for `POST /login`, and also counts incomplete forms.
         try gateway.limit(.loginPerAddress, ByteString(request.remoteAddress.network.description))
-        let account = try await account(
+        let account = try await recognizingUser(in: fields).account(
             named: fields["user"] ?? "",
             password: fields["password"] ?? ""
         )

@@ -1,0 +1,36 @@
+package import HTTPService
+import Homeserver
+import Identity
+import MatrixModel
+package import Primitives
+
+/// The principals of the limits that all logins from one network share.
+extension Gateway {
+    /// Returns a suffix for the principal if another website made a browser send the request.
+    ///
+    /// Any web page can send logins from its visitors' networks. Separate limits keep such a page
+    /// from blocking the login page, native apps and the websites in `login.allowed_redirects`. All
+    /// other websites share one suffix, because a client can invent any number of origins.
+    package func originSuffix(of request: HTTPRequest) -> String {
+        guard let origin = request.header("origin"), origin != settings.oauth?.origin,
+            !settings.login.allowedRedirects.contains(origin)
+        else { return "" }
+        return " cross-origin"
+    }
+
+    /// Returns the principal of a request that has no credential.
+    package func anonymousPrincipal(of request: HTTPRequest) -> ByteString {
+        ByteString(request.remoteAddress.network.description + originSuffix(of: request))
+    }
+
+    /// Returns the additional cost of a password guess. It is empty unless a detection throttles the
+    /// request's network.
+    package func throttleCosts(ofGuess request: HTTPRequest) -> [Cost] {
+        let network = request.remoteAddress.site
+        guard
+            activity.isThrottled(.init(.passwordGuessing, network: network))
+                || activity.isThrottled(.init(.passwordSpraying, network: network))
+        else { return [] }
+        return [Cost(.throttledGuess, ByteString(network.description + originSuffix(of: request)))]
+    }
+}
