@@ -120,6 +120,7 @@ extension Service {
             client: EgressClient(EgressClient.Settings(configuration)),
             leads: { Set(maintenance.partitions.filter(\.isLeader).map(\.partition)) },
             isSingleNode: { node.isSingleNode },
+            isExpired: gateway.isExpired,
             report: { gateway.reportError($0, "push delivery") },
             perform: { (try? await gateway.perform($0, in: $1)) != nil }
         )

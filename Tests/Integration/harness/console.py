@@ -124,7 +124,7 @@ class ConsoleCluster(Cluster):
             browser.fill(recovery=account.recovery_codes.pop())
         else:
             account.totp_secret = recovery_codes_on(browser.page)[-1]
-            account.recovery_codes = recovery_codes_on(browser.fill(code=totp_code(account.totp_secret)))
+            account.recovery_codes = recovery_codes_on(browser.fill(code=totp_code(account.totp_secret), keep_devices="yes"))
             browser.fill()
         assert browser.page.status == 303, browser.page.body
         assert urljoin(LOGIN, browser.page.headers["location"]) == CONSOLE

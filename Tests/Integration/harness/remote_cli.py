@@ -96,7 +96,7 @@ class RemoteUser:
         assert browser.open(address).status == 200, browser.page.body
         assert browser.fill(user=self.name, password=self.password).status == 200, browser.page.body
         if secrets := recovery_codes_on(browser.page):
-            self.recovery_codes = recovery_codes_on(browser.fill(code=totp_code(secrets[-1])))
+            self.recovery_codes = recovery_codes_on(browser.fill(code=totp_code(secrets[-1]), keep_devices="yes"))
             browser.fill()
         else:
             browser.fill(recovery=self.recovery_codes.pop())

@@ -55,7 +55,7 @@ def _add_totp(browser):
     """Adds or replaces the authenticator app in My account."""
     page = browser.post("account", do="beginAuthenticator").body.decode()
     secret, form = re.findall(r"<code>([A-Z2-7 ]+)</code>", page)[0], re.findall(r'name="login" value="([^"]+)"', page)[0]
-    assert browser.post("account", do="setAuthenticator", code=totp_code(secret), login=form).status == 200
+    assert browser.post("account", do="setAuthenticator", code=totp_code(secret), login=form, keep_devices="yes").status == 200
 
 
 def test_two_holders_cannot_refresh_in_parallel_beyond_the_grace_period(context):

@@ -148,7 +148,7 @@ struct AccessTests {
                 try await browser.send(["user": name, "password": "secret-\(name)"])
                 guard name == "alice" else { continue }
                 let phone = try Phone(reading: browser)
-                try await browser.send(["code": phone.code()])
+                try await browser.send(["code": phone.code(), "keep_devices": "yes"])
                 try await browser.send(["answer": "written"])
                 #expect(browser.text.contains("Sign out devices"))
                 try await browser.send(["answer": "allow"])

@@ -320,7 +320,10 @@ struct AccountRecoveryTests: ProviderVisiting {
         try await account.browser.send(["do": "beginAuthenticator"], to: "account")
         let phone = try Phone(reading: account.browser)
         let code = phone.code()
-        try await account.browser.send(["do": "setAuthenticator", "code": code], to: "account")
+        try await account.browser.send(
+            ["do": "setAuthenticator", "code": code, "keep_devices": "yes"],
+            to: "account"
+        )
         // A second factor cannot be tried without a password, so these checks read the account.
         let factors = { try await AccountAdministration(server.accounts).find("alice").factors() }
         account.works[.authenticator] = { try await factors().authenticator != nil }

@@ -125,7 +125,10 @@ struct AccountPageTests {
             try await browser.send(["user": "alice", "password": "secret-alice"])
             browser.page.expect(303)
             try await upload(2).expect(401)
-            try await browser.send(["do": "allowReset"], to: "account")
+            try await browser.send(
+                ["do": "allowReset", "device": try await alice.device],
+                to: "account"
+            )
             browser.page.expect(200)
             try await upload(2).expect(200)
         }

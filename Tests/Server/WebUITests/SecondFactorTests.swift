@@ -25,7 +25,10 @@ struct SecondFactorTests {
         // The next code is left for a login. It is already valid, and stays valid for longer than a
         // test can stall.
         let code = phone.code()
-        try await browser.send(["do": "setAuthenticator", "code": code], to: "account")
+        try await browser.send(
+            ["do": "setAuthenticator", "code": code, "keep_devices": "yes"],
+            to: "account"
+        )
         browser.page.expect(200)
         let codes = browser.text.split(separator: "<li><code>").dropFirst().map {
             String($0.prefix { $0 != "<" })

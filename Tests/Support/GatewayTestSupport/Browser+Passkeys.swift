@@ -13,11 +13,14 @@ extension Browser {
         return try JSONValue(parsing: Array(json.utf8))
     }
 
-    /// Adds a passkey in My account. A user must be logged in.
+    /// Adds a passkey in My account. A user must be logged in, and keeps their devices.
     package mutating func add(_ passkey: SoftPasskey, named name: String) async throws {
         try await send(["do": "beginPasskey"], to: "account")
         page.expect(200)
         let credential = passkey.made(for: try passkeyOptions())
-        try await send(["do": "addPasskey", "name": name, "passkey": credential], to: "account")
+        try await send(
+            ["do": "addPasskey", "name": name, "passkey": credential, "keep_devices": "yes"],
+            to: "account"
+        )
     }
 }

@@ -124,6 +124,7 @@ extension TestServer {
             client: EgressClient(egress),
             leads: { Set(node.partitions().filter(\.isLeader).map(\.partition)) },
             isSingleNode: { true },
+            isExpired: gateway.isExpired,
             report: report,
             perform: { (try? await gateway.perform($0, in: $1)) != nil }
         )

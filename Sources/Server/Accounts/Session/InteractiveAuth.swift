@@ -30,7 +30,8 @@ extension AccountCall {
         let content = (try? body.canonical(omitting: ["auth"])) ?? request.body
         challenge.sessionData = Cipher.sha256(Array("\(session.deviceID)\n".utf8) + content)
         let granted = factors.approvals.unexpired(at: time)
-        for case let name? in [challenge.unchangedSession.map { Array($0.utf8) }, approval?.name] {
+        let approvalName = approval?.name(for: session.deviceID)
+        for case let name? in [challenge.unchangedSession.map { Array($0.utf8) }, approvalName] {
             let wanted = account.approval(of: name, until: .zero).name
             guard let found = granted.first(where: { $0.name == wanted }) else { continue }
             // The expiry time distinguishes repeated approvals of the same action.
@@ -101,7 +102,13 @@ extension AccountCall {
             now: time,
             sessions: accounts.interactive,
             nonce: gateway.node.random(Cipher.nonceCount),
-            accountPage: settings.oauth.map { $0.issuer + "account" }
+            accountPage: settings.oauth.map {
+                let device = authenticated?.session.deviceID.raw ?? ""
+                return PercentEncoding.add(
+                    [("device_id", device), ("action", AccountAction.reset.rawValue)],
+                    to: $0.issuer + "account"
+                )
+            }
         )
         try challenge.resume(body)
         return challenge
@@ -113,7 +120,8 @@ package enum Approval: String, Sendable {
     /// A user who has lost their client recovery key replaces their cross-signing keys.
     case crossSigningReset = "reset cross-signing"
 
-    package var name: [UInt8] { Array(rawValue.utf8) }
+    /// Returns the name of an approval that only `device` can use.
+    package func name(for device: DeviceID) -> [UInt8] { Array("\(rawValue) \(device)".utf8) }
 }
 
 extension AccountProof {
@@ -214,8 +222,7 @@ package struct Challenge: Sendable {
             ?? sessions.begin(request, remembering: sessionData, now: now, nonce: nonce)
         var params: JSONValue = [:]
         for stage in stages where stage == .accountPage || stage == .legacyAccountPage {
-            let query = "?action=\(AccountAction.reset.rawValue)"
-            params[stage.rawValue] = accountPage.map { ["url": .string($0 + query)] }
+            params[stage.rawValue] = accountPage.map { ["url": .string($0)] }
         }
         var response = MatrixError(
             error?.code ?? .unauthorized,

@@ -212,6 +212,15 @@ package struct AccountView: Sendable {
         try view.mappingErrors { try view.home(of: userID).devices(userID).map(\.deviceID) }
     }
 
+    /// Returns the IDs of all devices except the dehydrated one.
+    package func loggedInDeviceIDs() throws(MatrixError) -> [DeviceID] {
+        try view.mappingErrors {
+            try view.home(of: userID).devices(userID).filter { !$1.tokenMAC.isEmpty }.map(
+                \.deviceID
+            )
+        }
+    }
+
     package func devices() throws(MatrixError) -> [Device] {
         let rows = try view.mappingErrors { try view.home(of: userID).devices(userID) }
         var devices: [Device] = []

@@ -292,6 +292,15 @@ extension ReadView {
         }
     }
 
+    /// Returns the session of the device that set a pusher, or nil if it has none.
+    package func session(ofPusher id: PusherID, of userID: UserID) throws -> TokenOwner? {
+        let rows = home(of: userID)
+        guard let pusher = try rows[rows.keys.pusher(userID, id)],
+            let device = try rows.device(userID, pusher.deviceID)
+        else { return nil }
+        return try owner(of: device.tokenMAC, in: service.map.partition(of: userID))
+    }
+
     /// Returns all users who have a pusher with this ID.
     package func owners(of pusher: PusherID) throws(MatrixError) -> [UserID] {
         try mappingErrors { try served.flatMap { try reader($0).owners(of: pusher) } }

@@ -11,6 +11,7 @@ struct FactorStrings: Sendable {
     let recoveryCodesLost: String
     let anyCode: String
     let whyAnyCode: String
+    let signsDevicesOut: String
     let setUp: String
     let required: String
     let scan: String
@@ -44,6 +45,8 @@ struct FactorStrings: Sendable {
         anyCode: "Authenticator code or recovery code (optional)",
         whyAnyCode:
             "If you use two-factor authentication, a code lets you sign in while someone else is guessing your password. On the next page, enter the next authenticator code or the same recovery code.",
+        signsDevicesOut:
+            "Turning on two-factor authentication signs out your devices and revokes your app passwords. You then need your app’s recovery key to read old encrypted messages.",
         setUp: "Set up authenticator app",
         required: "Your account requires two-factor authentication. Set it up now to continue.",
         scan:
@@ -71,6 +74,8 @@ struct FactorStrings: Sendable {
         anyCode: "Authenticator-Code oder Wiederherstellungscode (optional)",
         whyAnyCode:
             "Mit Zwei-Faktor-Authentifizierung können Sie sich durch einen Code auch dann anmelden, wenn jemand Ihr Passwort zu erraten versucht. Geben Sie auf der nächsten Seite den nächsten Authenticator-Code oder denselben Wiederherstellungscode ein.",
+        signsDevicesOut:
+            "Das Einschalten der Zwei-Faktor-Authentifizierung meldet Ihre Geräte ab und widerruft Ihre App-Passwörter. Für alte verschlüsselte Nachrichten benötigen Sie danach den Wiederherstellungsschlüssel Ihrer App.",
         setUp: "Authenticator-App einrichten",
         required:
             "Für Ihr Konto ist die Zwei-Faktor-Authentifizierung erforderlich. Richten Sie sie jetzt ein, um fortzufahren.",
@@ -98,6 +103,7 @@ struct FactorStrings: Sendable {
         recoveryCodesLost: "如果恢复代码也已丢失，请联系管理员恢复账户。",
         anyCode: "身份验证器代码或恢复代码（可选）",
         whyAnyCode: "如果您已启用双重验证，即使有人正在猜测您的密码，您也可以凭代码登录。请在下一页输入下一个身份验证器代码或同一个恢复代码。",
+        signsDevicesOut: "启用双重验证后，您的设备将退出登录，应用专用密码也会被撤销。之后需要应用的恢复密钥才能读取以前的加密消息。",
         setUp: "设置身份验证器应用",
         required: "您的账户必须启用双重验证，请先完成设置。",
         scan: "请使用身份验证器应用（如 Aegis、FreeOTP 或密码管理器）扫描此二维码。",

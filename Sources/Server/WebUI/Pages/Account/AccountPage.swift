@@ -23,13 +23,17 @@ extension Endpoint {
             if let id = fields["proposal"] { return try await call.proposalPage(id, in: language) }
             guard let owner = try? call.base.credential(AccountOwner.self) else {
                 let place = action == .reset ? PageLogin.Account.crossSigningReset : .everything
-                return try await call.beginLogin(
+                var page = try await call.beginLogin(
                     for: .account(place),
                     in: language,
                     forcingLogin: true
                 )
+                page.headers += call.requestingDeviceCookie
+                return page
             }
-            return try await call.page(of: owner, in: language, requested: action)
+            var page = try await call.page(of: owner, in: language, requested: action)
+            page.headers += call.requestingDeviceCookie
+            return page
         }
     )
 
@@ -119,6 +123,19 @@ extension AccountCall {
         )
     }
 
+    /// The device that the client's link to this page names. It only preselects a form field.
+    private var requestingDevice: DeviceID? {
+        let remembered = Base64.decode(cookie("device") ?? "", urlSafe: true) ?? []
+        return DeviceID(request.query("device_id") ?? String(decoding: remembered, as: UTF8.self))
+    }
+
+    /// The cookie that preserves `requestingDevice` during a login.
+    fileprivate var requestingDeviceCookie: [HTTPHeader] {
+        guard request.query("action") == AccountAction.reset.rawValue, let device = requestingDevice
+        else { return [] }
+        return [setCookie("device", Base64.encode(Array(device.raw.utf8), urlSafe: true))]
+    }
+
     fileprivate func applyChange(
         _ change: AccountChange,
         _ fields: OAuthFields,
@@ -193,8 +210,9 @@ extension AccountCall {
         case .changePassword:
             return try await changePassword(fields, owner, language)
         case .allowReset:
+            guard let device = DeviceID(fields["device"] ?? "") else { throw PageError.stale }
             let approval = authenticatedUser.approval(
-                of: Approval.crossSigningReset.name,
+                of: Approval.crossSigningReset.name(for: device),
                 until: time.adding(milliseconds: 10 * 60 * 1_000)
             )
             try await self.change(authenticatedUser, [.approve(approval)])
@@ -256,7 +274,7 @@ extension AccountCall {
         do throws(MatrixError) {
             codes = try await setUpAuthenticator(
                 login.newSecret,
-                fields["code"] ?? "",
+                fields,
                 of: owner.authenticatedUser
             )
         } catch {
@@ -284,7 +302,7 @@ extension AccountCall {
         login.newSecret = secret
         return AccountPages.authenticator(
             form(of: login),
-            owner.authenticatedUser.userID,
+            owner.account,
             isWrong: isWrong
         )
     }
@@ -412,6 +430,7 @@ extension AccountCall {
                 ]
             ),
             action: action,
+            requestingDevice: requestingDevice,
             erasureNeedsApproval: settings.selfErasureNeedsApproval,
             language: language,
             server: settings.serverName,

@@ -19,6 +19,8 @@ struct AccountPages: Sendable {
     let linkedAccounts: HTML
     /// The action for which a client opened the page, which is given prominence.
     let action: AccountAction?
+    /// The device whose client opened the page, if the client named it.
+    let requestingDevice: DeviceID?
     let erasureNeedsApproval: Bool
     let language: PageLanguage
     let server: String
@@ -201,11 +203,20 @@ struct AccountPages: Sendable {
     }
 
     private var resetSection: HTML {
-        """
-        <h2 id="reset">\(strings.reset)</h2>
-        <p>\(strings.whyReset)</p>
-        \(form(.allowReset, strings.allowReset, isQuiet: action != .reset))
-        """
+        let options = devices.map { device, _ in
+            let state: HTML = device.id == requestingDevice || devices.count == 1 ? " selected" : ""
+            let label = device.name.map { "\(device.id.raw) (\($0))" } ?? device.id.raw
+            return "<option value=\"\(device.id.raw)\"\(state)>\(label)</option>" as HTML
+        }
+        let field: HTML = """
+            <label for="reset-device">\(strings.resetDevice)</label>
+            <select id="reset-device" name="device" required><option></option>\(HTML(joining: options))</select>
+            """
+        return """
+            <h2 id="reset">\(strings.reset)</h2>
+            <p>\(strings.whyReset)</p>
+            \(form(.allowReset, strings.allowReset, isQuiet: action != .reset, field))
+            """
     }
 
     private var deactivationSection: HTML {
@@ -255,7 +266,7 @@ struct AccountPages: Sendable {
 
     static func authenticator(
         _ form: LoginForm,
-        _ userID: UserID,
+        _ account: AccountView,
         isWrong: Bool
     ) -> HTTPResponse {
         let strings = FactorStrings.of(form.language)
@@ -271,11 +282,12 @@ struct AccountPages: Sendable {
             language: form.language,
             content: """
                 <h1>\(strings.setUp)</h1>
-                \(AuthenticatorQRCode(form.login.newSecret, form.server, userID, strings).html)
+                \(AuthenticatorQRCode(form.login.newSecret, form.server, account.userID, strings).html)
                 <form method="post" action="account">
                 \(note)
                 <label for="code">\(strings.firstCode)</label>
                 <input id="code" name="code" inputmode="numeric" autocomplete="one-time-code" required\(focus)>
+                \(account.signOutChoice(in: form.language))
                 \(form.stateField)
                 <input type="hidden" name="do" value="\(AccountChange.setAuthenticator.rawValue)">
                 <button>\(strings.verify)</button>

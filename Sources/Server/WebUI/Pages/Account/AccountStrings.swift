@@ -49,6 +49,7 @@ struct AccountStrings: Sendable {
     let signOutEverywhereEffect: String
     let reset: String
     let whyReset: String
+    let resetDevice: String
     let allowReset: String
     let resetAllowed: String
     let deactivate: String
@@ -125,6 +126,7 @@ struct AccountStrings: Sendable {
         reset: "Reset encryption",
         whyReset:
             "Reset end-to-end encryption only if you have lost your recovery key and all your verified devices. You will not be able to read old messages whose keys are lost, and your contacts will need to verify you again.",
+        resetDevice: "Device on which you are resetting encryption",
         allowReset: "Allow reset for 10 minutes",
         resetAllowed: "Return to your app and complete the encryption reset within 10 minutes.",
         deactivate: "Deactivate account",
@@ -196,6 +198,7 @@ struct AccountStrings: Sendable {
         reset: "Verschlüsselung zurücksetzen",
         whyReset:
             "Setzen Sie die Ende-zu-Ende-Verschlüsselung nur zurück, wenn Sie Ihren Wiederherstellungsschlüssel und alle verifizierten Geräte verloren haben. Alte Nachrichten, deren Schlüssel verloren sind, bleiben unlesbar, und Ihre Kontakte müssen Sie erneut verifizieren.",
+        resetDevice: "Gerät, auf dem Sie die Verschlüsselung zurücksetzen",
         allowReset: "Zurücksetzen für 10 Minuten erlauben",
         resetAllowed:
             "Kehren Sie zu Ihrer App zurück und setzen Sie die Verschlüsselung innerhalb von 10 Minuten zurück.",
@@ -260,6 +263,7 @@ struct AccountStrings: Sendable {
         signOutEverywhereEffect: "在所有设备上退出登录时，应用专用密码也会被撤销，并断开您的 AI 智能体。",
         reset: "重置加密",
         whyReset: "仅在恢复密钥和所有已验证的设备均已丢失时，才应重置端到端加密。密钥已丢失的历史消息将无法读取，您的联系人也需要重新验证您的身份。",
+        resetDevice: "要重置加密的设备",
         allowReset: "允许在 10 分钟内重置",
         resetAllowed: "请返回应用，并在 10 分钟内完成加密重置。",
         deactivate: "停用账户",

@@ -207,7 +207,7 @@ extension AccountCall {
                 )
             case .setUp(let account):
                 form.setUp(
-                    of: account.userID,
+                    of: account,
                     passkey: newPasskeyForm(besides: Factors(), for: login),
                     problem: problem
                 )

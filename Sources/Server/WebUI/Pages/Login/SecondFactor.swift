@@ -83,12 +83,12 @@ extension AccountCall {
     ) async throws -> HTTPResponse {
         var login = login
         if fields["passkey"] != nil { return try await setUpPasskey(by: fields, during: login) }
-        guard let authenticatedUser = login.user, let code = fields["code"] else {
+        guard let authenticatedUser = login.user, fields["code"] != nil else {
             return try await nextPage(of: login)
         }
         let guess = try codeGuess(at: account)
         try gateway.take(guess)
-        let codes = try await setUpAuthenticator(login.newSecret, code, of: authenticatedUser)
+        let codes = try await setUpAuthenticator(login.newSecret, fields, of: authenticatedUser)
         gateway.refund(guess)
         try await authenticate(&login, as: authenticatedUser.afterFactorChange)
         login.newSecret = []
@@ -98,21 +98,22 @@ extension AccountCall {
     /// Adds an authenticator app after verifying its first code, and returns new recovery codes.
     func setUpAuthenticator(
         _ secret: [UInt8],
-        _ code: String,
+        _ fields: OAuthFields,
         of authenticatedUser: AuthenticatedUser
     ) async throws(MatrixError) -> [String] {
         guard secret.count == TOTP.secretCount,
-            let step = TOTP.step(of: code, secret, now: time)
+            let step = TOTP.step(of: fields["code"] ?? "", secret, now: time)
         else { throw MatrixError.forbidden("The code is incorrect") }
         let codes = freshRecoveryCodes()
         let generation = gateway.node.keyGenerations().last?.number ?? 0
         let stored = TOTP.stored(secret, keyGeneration: generation)
-        try await change(
-            authenticatedUser,
+        try await addSecondFactor(
             [
                 .setAuthenticator(.init(secret: stored, lastStep: step)),
                 .setRecoveryCodes(codes.map(accounts.oauth.generatedSecrets.mac)),
-            ]
+            ],
+            of: authenticatedUser,
+            by: fields
         )
         return codes
     }
@@ -173,7 +174,11 @@ extension LoginForm {
         )
     }
 
-    func setUp(of userID: UserID, passkey: PasskeyForm?, problem: MatrixError?) -> HTTPResponse {
+    func setUp(
+        of account: AccountView,
+        passkey: PasskeyForm?,
+        problem: MatrixError?
+    ) -> HTTPResponse {
         let (strings, wrong) = (FactorStrings.of(language), errorMarkup(problem))
         return page(
             strings.setUp,
@@ -182,17 +187,18 @@ extension LoginForm {
             """
             <h1>\(strings.setUp)</h1>
             <p>\(strings.required)</p>
-            \(AuthenticatorQRCode(login.newSecret, server, userID, strings).html)
+            \(AuthenticatorQRCode(login.newSecret, server, account.userID, strings).html)
             <form method="post" action="login">
             \(wrong.note)
             <label for="code">\(strings.firstCode)</label>
             <input id="code" name="code" inputmode="numeric" autocomplete="one-time-code" required\(wrong.field)\
             \(problem == nil ? "" : " autofocus")>
+            \(account.signOutChoice(in: language))
             \(stateField)
             <button name="answer" value="code">\(strings.verify)</button>
             <button name="answer" value="refuse" class="quiet" formnovalidate>\(self.strings.cancel)</button>
             </form>
-            \(newPasskeyPart(passkey))
+            \(newPasskeyPart(passkey, of: account))
             """
         )
     }

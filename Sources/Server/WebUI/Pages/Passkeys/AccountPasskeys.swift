@@ -5,6 +5,7 @@ import Homeserver
 import Identity
 import MatrixModel
 import Primitives
+import Queries
 
 /// The management of passkeys in My account.
 extension AccountCall {
@@ -19,6 +20,7 @@ extension AccountCall {
         let form = newPasskeyForm(besides: owner.factors, for: accountLogin(of: owner, language))
         let fields: HTML = """
             \(PasskeyForm.nameField(strings))
+            \(owner.account.signOutChoice(in: language))
             <input type="hidden" name="do" value="\(AccountChange.addPasskey.rawValue)">
             """
         let note = problem.map(LoginStrings.of(language).alert) ?? ""

@@ -5,6 +5,7 @@ import HTTPService
 import Homeserver
 import Identity
 import MatrixModel
+import Queries
 
 /// Passkeys as the second step of a login.
 extension AccountCall {
@@ -120,7 +121,11 @@ extension AccountCall {
         }
         let codes = freshRecoveryCodes()
         let macs = codes.map(accounts.oauth.generatedSecrets.mac)
-        try await change(authenticatedUser, [.addPasskey(passkey), .setRecoveryCodes(macs)])
+        try await addSecondFactor(
+            [.addPasskey(passkey), .setRecoveryCodes(macs)],
+            of: authenticatedUser,
+            by: fields
+        )
         return codes
     }
 }
@@ -134,14 +139,14 @@ extension LoginForm {
     }
 
     /// Returns the part of the setup page that offers a passkey instead of an authenticator app.
-    func newPasskeyPart(_ form: PasskeyForm?) -> HTML {
+    func newPasskeyPart(_ form: PasskeyForm?, of account: AccountView) -> HTML {
         guard let form else { return "" }
         let strings = login.passkeyStrings
         return """
             <details>
             <summary>\(strings.orPasskey)</summary>
             <p>\(strings.instructions)</p>
-            \(form.html(strings.add, to: "login", "\(PasskeyForm.nameField(strings))\(stateField)"))
+            \(form.html(strings.add, to: "login", "\(PasskeyForm.nameField(strings))\(account.signOutChoice(in: language))\(stateField)"))
             </details>
             """
     }
