@@ -79,7 +79,7 @@ extension Endpoint {
     private static let deviceKeys: [Endpoint] = [
         uploadKeys, queryKeys, claimKeys, keyChanges, sendToDevice, uploadCrossSigningKeys,
         uploadSignatures, setDehydratedDevice, getDehydratedDevice, deleteDehydratedDevice,
-        dehydratedMessages,
+        dehydratedMessages, getDehydratedMessages,
     ]
 
     private static let media: [Endpoint] = [

@@ -223,7 +223,7 @@ def all_cases():
         name = f"{endpoint.method} {endpoint.path}"
         if "/org.matrix." in template:
             name = f"{endpoint.method} {template.partition('/unstable')[2]}"
-        query = known[0].query if known else _PAGE_FIELDS if "/warbler/" in template else ["pos", "access_token"]
+        query = known[0].query if known else _PAGE_FIELDS if "/warbler/" in template else ["pos", "from", "access_token"]
         sample = known[0].body if known else None
         if endpoint.method != "GET" and sample is None:
             sample = {"displayname": "a", "avatar_url": "mxc://a/b"}

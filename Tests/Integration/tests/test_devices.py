@@ -221,3 +221,19 @@ def test_restore_discards_one_time_keys_and_invalidates_device_lists(context):
     # ben's client continues with a sync token from before the restore.
     assert anna.user in ben.sync(since)["device_lists"]["changed"]
     assert "device_lists" not in ben.sync()
+
+
+@pytest.mark.ci
+def test_dehydrated_device_is_read_with_get_until_next_batch_is_absent(context):
+    anna = Client.register(context.node().start().port, "anna")
+    path = "/_matrix/client/unstable/org.matrix.msc3814.v1/dehydrated_device"
+    keys = {"user_id": anna.user, "device_id": "ASLEEP", "algorithms": [], "keys": {}, "signatures": {}, "dehydrated": True}
+    anna.put(path, {"device_id": "ASLEEP", "device_data": {"algorithm": "a"}, "device_keys": keys})
+    for number in range(105):
+        messages = {anna.user: {"ASLEEP": {"number": number}}}
+        anna.put(f"/_matrix/client/v3/sendToDevice/m.room.encrypted/{number}", {"messages": messages})
+    pages = [anna.get(f"{path}/ASLEEP/events")]
+    while "next_batch" in pages[-1]:
+        assert len(pages) < 4, "the pages never end"
+        pages.append(anna.get(f"{path}/ASLEEP/events?from={pages[-1]['next_batch']}"))
+    assert [event["content"]["number"] for page in pages for event in page["events"]] == list(range(105))

@@ -89,17 +89,42 @@ extension Endpoint {
         options: .whileSuspended
     ) { call in
         let token = try call.optionalBody().text("next_batch")
+        return try await call.dehydratedMessages(after: token, repeatsLastToken: true)
+    }
+
+    /// The current form of `dehydratedMessages`, which matrix-js-sdk 42 uses.
+    static let getDehydratedMessages = Endpoint(
+        .get,
+        "/dehydrated_device/{deviceId}/events",
+        prefixes: unstable,
+        by: .userOnly,
+        counts: .request
+    ) { call in
+        let token = call.request.query("from")
+        return try await call.dehydratedMessages(after: token, repeatsLastToken: false)
+    }
+}
+
+extension Call {
+    /// Returns one page of the messages that wait for the dehydrated device.
+    ///
+    /// - Parameter repeatsLastToken: Whether the empty last page has a `next_batch`. Clients that use
+    ///   `POST` require one, and clients that use `GET` continue until it is absent.
+    fileprivate func dehydratedMessages(
+        after token: String?,
+        repeatsLastToken: Bool
+    ) async throws -> Reply {
         guard let since = token.map({ UInt64($0) }) ?? 0 else {
             throw MatrixError.invalidParam(
-                "Invalid next_batch parameter: not a pagination token for this device"
+                "Invalid pagination token. Use the next_batch value of the previous response."
             )
         }
-        let device = try await call.dehydratedDevice().id
-        guard device == DeviceID(call.path("deviceId")) else {
+        let device = try await dehydratedDevice().id
+        guard device == DeviceID(path("deviceId")) else {
             throw MatrixError.forbidden("The device ID does not match your dehydrated device")
         }
-        let (messages, last) = try await call.latest(call.user)
-            .messages(to: device, of: call.user, after: StreamPosition(since))
+        let (messages, last) = try await latest(user)
+            .messages(to: device, of: user, after: StreamPosition(since))
         return Reply { writer in
             writer.key("events")
             writer.array { writer in
@@ -111,12 +136,10 @@ extension Endpoint {
                     }
                 }
             }
-            writer.member("next_batch", "\(last.raw)")
+            if repeatsLastToken || last.raw != since { writer.member("next_batch", "\(last.raw)") }
         }
     }
-}
 
-extension Call {
     fileprivate func dehydratedDevice() async throws -> (id: DeviceID, data: [UInt8]) {
         guard let found = try await latest(user).dehydratedDevice(of: user) else {
             throw MatrixError.notFound("Dehydrated device not found")
