@@ -89,6 +89,7 @@ package struct DoctorSnapshot: Sendable {
     package struct Cluster: Sendable {
         package var ownName: String?
         package var nodeCount = 0
+        package var featureLevel = FeatureLevel.first
         package var downNodes: [String] = []
         /// The difference between the clock of each running node and the median of the clocks.
         package var clockOffsets: [(node: String, milliseconds: Int64?)] = []

@@ -20,7 +20,7 @@ from harness import clock, loop_disk
 from harness.cluster import Cluster
 from harness.eventually import eventually
 from harness.matrix import Client
-from harness.node import binary, free_port
+from harness.node import Release, binary, free_port
 from harness.prerequisites import program
 from harness.remote_cli import PASSWORD, PUBLIC, RemoteUser
 from harness.wire import Connection
@@ -473,7 +473,15 @@ def test_every_check_is_seeded_and_documented(context):
     report = _doctor(context.node())
     titles = {one["id"]: one["title"] for section in SECTIONS for one in report[section]}
     assert titles == {check: title for check, (_, title) in DOCUMENTED.items()}
-    assert sorted([*NODE_SEEDS, *CLUSTER_SEEDS]) == sorted(titles)
+    assert sorted([*NODE_SEEDS, *CLUSTER_SEEDS, "upgrade-finalized"]) == sorted(titles)
+
+
+@pytest.mark.ci
+def test_doctor_reports_inactive_security_fixes_until_the_upgrade_is_finalized(context):
+    node = context.node(settings=FEW_PARTITIONS, release=Release.PREVIOUS).start().restart_as(Release.CURRENT)
+    assert "warbler cluster finalize" in _finding(_doctor(node), "upgrade-finalized")["fix"]
+    node.cli("cluster", "finalize", "--without-backup")
+    assert "upgrade-finalized" in _ids(_doctor(node), "passed")
 
 
 @pytest.mark.timeout(1200)

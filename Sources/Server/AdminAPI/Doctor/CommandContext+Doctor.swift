@@ -7,6 +7,7 @@ import GatewayCore
 import HTTPService
 import Homeserver
 import MatrixModel
+import MultiRaft
 import NodeRuntime
 import Primitives
 import Queries
@@ -69,6 +70,7 @@ extension CommandContext {
         let settings = view.links.compareSettings()
         var cluster = DoctorSnapshot.Cluster()
         cluster.ownName = health.nodes.first(where: \.isOwn)?.name
+        cluster.featureLevel = view.node.featureLevel
         cluster.nodeCount = health.nodes.count
         cluster.downNodes = health.nodes.filter { !$0.isUp }.map(\.name)
         cluster.clockOffsets = health.nodes.filter(\.isUp).map {
