@@ -144,7 +144,7 @@ extension CompromiseAdvice {
             "The node's configuration, and the credentials of integrations and backup targets.",
         ],
         youMustReplace: [
-            "The recovery file: keep the reissued file, and destroy all older copies.",
+            "The recovery file: use the reissued file. Keep the old one only for old snapshots.",
             "The storage credentials of each backup target. Then run `warbler backup start TARGET`.",
             "The join secret, if you use seeds: `warbler keys rotate --join-secret`.",
             "The root key of each node that shares the stolen one: `warbler keys rotate --root`.",
