@@ -88,6 +88,16 @@ def test_simulated_upgrades_keep_all_invariants(offset, seeds):
 
 
 @pytest.mark.timeout(900)
+@pytest.mark.parametrize(
+    ("seeds", "options"),
+    [pytest.param(3, ("--minutes", 1), marks=pytest.mark.ci), (50, ("--minutes", 1)), (100, REGION_OPTIONS)],
+)
+def test_simulated_key_rotations_keep_all_invariants(seeds, options):
+    run = _simulate("--seed", os.environ.get("WARBLER_SEED", 1), "--seeds", seeds, "--key-rotation", *options)
+    assert run.returncode == 0, _tail(run, 60)
+
+
+@pytest.mark.timeout(900)
 def test_anomaly_detection_meets_its_target_on_seeds_that_were_not_used_for_tuning():
     run = _simulate("--detection", "--seed", 6, "--seeds", 5)
     assert run.returncode == 0, _tail(run, 30)

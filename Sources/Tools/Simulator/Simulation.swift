@@ -243,7 +243,7 @@ package final class Simulation {
         for device in devices.all.indices {
             events.add(.device(device), at: Span.seconds(3) + devices.pause())
         }
-        events.add(.keyRotation, at: Span.seconds(8))
+        if options.rotatesKeys { events.add(.keyRotation, at: Span.seconds(8)) }
         events.add(.retention, at: Span.seconds(4))
         if options.delaysEvents { events.add(.delayedEvents, at: Span.seconds(4)) }
         events.add(.delivery, at: Span.seconds(4))

@@ -39,6 +39,8 @@ package struct SimulationOptions: Sendable {
     var lifetimeMilliseconds: UInt64?
     /// Whether clients schedule, restart and cancel delayed events.
     var delaysEvents = false
+    /// Whether nodes rotate the server keys.
+    package var rotatesKeys = false
 
     /// Draws all parameters from the seed.
     package init(seed: UInt64) {

@@ -55,6 +55,9 @@ struct WarblerSim: ParsableCommand {
     @Flag(help: "Upgrade and downgrade nodes at random. Only test builds have a second release.")
     var upgrades = false
 
+    @Flag(help: "Rotate the server keys at random times.")
+    var keyRotation = false
+
     @Option(
         parsing: .upToNextOption,
         help: ArgumentHelp("The numbers of the faults to omit.", valueName: "fault")
@@ -197,6 +200,7 @@ struct WarblerSim: ParsableCommand {
         if let nodes { options.nodes = nodes }
         if let members { options.changeMembers(members) }
         if regions { options.useRegions(layout.flatMap { RegionLayout(rawValue: $0) }) }
+        options.rotatesKeys = keyRotation
         if upgrades { options.useUpgrades() }
         return options
     }
@@ -206,6 +210,7 @@ struct WarblerSim: ParsableCommand {
         if let members { text += members ? " --members" : " --no-members" }
         if regions { text += " --regions" }
         if upgrades { text += " --upgrades" }
+        if keyRotation { text += " --key-rotation" }
         if let layout { text += " --layout \(layout)" }
         if let plant { text += " --plant \(plant)" }
         if !found.without.isEmpty {
