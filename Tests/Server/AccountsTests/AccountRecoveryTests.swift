@@ -15,9 +15,10 @@ import Testing
 
 /// Every kind of credential that grants access to an account or acts on its behalf.
 private enum Credential: CaseIterable {
-    case password, callingDevice, accessToken, refreshToken, dehydratedDevice, pusher
+    // The check of the pusher replaces the session to which the OpenID token belongs.
+    case password, callingDevice, accessToken, refreshToken, openIDToken, dehydratedDevice, pusher
     case appPassword, appPasswordDevice, browserSession, cliLogin
-    case loginToken, authorizationCode, openIDToken, invitationLink
+    case loginToken, authorizationCode, invitationLink
     case authenticator, passkey, recoveryCodes, userLink, administratorLink
 }
 
