@@ -100,7 +100,9 @@ def test_huge_files_in_a_target_are_repaired(context, memory_directory, prefix):
 
     eventually(is_repaired, "a new base backup is written", 90)
     _shipped(node)
-    assert _status(node)["checks"][0]["damaged_files_found"] == 2
+    assert _status(node)["checks"][0]["damaged_files_found"] == 1
+    # A node rewrites this file when it starts shipping, before the check could count it.
+    assert (memory_directory / "erased-keys").stat().st_size < 1 << 20
     result = restore(context.node("new", settings=FEW), context.scratch / "recovery")
     assert result.returncode == 0, result.stderr
 
