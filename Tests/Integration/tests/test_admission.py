@@ -92,7 +92,8 @@ def throttling(context, kind):
 
     def attack():
         for source in (HOME, ELSEWHERE):
-            stolen.use(site.node, request, source)
+            # The separate session only reads, because a throttle of its messages would not bind the credential.
+            stolen.use(site.node, request if stolen is credential else stolen.expensive, source)
         return credential.use(site.node, request, ELSEWHERE).status == 429
 
     eventually(attack, "a detection throttles the credential", 40, interval=0.5)

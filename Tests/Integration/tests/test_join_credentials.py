@@ -52,7 +52,7 @@ def test_stolen_join_secret_admits_no_node_even_after_a_restore(context):
     before = time.strftime("%Y-%m-%dT%H:%M:%SZ", time.gmtime(second))
     name = next(row.split()[2] for row in (thief.data / "peers").open() if f" {cluster.addresses['c']} " in row)
     cluster.wipe("c")
-    first.cli("cluster", "remove", name, "--compromised", "--yes", timeout=120)
+    first.cli("cluster", "remove", name, "--compromised", "--yes", "--recovery-file", str(recovery), timeout=120)
     _await_not_ready(thief.launch(), "join secret was revoked")
     _shipped(first)
 
