@@ -89,21 +89,24 @@ def settle(baseline):
     return text, now <= MEMORY_MORE
 
 
+@pytest.mark.ci
 @pytest.mark.serial
 @pytest.mark.timeout(300)
-@pytest.mark.parametrize(
-    "world, kind",
-    [
-        pytest.param(
-            transport, kind, id=f"{kind.name}-{transport.name.lower()}",
-            marks=[pytest.mark.ci] if kind.name in IN_CI and transport is Transport.PLAIN else [],
-        )
-        for transport in Transport
-        for kind in KINDS
-    ],
-    indirect=["world"],
-)  # fmt: skip
+@pytest.mark.parametrize("kind", [kind for kind in KINDS if kind.name in IN_CI], ids=lambda kind: kind.name)
+@pytest.mark.parametrize("world", [Transport.PLAIN], ids=["plain"], indirect=True)
+def test_sample_of_abuse_stays_bounded(kind, module_context, world, baseline, nodes):
+    check_abuse(kind, module_context, world, baseline, nodes)
+
+
+@pytest.mark.serial
+@pytest.mark.timeout(300)
+@pytest.mark.parametrize("kind", KINDS, ids=lambda kind: kind.name)
+@pytest.mark.parametrize("world", list(Transport), ids=lambda transport: transport.name.lower(), indirect=True)
 def test_abuse_leaves_latency_memory_and_log_growth_bounded(kind, module_context, world, baseline, nodes):
+    check_abuse(kind, module_context, world, baseline, nodes)
+
+
+def check_abuse(kind, module_context, world, baseline, nodes):
     seconds = module_context.pick(SECONDS, SECONDS_LONG)
     appended_before = [appended_bytes(node) for node in nodes]
     neighbour = Neighbour(world, kind.crowd)
