@@ -74,7 +74,7 @@ class World:
 
     def _thread_client(self, client, number):
         """Returns a clone of the client with a connection that belongs to the current thread."""
-        if not hasattr(self._local, "twin"):
+        if not hasattr(self._local, "client"):
             self._local.client = client.clone(self.ports[number % 3])
         return self._local.client
 
