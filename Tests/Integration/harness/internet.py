@@ -16,6 +16,7 @@ import threading
 from contextlib import suppress
 
 from .prerequisites import needs_root, program
+from .sites import Certificate
 
 PUBLIC, OTHER_PUBLIC, PUBLIC_IPV6 = "93.184.216.34", "93.184.217.1", "2606:2800:220::1"
 #: The public address of the machine itself.
@@ -63,15 +64,9 @@ class Internet:
         self._enter_namespace(context)
         self._resolver = context.scratch / "resolv.conf"
         self._resolver.write_text("nameserver 127.0.0.53\n")
-        self._certificate, key = context.scratch / "site.pem", context.scratch / "site.key"
-        subprocess.run(
-            ["openssl", "req", "-x509", "-newkey", "ec", "-pkeyopt", "ec_paramgen_curve:P-256", "-nodes", "-days", "2",
-             "-subj", "/CN=site.test", "-addext", "subjectAltName=DNS:site.test", "-keyout", key,
-             "-out", self._certificate],
-            check=True, capture_output=True,
-        )  # fmt: skip
+        self._certificate = Certificate(context.scratch, ["site.test"])
         self._tls = ssl.SSLContext(ssl.PROTOCOL_TLS_SERVER)
-        self._tls.load_cert_chain(self._certificate, key)
+        self._tls.load_cert_chain(self._certificate.chain, self._certificate.key)
         servers = [_WebServer(("::", port), self._serve) for port in (22, 80, 443)]
         for server in [*servers, socketserver.UDPServer(("127.0.0.53", 53), self._resolve)]:
             threading.Thread(target=server.serve_forever, args=[0.05], daemon=True).start()
@@ -98,7 +93,7 @@ class Internet:
             mount --bind "$1" /etc/ssl/certs/ca-certificates.crt
             shift; exec "$@"
         """
-        node.wrapper = ["unshare", "--mount", "sh", "-ec", script, str(self._resolver), str(self._certificate)]
+        node.wrapper = ["unshare", "--mount", "sh", "-ec", script, str(self._resolver), str(self._certificate.chain)]
 
     def count(self, target):
         """Returns the number of requests for a target."""

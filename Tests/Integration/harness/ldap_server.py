@@ -6,6 +6,7 @@ from pathlib import Path
 from .eventually import eventually
 from .node import free_port
 from .prerequisites import program, unpacked_command, unpacked_file
+from .sites import Certificate
 from .wire import is_listening
 
 SUFFIX = "dc=warbler,dc=test"
@@ -29,7 +30,8 @@ class LDAPServer:
         (self.folder / "data").mkdir()
         self.port, self.tls_port = free_port(), free_port()
         self.process = None
-        self._make_certificate()
+        certificate = Certificate(self.folder, ["127.0.0.1"])
+        self.authority = certificate.chain
         self.conf = self.folder / "slapd.conf"
         # With `bind_anon_dn`, slapd accepts a DN with an empty password, so Warbler must reject it.
         self.conf.write_text(
@@ -38,8 +40,8 @@ class LDAPServer:
 modulepath "{modules}"
 moduleload back_mdb.so
 allow bind_anon_dn
-TLSCertificateFile {self.folder}/cert.pem
-TLSCertificateKeyFile {self.folder}/key.pem
+TLSCertificateFile {certificate.chain}
+TLSCertificateKeyFile {certificate.key}
 database mdb
 maxsize 67108864
 suffix "{SUFFIX}"
@@ -60,18 +62,6 @@ access to * by dn.exact="{SEARCHER}" read by * none
         top += [f"dn: ou={name},{USERS}\nobjectClass: organizationalUnit\nou: {name}" for name in folders]
         self.dns = {one["uid"]: _dn(**one) for one in users}
         self._run([*self.command, "-T", "add", "-f", self.conf], top + [_entry(**one) for one in users])
-
-    def _make_certificate(self):
-        command = [
-            program("openssl"), "req", "-x509", "-newkey", "ec", "-pkeyopt", "ec_paramgen_curve:P-256", "-nodes",
-            "-days", "2", "-subj", "/CN=directory", "-addext", "subjectAltName=IP:127.0.0.1",
-            "-keyout", self.folder / "key.pem", "-out", self.authority,
-        ]  # fmt: skip
-        subprocess.run(command, check=True, capture_output=True)
-
-    @property
-    def authority(self):
-        return self.folder / "cert.pem"
 
     def settings(self, **changes):
         """Returns the LDAP settings for a node that uses this server."""

@@ -14,6 +14,7 @@ import unittest
 from enum import Enum
 from pathlib import Path
 
+from .sites import Certificate
 from .wire import Connection, hosts, secure_ports
 
 SERVER_NAME = "warbler.test"
@@ -197,13 +198,9 @@ class Node:
 
     def add_tls_listener(self, transport):
         """Adds a listener with a self-signed certificate. Every `Connection` to this node then uses `transport`."""
-        chain, key, port = self.config_folder / "tls.pem", self.config_folder / "tls.key", free_port()
-        subprocess.run(
-            ["openssl", "req", "-x509", "-newkey", "ec", "-pkeyopt", "ec_paramgen_curve:P-256", "-nodes", "-days", "90",
-             "-subj", "/CN=localhost", "-keyout", key, "-out", chain],
-            check=True, capture_output=True,
-        )  # fmt: skip
-        self.listen.append({**self.listen[0], "port": port, "tls_certificate_file": str(chain), "tls_key_file": str(key)})
+        certificate, port = Certificate(self.config_folder, ["localhost"], days=90), free_port()
+        files = {"tls_certificate_file": str(certificate.chain), "tls_key_file": str(certificate.key)}
+        self.listen.append({**self.listen[0], "port": port, **files})
         secure_ports[self.port] = (transport, port)
         self.write_config()
 

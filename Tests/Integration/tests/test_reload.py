@@ -4,29 +4,18 @@ import shutil
 import signal
 import socket
 import ssl
-import subprocess
 from contextlib import closing
 
 import pytest
 
 from harness.eventually import eventually
-from harness.prerequisites import program
+from harness.sites import Certificate
 
 
 def _make_certificate(directory, name, days=30):
     """A key and a self-signed certificate for localhost, as PEM files."""
-    program("openssl")
-    chain, key = directory / f"{name}.pem", directory / f"{name}.key"
-    subprocess.run(
-        [
-            "openssl", "req", "-x509", "-newkey", "ec", "-pkeyopt", "ec_paramgen_curve:P-256",
-            "-nodes", "-days", str(days), "-subj", f"/CN={name}",
-            "-addext", "subjectAltName=DNS:localhost,IP:127.0.0.1",
-            "-keyout", str(key), "-out", str(chain),
-        ],
-        check=True, capture_output=True,
-    )  # fmt: skip
-    return chain, key
+    certificate = Certificate(directory, [name, "localhost", "127.0.0.1"], days)
+    return certificate.chain, certificate.key
 
 
 class TLSConnection:
