@@ -113,7 +113,7 @@ package struct AdminCommands: Sendable {
         var status = try reading { try rotation.status(erasure: keyRings.erasure()) }
         let generations = node.serverKeyGenerations
         status.serverKeyGeneration = generations.last.map { Int64($0.number) }
-        status.compromisedGenerations = Int64(generations.count(where: \.isCompromised))
+        status.compromisedGenerations = Int64(generations.compromised.count)
         return status
     }
 

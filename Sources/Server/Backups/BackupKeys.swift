@@ -16,7 +16,7 @@ package struct BackupKeys: Sendable {
 
     /// Derives the keys. Throws if all generations are compromised.
     package init(_ generations: [ServerKeyGeneration]) throws {
-        let trusted = generations.filter { !$0.isCompromised }
+        let trusted = generations.trusted
         guard let oldest = trusted.first, let newest = trusted.last else {
             throw ArchiveError.unreachable("this node has not received the new server keys yet")
         }
@@ -24,7 +24,7 @@ package struct BackupKeys: Sendable {
         generation = newest.number
         signer = trusted.count == 1 ? first : try BackupSigner(newest.secret, endorsedBy: first)
         anchor = try first.publicKey
-        stolen = try generations.filter(\.isCompromised).map {
+        stolen = try generations.compromised.map {
             try BackupSigner($0.secret).publicKey
         }
         secrets = generations.reversed().map(\.secret)

@@ -11,7 +11,7 @@ package struct JoinCredentials: Sendable {
 
     /// Returns nil if this node does not have a generation that can be trusted yet.
     package init?(_ generations: [ServerKeyGeneration]) {
-        guard let trusted = generations.first(where: { !$0.isCompromised }) else { return nil }
+        guard let trusted = generations.trusted.first else { return nil }
         binding = trusted.number == 0 ? nil : trusted.secret.fingerprint
     }
 

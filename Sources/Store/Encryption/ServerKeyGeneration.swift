@@ -15,6 +15,17 @@ package struct ServerKeyGeneration: Sendable {
     }
 }
 
+/// The selection of generations from a list that is ordered from oldest to newest.
+extension [ServerKeyGeneration] {
+    /// The generations that may only decrypt stored data.
+    package var compromised: ArraySlice<Element> { prefix { $0.isCompromised } }
+
+    /// The generations that may authenticate. The last one encrypts and signs. The first one changes
+    /// only after a compromise. There are none while a node knows of a compromise but lacks the new
+    /// secret.
+    package var trusted: ArraySlice<Element> { drop { $0.isCompromised } }
+}
+
 extension SecretKey {
     /// Derives the key that replaces this stored key in a server key generation.
     ///

@@ -150,8 +150,7 @@ final class TargetShipper: @unchecked Sendable {
     }
 
     private var hasCurrentKeys: Bool {
-        let newest = source.node.serverKeyGenerations.last
-        return newest?.number == keys.generation && newest?.isCompromised == false
+        return source.node.serverKeyGenerations.trusted.last?.number == keys.generation
     }
 
     var isRunning: Bool { isBusy.load(ordering: .acquiring) }

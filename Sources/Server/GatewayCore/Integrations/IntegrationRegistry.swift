@@ -64,7 +64,7 @@ package final class IntegrationRegistry: Sendable {
     /// All integrations, or nil while their rows or keys are unavailable. Observers are not called
     /// when that state ends.
     package var readable: [Integration]? {
-        let compromisedKeys = generations().count(where: \.isCompromised)
+        let compromisedKeys = generations().compromised.count
         // The rows are loaded under the lock, so that a concurrent change discards them afterwards.
         return cached.withLock { cached in
             if cached?.compromisedKeys != compromisedKeys {
@@ -144,7 +144,7 @@ package final class IntegrationRegistry: Sendable {
         do throws(JSONError) { _ = try JSONValue(parsing: plaintext) } catch {
             throw MatrixError(error)
         }
-        guard let generation = generations().last, !generation.isCompromised else {
+        guard let generation = generations().trusted.last else {
             throw MatrixError.awaitingServerKeys
         }
         let key = generation.secret.expanded(for: .integrationSettings)

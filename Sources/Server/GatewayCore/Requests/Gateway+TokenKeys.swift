@@ -36,7 +36,7 @@ extension Gateway {
         else { return .unknownToken() }
         _ = try await reading.latest(in: PartitionID.keys)
         let generations = node.keyGenerations()
-        guard let trusted = generations.firstIndex(where: { !$0.isCompromised }) else {
+        guard let trusted = generations.trusted.indices.first else {
             return .awaitingServerKeys
         }
         guard trusted > 0 else { return .unknownToken() }

@@ -40,19 +40,19 @@ package struct RotatingKey: Sendable {
 
     /// The value with which to encrypt or sign.
     package var newest: SecretKey {
-        derive((generations().last { !$0.isCompromised } ?? placeholder).secret)
+        derive((generations().trusted.last ?? placeholder).secret)
     }
 
     /// The values with which to decrypt or verify, newest first. They are derived on demand.
     package var accepted: some Sequence<SecretKey> {
-        let trusted: [ServerKeyGeneration] = generations().filter { !$0.isCompromised }.reversed()
+        let trusted: [ServerKeyGeneration] = generations().trusted.reversed()
         return trusted.lazy.map { [derive] in derive($0.secret) }
     }
 
     /// The oldest accepted value and its generation. It changes only after a compromise, so it
     /// suits stored MACs, which the server cannot compute again with a new key.
     package var oldest: (generation: UInt32, key: SecretKey) {
-        let generation = generations().first { !$0.isCompromised } ?? placeholder
+        let generation = generations().trusted.first ?? placeholder
         return (generation.number, derive(generation.secret))
     }
 }
