@@ -58,9 +58,14 @@ class Writer : public EncryptedWritableFile {
             }
             const size_t room = frame_bytes - sealed_ % frame_bytes - pending_.size();
             const size_t count = std::min(rest.size(), room);
-            pending_.append(rest.data(), count);
+            const bool ends_frame = !is_table_ || count == room;
+            if (ends_frame && pending_.empty()) {
+                Seal(Slice(rest.data(), count));
+            } else {
+                pending_.append(rest.data(), count);
+                if (ends_frame) Seal(pending_);
+            }
             rest.remove_prefix(count);
-            if (!is_table_ || count == room) SealPending();
             if (rest.empty() || output_.size() >= kChunkBytes) WriteOutput();
         }
         return status_;
@@ -86,14 +91,15 @@ class Writer : public EncryptedWritableFile {
     }
 
  private:
-    void SealPending() {
-        const Frame frame{sealed_, pending_.size()};
+    // Adds a frame to the output. `plain` must include all pending data.
+    void Seal(const Slice& plain) {
+        const Frame frame{sealed_, plain.size()};
         // Advance before writing: even a failed write consumes the nonce.
         sealed_ += frame.count;
         if (!is_table_) output_.append(frame.Prefix().data(), kFramePrefixBytes);
         const size_t start = output_.size();
         output_.resize(start + frame.count + kFrameTagBytes);
-        if (!cipher_.Seal(frame, pending_.data(), &output_[start])) {
+        if (!cipher_.Seal(frame, plain.data(), &output_[start])) {
             status_ = IOStatus::IOError("an OpenSSL operation failed");
         }
         pending_.clear();
@@ -109,7 +115,7 @@ class Writer : public EncryptedWritableFile {
     IOStatus FinishTable() {
         if (!is_table_) return IOStatus::OK();
         if (!pending_.empty()) {
-            SealPending();
+            Seal(pending_);
             WriteOutput();
         }
         return status_;
@@ -142,14 +148,17 @@ class Table : public FSRandomAccessFile {
                 const size_t skip = (offset + done) % kTableFrameBytes;
                 const Frame frame{offset + done - skip,
                                   std::min(stored.size() - at - kFrameTagBytes, kTableFrameBytes)};
-                if (!cipher_.Open(frame, &stored[at], &stored[at])) {
+                const bool is_whole = skip == 0 && frame.count <= count - done;
+                char* const plain = is_whole ? scratch + done : &stored[at];
+                if (!cipher_.Open(frame, &stored[at], plain)) {
+                    memset(plain, 0, frame.count);
                     return IOStatus::Corruption("the data at byte " +
                                                 std::to_string(Position(frame.offset)) +
                                                 " failed authentication: " + path_);
                 }
                 if (skip >= frame.count) break;
                 const size_t step = std::min(frame.count - skip, count - done);
-                memcpy(scratch + done, &stored[at + skip], step);
+                if (!is_whole) memcpy(scratch + done, plain + skip, step);
                 done += step;
             }
         }
