@@ -320,6 +320,21 @@ uint64_t TableDataBytes(uint64_t stored_bytes) {
     return stored_bytes / kStoredTableFrameBytes * kTableFrameBytes + last - kFrameTagBytes;
 }
 
+uint64_t RecordPosition(const FSRandomAccessFile& file, uint64_t offset) {
+    uint64_t position = kHeaderBytes;
+    std::string prefix;
+    for (uint64_t start = 0; start < offset;) {
+        if (!ReadInto(file, position, kFramePrefixBytes, &prefix).ok()) break;
+        if (prefix.size() < kFramePrefixBytes) break;
+        const Frame frame = Frame::FromPrefix(prefix.data());
+        if (frame.offset != start) break;
+        if (offset < start + frame.count) return position + kFramePrefixBytes + offset - start;
+        start += frame.count;
+        position += frame.count + kFrameOverheadBytes;
+    }
+    return position;
+}
+
 std::unique_ptr<FSWritableFile> NewAuthenticatedWriter(std::unique_ptr<FSWritableFile> file,
                                                        const FileKey& key, std::string header,
                                                        bool is_table) {

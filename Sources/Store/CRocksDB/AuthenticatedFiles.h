@@ -18,6 +18,10 @@ namespace warbler {
 // Returns the size of a table's data, given the number of bytes that follow its header.
 uint64_t TableDataBytes(uint64_t stored_bytes);
 
+// Returns the position of a data offset in a file that is not a table. If a frame begins at that
+// offset, or an earlier frame has an invalid prefix, the result is the start of that frame.
+uint64_t RecordPosition(const rocksdb::FSRandomAccessFile& file, uint64_t offset);
+
 // Wraps a new, empty file. A table accepts no data after its first sync.
 std::unique_ptr<rocksdb::FSWritableFile> NewAuthenticatedWriter(
     std::unique_ptr<rocksdb::FSWritableFile> file, const FileKey& key, std::string header,

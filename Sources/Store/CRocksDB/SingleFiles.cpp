@@ -10,6 +10,7 @@
 #include <cerrno>
 #include <cstring>
 
+#include "AuthenticatedFiles.h"
 #include "Directory.h"
 #include "Store.h"
 
@@ -56,6 +57,19 @@ wdb_result wdb_read_file(const wdb_keyring* ring, const char* path, void* contex
             if (!status.ok() || read.empty()) break;
             chunk(context, reinterpret_cast<const uint8_t*>(read.data()), read.size());
         }
+        return MakeResult(status);
+    });
+}
+
+wdb_result wdb_record_position(const wdb_keyring* ring, const char* path, uint64_t offset,
+                               uint64_t* position) {
+    return Guarded([&] {
+        *position = offset + (ring == nullptr ? 0 : warbler::kHeaderBytes);
+        if (ring == nullptr || !ring->ring->authenticates) return MakeResult(WDB_OK, "");
+        std::unique_ptr<rocksdb::FSRandomAccessFile> file;
+        IOStatus status =
+            FileSystemOf(nullptr)->NewRandomAccessFile(path, Buffered(), &file, nullptr);
+        if (status.ok()) *position = warbler::RecordPosition(*file, offset);
         return MakeResult(status);
     });
 }

@@ -12,7 +12,7 @@ package struct DatabaseCopy: Sendable {
     /// A file with corruption, and its position if known.
     package struct CorruptFile: Hashable, Sendable, CustomStringConvertible {
         package let file: String
-        /// The offset in the file without the prefixes and tags of its frames, or nil if it is unknown.
+        /// The offset in the file, or nil if it is unknown.
         package let byte: Int?
 
         package var description: String {
@@ -74,11 +74,10 @@ package struct DatabaseCopy: Sendable {
         let content = RecordFile(
             reading: try RocksKeyValueStore.content(of: file.name, in: original)
         )
-        let head = file.epoch == nil ? 0 : Int(WDB_HEADER_BYTES)
         if let offset = content.corruptAt {
-            corruptFiles.append(CorruptFile(file: file.name, byte: head + offset))
+            corruptFiles.append(try corruption(in: file.name, at: offset))
         } else if let offset = content.unreadableAt {
-            unreadableEnds.append(CorruptFile(file: file.name, byte: head + offset))
+            unreadableEnds.append(try corruption(in: file.name, at: offset))
         }
         let limit = next
         let writes = content.records.filter { Self.sequence($0).map { $0 < limit } ?? false }
@@ -86,6 +85,17 @@ package struct DatabaseCopy: Sendable {
         next = Self.sequence(first) ?? next
         for write in writes { operations += Int(Self.littleEndian(write[8..<12])) }
         try write(RecordFile.encode(writes), to: file.name)
+    }
+
+    /// Describes the corruption at an offset in the plaintext of a write-ahead log file.
+    private func corruption(in name: String, at offset: Int) throws(StoreError) -> CorruptFile {
+        let (keyring, file) = (original.keyring, original.path + "/" + name)
+        var position: UInt64 = 0
+        let result = withExtendedLifetime(keyring) {
+            wdb_record_position(keyring?.pointer, file, UInt64(offset), &position)
+        }
+        try check(result)
+        return CorruptFile(file: name, byte: Int(position))
     }
 
     /// Marks the table files as deleted in the MANIFEST (RocksDB `db/version_edit.h`).

@@ -36,9 +36,7 @@ struct RefusedStartTests {
         #expect(corruption.findings.count == 1)
         let named = try #require(corruption.files.first)
         #expect(named.file == wal)
-        // The reported offset omits the prefix and the tag of the 49 earlier frames.
-        let inData = offset - 49 * 24
-        #expect(try (inData - 700...inData).contains(#require(named.byte)))
+        #expect(try (offset - 700...offset).contains(#require(named.byte)))
     }
 
     @Test("Startup does not scan the whole of a large log that has a corrupt table file")

@@ -234,6 +234,9 @@ wdb_result wdb_list_files(const char *path, void *context,
 // Streams the plaintext of one file in order. Pass a NULL key ring for an unencrypted store.
 wdb_result wdb_read_file(const wdb_keyring *ring, const char *path, void *context,
                          void (*chunk)(void *context, const uint8_t *bytes, size_t count));
+// Converts an offset in the plaintext of a write-ahead file to the position in the stored file.
+wdb_result wdb_record_position(const wdb_keyring *ring, const char *path, uint64_t offset,
+                               uint64_t *position);
 // Creates and syncs a database file. Returns WDB_INVALID if the file already exists.
 wdb_result wdb_write_file(const wdb_keyring *ring, const char *path, const uint8_t *bytes,
                           size_t count);
