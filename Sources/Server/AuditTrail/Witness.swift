@@ -39,8 +39,7 @@ package struct Witness: Sendable {
     /// `conflicting-checkpoint` and throws. The two signed checkpoints prove the inconsistency.
     package func follow(_ fetch: AuditPage.Fetch) throws {
         try ensureOwnDirectory(directory)
-        let file = open(hashesFile, O_WRONLY | O_CREAT | O_APPEND | O_NOFOLLOW | O_CLOEXEC, 0o600)
-        try check(file >= 0)
+        let file = try openForAppending(hashesFile)
         defer { close(file) }
         try check(flock(file, LOCK_EX) == 0)
         let known = try checkpoint()

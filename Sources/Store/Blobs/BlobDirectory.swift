@@ -108,7 +108,7 @@ package struct BlobDirectory: Sendable {
     }
 
     private static func names(in folder: String) -> [String] {
-        guard let listing = opendir(folder) else { return [] }
+        guard !isLink(folder), let listing = opendir(folder) else { return [] }
         defer { closedir(listing) }
         var names: [String] = []
         while let entry = readdir(listing) {
@@ -125,7 +125,12 @@ package struct BlobDirectory: Sendable {
             let parent = path.lastIndex(of: "/").map { String(path[..<$0]) } ?? "."
             return try sync(parent.isEmpty ? "/" : parent)
         }
-        guard errno == EEXIST else { throw .system("mkdir", path) }
+        guard errno == EEXIST, !isLink(path) else { throw .system("mkdir", path) }
+    }
+
+    private static func isLink(_ path: String) -> Bool {
+        var status = stat()
+        return lstat(path, &status) == 0 && status.st_mode & S_IFMT == S_IFLNK
     }
 
     private static func sync(_ folder: String) throws(BlobError) {

@@ -7,7 +7,7 @@ package final class BlobFile: Sendable {
     package let count: Int
 
     package init(_ path: String) throws(BlobError) {
-        let opened = open(path, O_RDONLY | O_CLOEXEC)
+        let opened = open(path, O_RDONLY | O_NOFOLLOW | O_NONBLOCK | O_CLOEXEC)
         guard opened >= 0 else { throw .system("open", path) }
         let handle = BlobHandle(opened, path)
         var status = stat()

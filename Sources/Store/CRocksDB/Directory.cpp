@@ -46,7 +46,7 @@ Status SystemError(const std::string& what) {
 using Header = std::array<uint8_t, kHeaderBytes>;
 
 Status ReadStart(const std::string& path, StoredFile* file, Header* header) {
-    const int fd = open(path.c_str(), O_RDONLY | O_CLOEXEC);
+    const int fd = open(path.c_str(), O_RDONLY | O_NOFOLLOW | O_NONBLOCK | O_CLOEXEC);
     if (fd < 0) return SystemError(path);
     struct stat metadata;
     if (fstat(fd, &metadata) != 0) {

@@ -229,12 +229,7 @@ IOStatus EncryptedFileSystem::NewWritableFile(const std::string& path, const Fil
     std::unique_ptr<FSWritableFile> file;
     IOStatus status = target()->NewWritableFile(path, Buffered(options), &file, debug);
     if (!status.ok()) return status;
-    if (IsWriteAhead(path)) {
-        std::unique_ptr<rocksdb::FSRandomRWFile> random_access;
-        status = target()->NewRandomRWFile(path, Buffered(options), &random_access, debug);
-        if (!status.ok()) return status;
-        file = std::make_unique<WriteAheadFile>(std::move(file), std::move(random_access));
-    }
+    if (IsWriteAhead(path)) file = std::make_unique<WriteAheadFile>(std::move(file));
     *result =
         keyring_->authenticates
             ? NewAuthenticatedWriter(std::move(file), key, std::move(header), IsTable(path))

@@ -12,6 +12,7 @@
 
 #include "AuthenticatedFiles.h"
 #include "Directory.h"
+#include "NoLinksFileSystem.h"
 #include "Store.h"
 
 using rocksdb::FileOptions;
@@ -30,7 +31,7 @@ namespace {
 constexpr size_t kReadBytes = 1 << 20;
 
 std::shared_ptr<FileSystem> FileSystemOf(const wdb_keyring* ring) {
-    const auto base = FileSystem::Default();
+    const auto base = warbler::NoLinksFileSystem();
     if (ring == nullptr) return base;
     return std::make_shared<warbler::EncryptedFileSystem>(base, ring->ring);
 }
@@ -95,7 +96,7 @@ wdb_result wdb_authenticate_files(const wdb_keyring* ring, const char* path) {
         if (!ring->ring->authenticates) {
             return MakeResult(WDB_INVALID, "the key ring is for unauthenticated files");
         }
-        warbler::EncryptedFileSystem system(FileSystem::Default(), ring->ring);
+        warbler::EncryptedFileSystem system(warbler::NoLinksFileSystem(), ring->ring);
         const std::string prefix = std::string(path) + "/";
         const std::string temporary = prefix + "authenticating";
         remove(temporary.c_str());

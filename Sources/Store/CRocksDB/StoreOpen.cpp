@@ -6,6 +6,7 @@
 #include <set>
 
 #include "Directory.h"
+#include "NoLinksFileSystem.h"
 #include "Store.h"
 #include "TableMAC.h"
 
@@ -323,7 +324,7 @@ Status OpenStore(const wdb_options& options, wdb* store) {
     store->use_wal = options.use_wal;
     store->read_only = options.read_only;
     store->atomic_flush = options.atomic_flush;
-    const auto base = rocksdb::FileSystem::Default();
+    const auto base = NoLinksFileSystem();
     if (options.keyring != nullptr) {
         store->keyring = options.keyring->ring;
         status = PrepareEncryptedDirectory(store->path, *store->keyring, options.read_only);

@@ -43,9 +43,8 @@ IOStatus FindTrailingZeros(const rocksdb::FSRandomAccessFile& file, uint64_t siz
 
 }  // namespace
 
-WriteAheadFile::WriteAheadFile(std::unique_ptr<rocksdb::FSWritableFile> file,
-                               std::unique_ptr<rocksdb::FSRandomRWFile> random_access)
-    : FSWritableFileOwnerWrapper(std::move(file)), random_access_(std::move(random_access)) {}
+WriteAheadFile::WriteAheadFile(std::unique_ptr<rocksdb::FSWritableFile> file)
+    : FSWritableFileOwnerWrapper(std::move(file)) {}
 
 IOStatus WriteAheadFile::Append(const Slice& data, const IOOptions& options,
                                 IODebugContext* debug) {
@@ -61,7 +60,7 @@ IOStatus WriteAheadFile::Append(const Slice& data, const IOOptions& options,
     }
     // Update the size first, because a failed write may still have written some bytes.
     size_ = std::max(size_, end_ + written.size());
-    IOStatus status = random_access_->Write(end_, written, options, debug);
+    IOStatus status = target()->PositionedAppend(written, end_, options, debug);
     if (status.ok()) end_ = end;
     return status;
 }
@@ -74,9 +73,8 @@ IOStatus WriteAheadFile::Truncate(uint64_t size, const IOOptions& options, IODeb
 
 IOStatus WriteAheadFile::Close(const IOOptions& options, IODebugContext* debug) {
     const IOStatus cut = end_ < size_ ? Truncate(end_, options, debug) : IOStatus::OK();
-    const IOStatus closed = random_access_->Close(options, debug);
-    const IOStatus last = target()->Close(options, debug);
-    return !cut.ok() ? cut : !closed.ok() ? closed : last;
+    const IOStatus closed = target()->Close(options, debug);
+    return cut.ok() ? closed : cut;
 }
 
 IOStatus EndOfWriteAheadFile(rocksdb::FileSystem& files, const std::string& path, uint64_t* end) {

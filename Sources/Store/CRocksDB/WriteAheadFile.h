@@ -15,9 +15,8 @@ namespace warbler {
 // because encrypting zeros would reveal the key stream.
 class WriteAheadFile : public rocksdb::FSWritableFileOwnerWrapper {
  public:
-    // Both handles must refer to the same new, empty file.
-    WriteAheadFile(std::unique_ptr<rocksdb::FSWritableFile> file,
-                   std::unique_ptr<rocksdb::FSRandomRWFile> random_access);
+    // The file must be new and empty.
+    explicit WriteAheadFile(std::unique_ptr<rocksdb::FSWritableFile> file);
 
     rocksdb::IOStatus Append(const rocksdb::Slice& data, const rocksdb::IOOptions& options,
                              rocksdb::IODebugContext* debug) override;
@@ -31,8 +30,7 @@ class WriteAheadFile : public rocksdb::FSWritableFileOwnerWrapper {
     // Truncates the padding and closes the file.
     rocksdb::IOStatus Close(const rocksdb::IOOptions& options,
                             rocksdb::IODebugContext* debug) override;
-    // Disables preallocation in the underlying file, which does not see the writes. If it had
-    // reserved blocks, it would truncate the file to zero length when it is closed.
+    // Disables preallocation in the underlying file, because the padding replaces it.
     void PrepareWrite(size_t, size_t, const rocksdb::IOOptions&,
                       rocksdb::IODebugContext*) override {}
     uint64_t GetFileSize(const rocksdb::IOOptions&, rocksdb::IODebugContext*) override {
@@ -40,7 +38,6 @@ class WriteAheadFile : public rocksdb::FSWritableFileOwnerWrapper {
     }
 
  private:
-    std::unique_ptr<rocksdb::FSRandomRWFile> random_access_;
     uint64_t end_ = 0;   // the end of the appended data
     uint64_t size_ = 0;  // the file size, including padding
     std::string bytes_;  // the buffer for one write

@@ -54,8 +54,8 @@ package final class OpenDirectory: Sendable {
         return nil
     }
 
-    /// Opens a regular file for reading. Any other entry causes `ENOENT`, like a missing one.
-    func regularFile(_ name: String) throws(SystemFailure) -> OpenFile {
+    /// Opens a regular file. Any other entry causes `ENOENT`, like a missing one.
+    func regularFile(_ name: String, _ flags: Int32 = O_RDONLY) throws(SystemFailure) -> OpenFile {
         let refusal = SystemFailure(
             "open",
             path(of: name),
@@ -64,7 +64,7 @@ package final class OpenDirectory: Sendable {
         )
         // Opening a device can have side effects, so the type is also checked beforehand.
         if let status = try status(of: name), status.st_mode & S_IFMT != S_IFREG { throw refusal }
-        let file = try OpenFile(name, in: self, O_RDONLY)
+        let file = try OpenFile(name, in: self, flags)
         guard try file.status().st_mode & S_IFMT == S_IFREG else { throw refusal }
         return file
     }

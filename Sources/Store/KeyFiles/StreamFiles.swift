@@ -116,6 +116,17 @@ package func createPrivateFile(_ bytes: [UInt8], to path: String) throws(SystemF
     try Files.syncDirectory(Files.parent(of: path))
 }
 
+/// Opens or creates a regular file for appending, and returns a descriptor that the caller closes.
+///
+/// - Throws: If the last component of `path` is a symbolic link or another type of file.
+package func openForAppending(_ path: String) throws(SystemFailure) -> Int32 {
+    let directory = try OpenDirectory.containing(path)
+    let file = try directory.regularFile(Files.name(of: path), O_WRONLY | O_CREAT | O_APPEND)
+    let descriptor = fcntl(file.descriptor, F_DUPFD_CLOEXEC, 0)
+    guard descriptor >= 0 else { throw SystemFailure("dup", path) }
+    return descriptor
+}
+
 /// Atomically and durably creates or replaces a file.
 package func replaceFile(_ bytes: [UInt8], at path: String) throws(SystemFailure) {
     var draft = try FileDraft(path)

@@ -175,22 +175,39 @@ package struct DatabaseCopy: Sendable {
     }
 
     /// Removes the files of a closed database, if there is one. The directory is kept, because it
-    /// may be a link or a mount point.
+    /// may be a mount point.
     package static func empty(_ path: String) throws(StoreError) {
-        // Remove CURRENT last, because it indicates that a database exists.
-        let names = try names(in: path).sorted { $1 == "CURRENT" && $0 != "CURRENT" }
-        for name in names where unlink(path + "/" + name) != 0 {
-            guard errno == EISDIR || errno == ENOENT else { throw systemError(path + "/" + name) }
-        }
+        try removeEntries(of: path, in: AT_FDCWD, path: path, includingDirectories: false)
     }
 
-    /// Removes a closed database and its directory, if they exist.
+    /// Removes a closed database and its directory, if they exist. A symbolic link is removed
+    /// without its target.
     package static func remove(_ path: String) throws(StoreError) {
-        for name in try names(in: path).map({ path + "/" + $0 }) where unlink(name) != 0 {
-            guard errno == EISDIR else { throw systemError(name) }
-            try remove(name)
+        try remove(path, in: AT_FDCWD, path: path)
+    }
+
+    private static func remove(_ name: String, in parent: Int32, path: String) throws(StoreError) {
+        if unlinkat(parent, name, 0) == 0 || errno == ENOENT { return }
+        try removeEntries(of: name, in: parent, path: path, includingDirectories: true)
+        guard unlinkat(parent, name, AT_REMOVEDIR) == 0 else { throw systemError(path) }
+    }
+
+    private static func removeEntries(
+        of name: String,
+        in parent: Int32,
+        path: String,
+        includingDirectories: Bool
+    ) throws(StoreError) {
+        let directory = openat(parent, name, O_RDONLY | O_DIRECTORY | O_NOFOLLOW | O_CLOEXEC)
+        if directory < 0, errno == ENOENT { return }
+        guard directory >= 0 else { throw systemError(path) }
+        defer { close(directory) }
+        // Remove CURRENT last, because it indicates that a database exists.
+        let entries = try names(in: path).sorted { $1 == "CURRENT" && $0 != "CURRENT" }
+        for entry in entries where unlinkat(directory, entry, 0) != 0 {
+            guard errno == EISDIR || errno == ENOENT else { throw systemError(path + "/" + entry) }
+            if includingDirectories { try remove(entry, in: directory, path: path + "/" + entry) }
         }
-        guard rmdir(path) == 0 || errno == ENOENT else { throw systemError(path) }
     }
 
     /// Returns the names in a directory, or none if the directory does not exist.

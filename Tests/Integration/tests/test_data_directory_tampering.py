@@ -78,6 +78,30 @@ def test_older_or_deleted_peers_file_is_refused(context):
     node.start()
 
 
+def test_neither_a_start_nor_an_offline_command_follows_a_planted_link(context):
+    node = context.node(settings=FEW).start()
+    node.stop()
+    outside, aside = context.scratch / "outside", context.scratch / "aside"
+    outside.mkdir()
+    victim = outside / "victim"
+    victim.write_text("a private file")
+    files = ["identity", "lock", "log/LOCK", "state/999999.sst", "keys/KEYRING"]
+    for name in [*files, "state", "log-undamaged", "log/quarantine", "media/incoming"]:
+        path = node.data / name
+        if path.exists():
+            path.rename(aside)
+        path.symlink_to(victim if name in files else outside)
+        _assert_refused(node, f"symbolic link {path}")
+        done = node.cli("log", "verify", "--config", str(node.config), check=False)
+        assert f"symbolic link {path}" in done.stdout + done.stderr
+        assert list(outside.iterdir()) == [victim] and victim.read_text() == "a private file"
+        path.unlink()
+        if aside.exists():
+            aside.rename(path)
+    (node.data / "certificate.pem").symlink_to(victim)
+    node.start()
+
+
 def test_older_key_ring_is_refused(context):
     node = context.node(settings=FEW).start()
     older = shutil.copytree(node.data / "keys", context.scratch / "older")

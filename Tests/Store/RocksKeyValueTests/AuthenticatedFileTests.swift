@@ -90,4 +90,33 @@ struct AuthenticatedFileTests {
         #expect(try store.keys() == ["log", "table"])
         try store.close()
     }
+
+    @Test("An open database writes through no link that has the name of a future file")
+    func plantedLinks() throws {
+        let scratch = try Scratch()
+        defer { scratch.remove() }
+        let store = try scratch.open(keyring())
+        try writeFile(scratch("victim"), [1])
+        for number in 1...99 {
+            let name = scratch("db/" + String(String(1_000_000 + number).dropFirst()))
+            _ = symlink(scratch("victim"), name + ".sst")
+            _ = symlink(scratch("victim"), name + ".log")
+        }
+        try store.write(WriteBatch([("table", Self.value)]), sync: true)
+        try store.flush(wait: true)
+        try store.close()
+        #expect(FileManager.default.contents(atPath: scratch("victim")) == Data([1]))
+    }
+
+    @Test("Removing a database through a link leaves the target of the link")
+    func removalOfLink() throws {
+        let scratch = try Scratch()
+        defer { scratch.remove() }
+        try fill(scratch, keyring())
+        let before = try scratch.files()
+        try #require(symlink(scratch("db"), scratch("link")) == 0)
+        #expect(throws: StoreError.self) { try DatabaseCopy.empty(scratch("link")) }
+        try DatabaseCopy.remove(scratch("link"))
+        #expect(try scratch.files() == before)
+    }
 }

@@ -96,6 +96,9 @@ package struct NodeFiles: Sendable {
     /// Locks the data directory for this process. A directory that this release cannot use is
     /// refused before any file is created or changed.
     package static func claimDirectory(_ directory: String) throws {
+        do { try DataDirectoryLinks.checkAreAbsent(in: directory) } catch {
+            throw StartFailure(error)
+        }
         // During an interrupted quorum loss recovery, only the second path may have an identity.
         for path in [directory, RecoveredDirectory.path(in: directory)] {
             try DataDirectoryIdentity.checkVersion(in: path, for: BuildInfo.release)
@@ -282,14 +285,9 @@ package struct NodeFiles: Sendable {
     /// Ensures that only one process uses the directory. The lock is released when the process
     /// exits.
     private static func lock(_ directory: String) throws {
-        let descriptor = open(directory + "/lock", O_RDWR | O_CREAT | O_NOFOLLOW | O_CLOEXEC, 0o600)
-        guard descriptor >= 0 else {
-            let reason = String(cString: strerror(errno))
-            throw StartFailure(
-                "E-DISK-IO",
-                "Cannot open the lock file in the data directory \(directory): \(reason)",
-                exitStatus: 74
-            )
+        let descriptor: Int32
+        do { descriptor = try openForAppending(directory + "/lock") } catch {
+            throw StartFailure(error)
         }
         guard flock(descriptor, LOCK_EX | LOCK_NB) == 0 else {
             throw StartFailure(

@@ -69,8 +69,7 @@ extension Installation {
         // After a log rotation, the server creates the new file.
         if isDefault { try createDirectory(parent(of: logFile), for: .writing) }
         try createDirectories(parent(of: pidFile))
-        let log = open(logFile, O_WRONLY | O_CREAT | O_APPEND | O_NOFOLLOW | O_CLOEXEC, 0o600)
-        guard log >= 0 else { throw SetupError(cannot: "open the log file \(logFile)") }
+        let log = try openForAppending(logFile)
         defer { close(log) }
         if isRoot, let user = ServiceUser.current { fchown(log, user.id, user.group) }
         // Started by root, `warblerd` switches to the owner of the data directory.
