@@ -144,36 +144,29 @@ extension Installation {
         unlink(pidFile)
     }
 
-    private func logCommand(lines: Int) -> [String] {
-        usesSystemd
-            ? ["journalctl", "--unit=warbler", "--no-pager", "--output=cat", "--lines=\(lines)"]
-            : ["tail", "--lines=\(lines)"]
-    }
-
-    /// Opens the input of `logCommand`. The service account can replace the log file with a link.
-    private func openLog() throws -> Int32 {
-        let log = open(usesSystemd ? "/dev/null" : logFile, O_RDONLY | O_NOFOLLOW | O_NONBLOCK)
-        guard log >= 0 else { throw SetupError(cannot: "open the log file \(logFile)") }
-        return log
+    private func journalCommand(lines: Int) -> [String] {
+        ["journalctl", "--unit=warbler", "--no-pager", "--output=cat", "--lines=\(lines)"]
     }
 
     private func lastLogLines() throws -> String {
-        let log = try openLog()
-        defer { close(log) }
-        let (child, output) = try Subprocess.startPiped(
-            logCommand(lines: 10),
-            input: .descriptor(log),
-            includingErrors: true
-        )
-        defer { child.wait() }
-        return readToEnd(output)
+        if usesSystemd { return try runTool(journalCommand(lines: 10)) }
+        var tail = try FileTail(logFile)
+        return try tail.readLines().suffix(10).joined(separator: "\n")
     }
 
-    /// Replaces this process with a program that shows the log.
+    /// Shows the end of the log. On a terminal, it follows the log until the process is stopped.
     func showLog() throws {
+        guard usesSystemd else {
+            var tail = try FileTail(logFile)
+            for line in try tail.readLines().suffix(100) { Terminal.show(line) }
+            while isatty(STDOUT_FILENO) == 1 {
+                usleep(200_000)
+                for line in try tail.readLines() { Terminal.show(line) }
+            }
+            return
+        }
         let follow = isatty(STDOUT_FILENO) == 1 ? ["--follow"] : []
-        let command = logCommand(lines: 100) + follow
-        dup2(try openLog(), STDIN_FILENO)
+        let command = journalCommand(lines: 100) + follow
         _ = withCStrings(command) { execvp(command[0], $0) }
         throw SetupError(cannot: "run \(command[0])")
     }
