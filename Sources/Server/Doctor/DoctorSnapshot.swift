@@ -23,6 +23,8 @@ package struct DoctorSnapshot: Sendable {
     /// The reasons why the node does not serve all requests, as sentences.
     package var nodeProblems: Collected<[String]>
     package var process: Collected<Process>
+    /// Whether the next start converts the databases to the authenticated file format.
+    package var awaitsConversion: Collected<Bool>
     /// The validity period of the certificate that the node has loaded, if there is one.
     package var servedCertificate: Validity?
     package var accounts: Collected<Accounts>
@@ -35,8 +37,6 @@ package struct DoctorSnapshot: Sendable {
         let permissions: UInt32
         let device: UInt64
         let freeBytes, totalBytes: UInt64
-        /// Whether the next start converts the databases to the authenticated file format.
-        let awaitsConversion: Bool
     }
 
     /// The file of the root key or of a TLS private key.

@@ -66,6 +66,9 @@ package final class NodeKeyRings: Sendable {
         _ = try node.change { $0.authenticating(.smallFiles) }
     }
 
+    /// Whether the databases must be converted to authenticated files before they are next opened.
+    package var awaitsConversion: Bool { node.ring.authenticatedFiles == .smallFiles }
+
     // MARK: Root key rotation
 
     /// The root key that is in use.

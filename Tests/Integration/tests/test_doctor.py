@@ -314,15 +314,6 @@ def _(site):
         yield
 
 
-@seed("file-authentication", "has not restarted")
-def _(site):
-    current = site.node.data / "log" / "CURRENT"
-    content = current.read_bytes()
-    current.write_bytes(content[:9] + b"\1" + content[10:])
-    yield
-    current.write_bytes(content)
-
-
 @seed("key-location", "same file system")
 def _(site):
     key = shutil.copy(site.node.key, site.node.data.parent)
@@ -473,7 +464,7 @@ def test_every_check_is_seeded_and_documented(context):
     report = _doctor(context.node())
     titles = {one["id"]: one["title"] for section in SECTIONS for one in report[section]}
     assert titles == {check: title for check, (_, title) in DOCUMENTED.items()}
-    assert sorted([*NODE_SEEDS, *CLUSTER_SEEDS, "upgrade-finalized"]) == sorted(titles)
+    assert sorted([*NODE_SEEDS, *CLUSTER_SEEDS, "upgrade-finalized", "file-authentication"]) == sorted(titles)
 
 
 @pytest.mark.ci
@@ -481,7 +472,9 @@ def test_doctor_reports_inactive_security_fixes_until_the_upgrade_is_finalized(c
     node = context.node(settings=FEW_PARTITIONS, release=Release.PREVIOUS).start().restart_as(Release.CURRENT)
     assert "warbler cluster finalize" in _finding(_doctor(node), "upgrade-finalized")["fix"]
     node.cli("cluster", "finalize", "--without-backup")
-    assert "upgrade-finalized" in _ids(_doctor(node), "passed")
+    report = _doctor(node)
+    assert "upgrade-finalized" in _ids(report, "passed")
+    assert "has not restarted" in _finding(report, "file-authentication")["evidence"]
 
 
 @pytest.mark.timeout(1200)

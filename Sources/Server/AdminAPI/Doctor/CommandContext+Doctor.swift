@@ -6,6 +6,7 @@ import Doctor
 import GatewayCore
 import HTTPService
 import Homeserver
+import KeyFiles
 import MatrixModel
 import MultiRaft
 import NodeRuntime
@@ -27,6 +28,7 @@ extension CommandContext {
             snapshot.cluster = collect("the cluster status") { try Self.cluster(seenBy: view) }
         }
         if let ready {
+            snapshot.awaitsConversion = .success(ready.files.keyRings.awaitsConversion)
             snapshot.accounts = collect("the accounts") { try ready.administratorCounts(for: role) }
             snapshot.backups = collect("the backup targets") { try ready.backupSummaries() }
             snapshot.servedCertificate = ready.nodeStatus.server.certificateDates.map {

@@ -27,7 +27,7 @@ extension DoctorCheck {
             "No database waits for its conversion to authenticated files",
             fix: "Restart the node, and then run `warbler keys rotate --root`."
         ) { snapshot in
-            guard try snapshot.dataDirectory.get().awaitsConversion else { return nil }
+            guard try snapshot.awaitsConversion.get() else { return nil }
             return "The node has not restarted since the upgrade was finalized, so it cannot "
                 + "detect deliberate changes to its database files."
         },

@@ -29,6 +29,7 @@ extension DoctorSnapshot {
             certificate: configuration.flatMap { Self.readCertificate(of: $0) },
             nodeProblems: .failure(missing),
             process: .failure(missing),
+            awaitsConversion: .failure(missing),
             servedCertificate: nil,
             accounts: .failure(missing),
             cluster: .failure(missing),
@@ -56,20 +57,9 @@ extension DoctorSnapshot {
                 permissions: UInt32(status.st_mode & 0o777),
                 device: UInt64(status.st_dev),
                 freeBytes: UInt64(space.f_bavail) * UInt64(space.f_frsize),
-                totalBytes: UInt64(space.f_blocks) * UInt64(space.f_frsize),
-                awaitsConversion: awaitsConversion(path)
+                totalBytes: UInt64(space.f_blocks) * UInt64(space.f_frsize)
             )
         )
-    }
-
-    /// Returns whether a data directory has a seal, but a log with version 1 in its file header.
-    private static func awaitsConversion(_ path: String) -> Bool {
-        let file = open(path + "/log/CURRENT", O_RDONLY | O_NOFOLLOW | O_NONBLOCK | O_CLOEXEC)
-        guard file >= 0 else { return false }
-        defer { close(file) }
-        var version: UInt16 = 0
-        return pread(file, &version, 2, 8) == 2 && UInt16(bigEndian: version) == 1
-            && access(path + "/seal", F_OK) == 0
     }
 
     private static func examineKeyFiles(of configuration: Configuration) -> [KeyFile] {

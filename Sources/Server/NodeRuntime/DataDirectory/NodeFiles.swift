@@ -208,7 +208,7 @@ package struct NodeFiles: Sendable {
         _ keyRings: NodeKeyRings,
         willConvert: (_ path: String) -> Void
     ) throws {
-        guard keyRings.node.ring.authenticatedFiles == .smallFiles else { return }
+        guard keyRings.awaitsConversion else { return }
         let keys = try dataKeys(of: keyRings.node.ring.authenticating(.all))
         for name in ["log", "state", SearchIndexService.directoryName] {
             let path = "\(keyRings.seal.directory)/\(name)"
