@@ -102,6 +102,22 @@ def test_neither_a_start_nor_an_offline_command_follows_a_planted_link(context):
     node.start()
 
 
+def test_emptied_directory_with_a_forged_level_gets_no_key_ring_without_checks(context):
+    """With such a key ring, the node would share the remaining cluster key ring with a planted peer."""
+    node = context.node(settings=FEW).start()
+    node.stop()
+    for name in ("log", "state", "keys"):
+        shutil.rmtree(node.data / name)
+    shutil.rmtree(node.data / "search-index", ignore_errors=True)
+    for name in ("mark", "seal"):
+        (node.data / name).unlink()
+    identity = node.data / "identity"
+    identity.write_text(identity.read_text().replace("level 2", "level 1"))
+    node.start()
+    node.stop()
+    assert _versions(node) == {2}
+
+
 def test_older_key_ring_is_refused(context):
     node = context.node(settings=FEW).start()
     older = shutil.copytree(node.data / "keys", context.scratch / "older")

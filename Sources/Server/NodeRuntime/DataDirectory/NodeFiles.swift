@@ -157,6 +157,11 @@ package struct NodeFiles: Sendable {
         try Self.createDirectory(directory + "/keys")
         // A node that joined received the cluster key ring from its peers and must not create one.
         let isNew = !Self.hasLog(directory) && !Self.exists(PeersFile.path(in: directory))
+        if isNew, purpose != .filling {
+            // A forged level must not cause a key ring that accepts unauthenticated files.
+            let highest = BuildInfo.release.levels.upperBound
+            try DataDirectoryIdentity.raiseLevel(to: highest, in: directory)
+        }
         let level = isNew ? try DataDirectoryIdentity.read(in: directory).level : nil
         keyRings = try NodeKeyRings(in: directory, root: root.secret, creatingAt: level)
         let peers = try PeersFile.read(keyRings.seal)
