@@ -20,7 +20,10 @@ KILLS = 10
 
 def _rotate(node, *more, **options):
     words = ["keys", "rotate", "--root", "--json", "--config", str(node.config), *more]
-    return json.loads(node.cli(*words, **options).stdout)["rotation"]
+    output = node.cli(*words, **options).stdout
+    rotation = json.loads(output)["rotation"]
+    assert rotation == "pending" or "RespondToStolenNode" in output
+    return rotation
 
 
 def _assert_key_is_refused(node):

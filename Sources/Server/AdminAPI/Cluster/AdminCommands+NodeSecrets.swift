@@ -29,7 +29,9 @@ extension AdminCommands {
                     rotation: "complete",
                     fingerprint: key.fingerprint.description,
                     nextStep: "Keep a copy of the new root key on another machine. Destroy the "
-                        + "old key once no other node uses it."
+                        + "old key once no other node uses it. An attacker who has the old key and "
+                        + "an earlier copy of the data directory can still act as this node. In "
+                        + "that case, follow Specs/HowTo/RespondToStolenNode.md."
                 )
             }
             let installation =
