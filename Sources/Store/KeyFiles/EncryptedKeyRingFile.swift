@@ -239,6 +239,8 @@ package struct EncryptedKeyRingFile<Ring: SealedKeyRing>: Sendable {
     private func takeLock() throws(KeyError) -> OpenFile {
         do throws(SystemFailure) {
             try Files.makeDirectory(directory)
+            // A link in place of the directory could lead to the key rings of another node.
+            _ = try OpenFile(directory, O_RDONLY | O_DIRECTORY | O_NOFOLLOW)
             let lock = try OpenFile(current + ".lock", O_RDWR | O_CREAT | O_NOFOLLOW)
             guard flock(lock.descriptor, LOCK_EX | LOCK_NB) == 0 else {
                 throw SystemFailure("lock", lock.path)

@@ -100,6 +100,9 @@ def test_neither_a_start_nor_an_offline_command_follows_a_planted_link(context):
             aside.rename(path)
     (node.data / "certificate.pem").symlink_to(victim)
     node.start()
+    (node.data / "keys").rename(aside)
+    (node.data / "keys").symlink_to(aside)
+    assert "Cannot access the key ring" in node.cli("keys", "rotate", check=False).stderr
 
 
 def test_emptied_directory_with_a_forged_level_gets_no_key_ring_without_checks(context):

@@ -43,7 +43,7 @@ void wdb_return_free_memory(void);
 
 // MARK: keys
 
-enum { WDB_KEY_BYTES = 32, WDB_STORE_ID_BYTES = 16, WDB_HEADER_BYTES = 4096, WDB_EPOCHS_MAX = 256 };
+enum { WDB_KEY_BYTES = 32, WDB_STORE_ID_BYTES = 16, WDB_EPOCHS_MAX = 256 };
 
 // The class of a file's contents, which is an input to its key derivation.
 enum {
