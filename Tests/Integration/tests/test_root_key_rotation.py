@@ -12,6 +12,7 @@ from harness.audit_log import line
 from harness.cluster import Cluster
 from harness.matrix import Client
 from harness.node import NotReady, binary
+from harness.wire import Transport
 
 from .test_snapshots import FEW, read_messages
 
@@ -80,8 +81,10 @@ def test_rotation_completes_when_the_provider_supplies_the_new_key(context, prov
 
 @pytest.mark.timeout(300)
 def test_kills_of_the_node_and_the_command_during_rotations_lose_nothing(context):
-    cluster = Cluster(context, 3, FEW)
-    node = cluster.nodes["b"]
+    settings = FEW | {"limits": None, "rate_limits": None, "detection": None}
+    node = context.node("a", settings=settings)
+    node.add_tls_listener(Transport.TLS)
+    Cluster(context, 3, settings, first_node=node.start())
     anna = Client.register(node.port, "anna")
     room = anna.create_room()
     began = time.monotonic()
