@@ -1,12 +1,13 @@
 """Tests that every kind of credential passes the same admission, and that derived credentials end with their parents."""
 
 import json
+from dataclasses import replace
 from pathlib import Path
 
 import pytest
 
 from harness import appservices
-from harness.credentials import API, HOME, MANY_KEYS, Issuer, Request
+from harness.credentials import API, HOME, MANY_KEYS, Credential, Issuer, Request, bearer
 from harness.delayed_events import PATH, pending, schedule, update
 from harness.eventually import eventually
 from harness.history import page_to_start
@@ -242,3 +243,22 @@ def test_return_to_an_earlier_as_token_revives_no_session(context):
         sessions[-1].sync()
         appservices.rotate_tokens(context, node, following)
         assert {status_of(session.sync) for session in sessions} == {401}
+
+
+@pytest.mark.parametrize("headers", [["Origin: https://evil.test"], ["Sec-Fetch-Site: cross-site", "Sec-Fetch-Dest: image"]], ids=["script", "image"])
+def test_another_website_cannot_use_up_the_limits_of_its_visitors(context, headers):
+    limits = {f"{group}_{name}": value for group in ("registration", "unknown_token") for name, value in (("per_second", 0.001), ("burst", 3))}
+    node = Issuer(context, rate_limits=limits).node
+    website, visitor = (
+        Credential("", "", fields + bearer("a" * 40), Request("GET", f"{API}/account/whoami"), None)
+        for fields in (headers, ["Sec-Fetch-Site: cross-site", "Sec-Fetch-Dest: document"])
+    )
+    assert 429 in [website.use(node).status for _ in range(4)]
+    assert visitor.use(node).status == 401
+
+    def register(caller, name):
+        body = {"username": name, "password": "a long password", "auth": {"type": "m.login.dummy"}}
+        return replace(caller, headers=caller.headers[:-1]).use(node, Request("POST", f"{API}/register", body)).status
+
+    assert [register(website, f"user{number}") for number in range(4)] == [200, 200, 200, 429]
+    assert register(visitor, "visitor") == 200

@@ -45,7 +45,7 @@ extension Endpoint {
             guard account == nil || challenge.session != nil && account?.passwordVersion == 0 else {
                 throw MatrixError(.userInUse, "User ID already taken")
             }
-            let network = ByteString(call.request.remoteAddress.network.description)
+            let network = call.base.network
             if let password, account == nil {
                 // Check the limit before the expensive hash. The limit is charged only when the
                 // account is created.

@@ -72,7 +72,7 @@ extension Gateway {
         assertsIdentity: Bool
     ) async throws -> Call.Authenticated? {
         let mac = AccessToken.mac(token, key: node.tokenKey)
-        let network = ByteString(request.remoteAddress.network.description)
+        let network = anonymousPrincipal(of: request)
         guard
             let known = try await integration(.applicationService, withTokenMAC: mac, from: network)
         else { return nil }

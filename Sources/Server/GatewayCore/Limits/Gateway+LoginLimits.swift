@@ -12,10 +12,19 @@ extension Gateway {
     /// from blocking the login page, native apps and the websites in `login.allowed_redirects`. All
     /// other websites share one suffix, because a client can invent any number of origins.
     package func originSuffix(of request: HTTPRequest) -> String {
-        guard let origin = request.header("origin"), origin != settings.oauth?.origin,
-            !settings.login.allowedRedirects.contains(origin)
-        else { return "" }
-        return " cross-origin"
+        isFromAnotherWebsite(request) ? " cross-origin" : ""
+    }
+
+    private func isFromAnotherWebsite(_ request: HTTPRequest) -> Bool {
+        if let origin = request.header("origin") {
+            return origin != settings.oauth?.origin
+                && !settings.login.allowedRedirects.contains(origin)
+        }
+        // A request for an image or a frame has no origin. The navigation of a whole window is
+        // exempt, because every login arrives that way from a client or an OIDC provider.
+        let site = request.header("sec-fetch-site")
+        return (site == "cross-site" || site == "same-site")
+            && request.header("sec-fetch-dest") != "document"
     }
 
     /// Returns the principal of a request that has no credential.

@@ -82,7 +82,7 @@ extension AccountCall {
             throw pending
         }
         try gateway.take([
-            .init(.loginPerAddress, ByteString(request.remoteAddress.network.description)),
+            .init(.loginPerAddress, base.network),
             .init(.failedLogin, ByteString("desk \(code)")),
         ])
         guard let approval = try await gateway.reading.deviceCodeApproval(of: code) else {

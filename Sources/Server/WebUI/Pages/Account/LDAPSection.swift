@@ -47,7 +47,7 @@ extension AccountCall {
         guard factors?.identities.contains(where: \.isLDAP) == false else {
             throw PageError.stale
         }
-        try gateway.limit(.loginPerAddress, ByteString(request.remoteAddress.network.description))
+        try gateway.limit(.loginPerAddress, base.network)
         let password = fields["password"] ?? ""
         try settings.checkPasswordSize(password)
         guard let found = try await ldapUser(named: fields["user"] ?? "", password) else {

@@ -245,7 +245,7 @@ extension AccountCall {
 
     private func prove(_ login: inout PageLogin, by fields: OAuthFields) async throws {
         // The limit is the same as for `POST /login`, and also counts incomplete forms.
-        try gateway.limit(.loginPerAddress, ByteString(request.remoteAddress.network.description))
+        try gateway.limit(.loginPerAddress, base.network)
         let account = try await recognizingUser(in: fields).account(
             named: fields["user"] ?? "",
             password: fields["password"] ?? ""

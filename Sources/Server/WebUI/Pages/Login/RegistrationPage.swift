@@ -56,7 +56,7 @@ extension AccountCall {
         by fields: OAuthFields,
         _ form: String
     ) async throws -> AuthenticatedUser {
-        try gateway.limit(.loginPerAddress, ByteString(request.remoteAddress.network.description))
+        try gateway.limit(.loginPerAddress, base.network)
         switch settings.registration {
         case .closed: throw MatrixError.forbidden("Registration is disabled on this server")
         case .open: break
@@ -68,7 +68,7 @@ extension AccountCall {
         let user = try await base.newUser(fields["user"] ?? "")
         let password = fields["password"] ?? ""
         try settings.checkNewPassword(password)
-        let network = ByteString(request.remoteAddress.network.description)
+        let network = base.network
         let id = CommandID(of: Array("register \(user) \(form)".utf8))
         try gateway.limit(.registration, network)
         if let account = try await gateway.account(user) {

@@ -131,7 +131,7 @@ extension AccountCall {
         to login: PageLogin
     ) async throws -> HTTPResponse {
         // Each callback causes two requests to the provider.
-        try gateway.limit(.loginPerAddress, ByteString(request.remoteAddress.network.description))
+        try gateway.limit(.loginPerAddress, base.network)
         let provider = client.provider
         let identifiedUser: ExternalUser
         do throws(OpenIDFailure) {

@@ -30,7 +30,7 @@ extension Endpoint {
             }
             // All logouts of a provider come from one address, so only invalid tokens count against
             // the limit.
-            let address = ByteString(call.request.remoteAddress.network.description)
+            let address = call.base.network
             try call.gateway.limit(.unknownToken, address)
             let logout: OpenIDLogout
             do throws(OpenIDFailure) { logout = try await client.logout(token) } catch {
