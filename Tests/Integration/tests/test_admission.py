@@ -262,3 +262,16 @@ def test_another_website_cannot_use_up_the_limits_of_its_visitors(context, heade
 
     assert [register(website, f"user{number}") for number in range(4)] == [200, 200, 200, 429]
     assert register(visitor, "visitor") == 200
+
+
+@pytest.mark.parametrize("kind", ["session", "agent"])
+def test_exhausted_rate_limit_does_not_hide_a_shared_session(context, kind):
+    site, credential = issue(context, kind, detection={"shared_session": "alert"}, rate_limits={"other_per_second": 0.001, "other_burst": 40})
+    # These limits never refill, and an agent token is not even verified once its limit in one network is exhausted.
+    assert 429 in [credential.use(site.node, credential.expensive, "192.0.2.1").status for _ in range(41)]
+
+    def detections():
+        assert {credential.use(site.node, credential.expensive, source).status for source in (HOME, ELSEWHERE)} == {429}
+        return json.loads(site.node.cli("detection", "list", "--json").stdout)["detections"]
+
+    eventually(detections, "the second network is detected", 40, interval=0.5)

@@ -47,6 +47,8 @@ extension Call {
             if holder != nil, rate != .other { try gateway.checkLimit(.other, ratePrincipal) }
             if !isExemptFromLimits { try gateway.limit(rate, ratePrincipal) }
         } catch {
+            // A thief who exhausts a limit must not hide the user's own use of the credential.
+            if error.status == 429 { record(0, as: .messages) }
             return refuseAdmission(error, responder)
         }
         let isService = authenticated?.appService != nil

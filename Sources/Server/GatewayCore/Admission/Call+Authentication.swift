@@ -76,11 +76,11 @@ extension Call {
         of verifier: CredentialVerifier<Void>,
         _ responder: Responder
     ) throws(MatrixError) {
-        // Verification can need a read barrier. Each credential has its own limit for that, so
-        // neither a revoked credential nor guesses from the same network block a valid one.
+        // Verification can need a read barrier. Each credential has its own limit for that in each
+        // network, so a valid one is not blocked by guesses, or by a copy that an IP rule refuses.
         if let secret = verifier.secret(self, ()) {
             let digest = hexadecimal(Cipher.sha256(Array(secret.utf8)))
-            try gateway.limit(.other, ByteString("credential \(digest)"))
+            try gateway.limit(.other, ByteString("credential \(digest) \(network.raw)"))
         }
         admitLater(responder) { call in
             do {
