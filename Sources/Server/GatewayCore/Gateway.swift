@@ -39,8 +39,6 @@ package final class Gateway: Sendable {
     private let fairQueue: FairQueue
     package let pool: WorkerPool
     private let inFlight = Atomic<Int>(0)
-    /// The thread time, in milliseconds, that counts as one request for rate limiting.
-    private static let millisecondsOfRequest = 20.0
     private let report: @Sendable (any Error, _ template: String) -> Void
 
     /// Creates the gateway and starts its threads. `stop` ends them.
@@ -137,7 +135,7 @@ package final class Gateway: Sendable {
     /// Counts thread time against a rate limit, so that a slow request costs more than a fast one.
     package func chargeThreadTime(_ nanoseconds: UInt64, to principal: some ByteStringRepresentable)
     {
-        let requests = Double(nanoseconds / 1_000_000) / Self.millisecondsOfRequest
+        let requests = Double(nanoseconds) / Double(PerUserExecutor.requestNanoseconds)
         if requests >= 1 { limiter.charge(.other, principal, cost: requests, now: .now) }
     }
 

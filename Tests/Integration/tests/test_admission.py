@@ -275,3 +275,14 @@ def test_exhausted_rate_limit_does_not_hide_a_shared_session(context, kind):
         return json.loads(site.node.cli("detection", "list", "--json").stdout)["detections"]
 
     eventually(detections, "the second network is detected", 40, interval=0.5)
+
+
+@pytest.mark.parametrize("direction", ["upload", "download"])
+def test_cpu_time_of_file_transfers_is_charged(context, direction):
+    site, credential = issue(context, "upload", rate_limits={"other_per_second": 0.001, "other_burst": 5, "upload_burst": 100})
+    request = replace(credential.request, body=bytes(64 << 20))
+    if direction == "download":
+        uploader = replace(credential, headers=bearer(Client.register(site.node.port, "ben").token))
+        uri = uploader.use(site.node, request).json()["content_uri"]
+        request = Request("GET", "/_matrix/client/v1/media/download/" + uri.removeprefix("mxc://"))
+    assert any(credential.use(site.node, request).status == 200 and credential.use(site.node).status == 429 for _ in range(20))

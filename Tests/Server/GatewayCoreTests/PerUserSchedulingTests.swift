@@ -27,4 +27,21 @@ struct PerUserSchedulingTests {
         #expect(order.count == 21)
         #expect(order[1] == "other")
     }
+
+    @Test("Short jobs, such as the chunks of a file, add up to a charge")
+    func shortJobs() {
+        let log = JobLog()
+        let queue = FairQueue(on: { $0() })
+        let executor = PerUserExecutor(for: UserID(trusted: "user"), queue) { nanoseconds in
+            #expect(nanoseconds >= PerUserExecutor.requestNanoseconds)
+            log.done.withLock { $0.append("charge") }
+        }
+        for _ in 0..<10 {
+            executor.submit {
+                let end = threadNanoseconds() + PerUserExecutor.requestNanoseconds / 10
+                while threadNanoseconds() < end {}
+            }
+        }
+        #expect(log.done.withLock { $0.count } >= 1)
+    }
 }

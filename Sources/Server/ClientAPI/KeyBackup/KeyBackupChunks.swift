@@ -42,9 +42,9 @@ extension Call {
     ) -> BodySource {
         let chunks = Mutex(all)
         let end = MonotonicTime.now.adding(milliseconds: backupMilliseconds)
-        let (queue, user) = (files.fileQueue, user)
+        let executor = files.executor(for: self)
         return BodySource(count: count, chunkBytes: chunkBytes) { take in
-            queue.submit(for: ByteString(user)) {
+            executor.submit {
                 // If the user was erased meanwhile, there is less data than was measured.
                 let chunk = chunks.withLock { $0.isFinished ? nil : try? $0.next() }
                 take(chunk?.isEmpty == false && MonotonicTime.now < end ? chunk : nil)

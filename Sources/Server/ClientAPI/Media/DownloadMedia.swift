@@ -126,9 +126,9 @@ extension Call {
         in files: FileTransfers
     ) -> BodySource {
         let next = Mutex(range.lowerBound)
-        let (gateway, user, template) = (gateway, user, request.template)
+        let (gateway, executor, template) = (gateway, files.executor(for: self), request.template)
         return BodySource(count: range.count, chunkBytes: chunkBytes) { take in
-            files.fileQueue.submit(for: ByteString(user)) {
+            executor.submit {
                 let start = next.withLock { $0 }
                 // End each chunk on a frame boundary, wherever the range began.
                 let end = min((start / chunkBytes + 1) * chunkBytes, range.upperBound)

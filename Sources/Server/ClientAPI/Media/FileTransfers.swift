@@ -20,7 +20,7 @@ final class FileTransfers: Sendable {
     /// The number of `TransferSlot`s that each user holds.
     let transfers = InFlightCounters()
     /// Shares the file threads fairly between users.
-    let fileQueue: FairQueue
+    private let fileQueue: FairQueue
 
     init(_ media: MediaLibrary, _ previewer: URLPreviewer?, _ gateway: Gateway) {
         self.media = media
@@ -32,6 +32,12 @@ final class FileTransfers: Sendable {
         gateway.reading.whenMediaChanges { waiters.notify($0) }
         gateway.reading.whenPartitionReplaced { _ in waiters.notifyAll() }
     }
+
+    /// Returns the caller's fair queue on the file threads. The caller pays for its CPU time.
+    func executor(for call: Call) -> PerUserExecutor {
+        let (gateway, user) = (call.gateway, call.user)
+        return PerUserExecutor(for: user, fileQueue) { gateway.chargeThreadTime($0, to: user) }
+    }
 }
 
 extension EndpointWork where Services == ClientServices {
@@ -42,8 +48,7 @@ extension EndpointWork where Services == ClientServices {
         .startWithServices { call, responder, services in
             let files = services.files
             // An upload may take minutes, so it must not delay the user's other requests.
-            let executor = PerUserExecutor(for: call.user, files.fileQueue)
-            call.run(responder, on: executor) {
+            call.run(responder, on: files.executor(for: call)) {
                 try await TransferSlot(for: call, files).hold { try await respond(call, files) }
             }
         }

@@ -43,9 +43,15 @@ extension Call {
             try checkPermitted()
             try checkSharedSessionThrottle()
             if let measure = counts.measure { try checkThrottle(of: measure) }
-            // CPU time is charged to `other`, which a webhook would otherwise never consult.
-            if holder != nil, rate != .other { try gateway.checkLimit(.other, ratePrincipal) }
-            if !isExemptFromLimits { try gateway.limit(rate, ratePrincipal) }
+            if !isExemptFromLimits {
+                let principal = ratePrincipal
+                // CPU time is charged to `other`, which webhooks and file transfers would
+                // otherwise never consult.
+                if holder != nil || rate == .upload || rate == .download {
+                    try gateway.checkLimit(.other, principal)
+                }
+                try gateway.limit(rate, principal)
+            }
         } catch {
             // A thief who exhausts a limit must not hide the user's own use of the credential.
             if error.status == 429 { record(0, as: .messages) }
