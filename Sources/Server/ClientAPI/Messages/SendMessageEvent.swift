@@ -20,7 +20,8 @@ extension Endpoint {
         options: .whileSuspended,
         work: .start { call, responder in
             let type = ByteString(call.path("eventType"))
-            if !call.settings.newRoomEncryption.mayForbid(type) {
+            // `call.settings` would copy all settings.
+            if !call.gateway.settings.newRoomEncryption.mayForbid(type) {
                 do throws(MatrixError) {
                     return call.sendMessage(try call.content(), responder)
                 } catch {

@@ -31,13 +31,13 @@ extension Call {
     }
 
     /// Authorizes the request, then charges and records it, and then starts its handler.
-    func admitAndStart(_ responder: Responder) {
+    func admitAndStart(_ responder: Responder, at now: WallTime) {
         let (rate, counts) = (endpoint.descriptor.rate, endpoint.descriptor.counts)
         if let user = actingUser { responder.setAccount(user.raw) }
         do throws(MatrixError) {
             try checkOrigin()
             // A soft logout keeps the device, its keys and its pending messages.
-            if let lease = authenticated?.mac.lease, lease.endsAt <= time {
+            if let lease = authenticated?.mac.lease, lease.endsAt <= now {
                 throw .unknownToken(softLogout: true)
             }
             try checkPermitted()
@@ -61,7 +61,7 @@ extension Call {
         // A bridge relays the traffic and the history of another network, which resembles spam.
         record(counts == .message && !isService ? 1 : 0, as: .messages)
         if let session = authenticated?.session {
-            gateway.lastSeen.record(session, time: time, address: request.remoteAddress.description)
+            gateway.lastSeen.record(session, time: now, address: request.remoteAddress.description)
             switch rate {
             // These requests show that the user is active.
             case .message, .typing:

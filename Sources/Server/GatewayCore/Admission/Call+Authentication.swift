@@ -27,13 +27,13 @@ extension Call {
                 let token = gateway.token(of: request)
             else {
                 guard !isRequired else { throw gateway.missingToken(in: request, to: endpoint) }
-                return admitAndStart(responder)
+                return admitAndStart(responder, at: time)
             }
             let mac = try? gateway.mac(of: token)
             if mac == nil, AppServiceRegistration.canBeToken(token) {
                 return admitService(withToken: token, responder)
             }
-            guard caller != .anyoneOrService else { return admitAndStart(responder) }
+            guard caller != .anyoneOrService else { return admitAndStart(responder, at: time) }
             guard let mac else { throw .unknownToken() }
             try admitSession(of: mac, responder)
         } catch {
@@ -43,12 +43,12 @@ extension Call {
 
     private mutating func admitSession(of mac: TokenMAC, _ responder: Responder) throws(MatrixError)
     {
-        let known = gateway.sessions.session(of: mac.digest)
-        if let session = known, session.recheckAt > time,
+        let (known, now) = (gateway.sessions.session(of: mac.digest), time)
+        if let session = known, session.recheckAt > now,
             gateway.tokenFreshness.isFresh(mac.partition), mac.service == nil
         {
             setCaller(Authenticated(session: session, mac: mac))
-            return admitAndStart(responder)
+            return admitAndStart(responder, at: now)
         }
         // A cached token is not a guess, so it does not count against the limit for unknown tokens.
         let isGuess = known == nil
@@ -100,7 +100,7 @@ extension Call {
         gateway.startTask(for: self, responder, on: gateway.executor) {
             var call = self
             try await identify(&call)
-            call.admitAndStart(responder)
+            call.admitAndStart(responder, at: time)
             return nil
         }
     }

@@ -26,6 +26,13 @@ package enum RateKind: String, Sendable, CaseIterable {
     /// The other requests that a detection throttles.
     case throttledRequest
 
+    /// The position in `allCases`. Every request looks up its limits, and the default
+    /// implementations of `==` and `hash` would process the name each time.
+    fileprivate var index: Int { Int(unsafeBitCast(self, to: UInt8.self)) }
+
+    package static func == (left: Self, right: Self) -> Bool { left.index == right.index }
+    package func hash(into hasher: inout Hasher) { hasher.combine(index) }
+
     /// Whether the limit applies to all nodes together, as limits on guessing and on infrequent
     /// actions do. The other limits only stop one client from monopolising the node that it is
     /// connected to.
@@ -69,20 +76,15 @@ extension GatewaySettings {
 
     /// A rate for every kind.
     package struct Rates: Sendable, Equatable {
-        private var rates: [RateKind: Rate]
+        private var rates: [Rate]
 
         package init(_ rate: (RateKind) -> Rate) {
-            rates = Dictionary(uniqueKeysWithValues: RateKind.allCases.map { ($0, rate($0)) })
+            rates = RateKind.allCases.map(rate)
         }
 
         package subscript(_ kind: RateKind) -> Rate {
-            get {
-                guard let rate = rates[kind] else {
-                    preconditionFailure("every kind has a rate")
-                }
-                return rate
-            }
-            set { rates[kind] = newValue }
+            get { rates[kind.index] }
+            set { rates[kind.index] = newValue }
         }
 
         /// For `--bench` only.
