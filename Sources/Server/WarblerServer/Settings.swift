@@ -196,11 +196,10 @@ extension ReadSettings {
 
 extension NodeSettings {
     init(_ configuration: Configuration) {
-        self.init(
-            serverName: configuration.server.name,
-            partitions: configuration.partitions.count
-        )
-        accounts.requiresEncryption = configuration.server.encryptNewRooms != .off
+        let server = configuration.server
+        self.init(serverName: server.name, partitions: configuration.partitions.count)
+        accounts.requiresEncryption = server.encryptNewRooms != .off
+        accounts.encryptsPrivateRooms = accounts.requiresEncryption && server.encryptNewRooms != .dm
         accounts.devices = configuration.limits.devicesPerUser
         accounts.filters = configuration.limits.filtersPerUser
         accounts.mediaBytes = UInt64(configuration.media.bytesPerUser)

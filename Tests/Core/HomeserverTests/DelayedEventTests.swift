@@ -203,6 +203,18 @@ struct DelayedEventTests {
         #expect(try world.pending().isEmpty)
     }
 
+    @Test("An event that cannot be decrypted is removed when it is due")
+    func corrupt() throws {
+        var world = try World()
+        let id = try world.schedule()
+        var row = try #require(try world.pending().first)
+        row.ciphertext[SealedHeader.count] ^= 1
+        try world.leader.record([.delayedEventScheduled(DelayedEventScheduled(id, row))])
+        let events = try world.fire(id)
+        #expect(events.isEmpty)
+        #expect(try world.pending().isEmpty)
+    }
+
     @Test("The delay, the number of events and their total size are limited")
     func limits() throws {
         var world = try World()

@@ -216,13 +216,18 @@ def test_dead_delay_id_is_charged_to_the_address(context):
     assert 429 in [dead.use(site.node, Request("POST", f"{PATH}/guess/restart"), ELSEWHERE).status for _ in range(5)]
 
 
-def test_delayed_plaintext_does_not_enter_a_room_that_became_encrypted(context):
+@pytest.mark.parametrize(
+    "creation, change",
+    [({}, ("m.room.encryption", {"algorithm": "m.megolm.v1.aes-sha2"})), ({"type": "m.space"}, ("m.room.join_rules", {"join_rule": "invite"}))],
+    ids=["encrypted_room", "private_space"],
+)
+def test_delayed_plaintext_does_not_enter_a_room_that_now_forbids_it(context, creation, change):
     node = context.node(settings={"partitions": {"count": 1}, "server": {"encrypt_new_rooms": "private"}}).start()
     anna = Client.register(node.port, "anna")
-    room = anna.create_room(preset="public_chat")
+    room = anna.create_room(preset="public_chat", creation_content=creation)
     message = schedule(anna, room, "send/m.room.message/1", {"msgtype": "m.text", "body": "a"}, HOUR)
     marker = schedule(anna, room, "send/org.example.marker/2", {}, HOUR)
-    anna.set_state(room, "m.room.encryption", {"algorithm": "m.megolm.v1.aes-sha2"})
+    anna.set_state(room, *change)
     for delay_id in (message, marker):
         update(node.port, delay_id, "send")
     types = eventually(

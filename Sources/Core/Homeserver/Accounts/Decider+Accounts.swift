@@ -12,6 +12,8 @@ package struct AccountLimits: Sendable, Hashable {
     package var resultMilliseconds = Command.clientLifetime
     /// Whether an encrypted room discards a delayed message that is not encrypted.
     package var requiresEncryption = false
+    /// Whether a space that is not public also discards such a message.
+    package var encryptsPrivateRooms = false
     package init() {}
 
     /// Returns whether events of this type are messages without end-to-end encryption.

@@ -8,18 +8,18 @@ extension Decider {
         _ ciphertext: [UInt8],
         of id: DelayedEventID,
         in roomID: RoomID
-    ) throws -> Lookup<DelayedEvent> {
+    ) -> Lookup<DelayedEvent> {
         switch contentKey(toOpen: ciphertext) {
         case .absent: return .absent
         case .destroyed: return .destroyed
         case .lost: return .lost
         case .found(let key):
-            let bytes = try ContentSealer.open(
-                ciphertext,
-                for: .delayedEvent(id, in: roomID),
-                with: key
-            )
-            return .found(try DelayedEvent(plaintext: bytes))
+            // Corrupt bytes never become readable, so an error would recur at every attempt.
+            let binding = ContentBinding.delayedEvent(id, in: roomID)
+            guard let bytes = try? ContentSealer.open(ciphertext, for: binding, with: key),
+                let event = try? DelayedEvent(plaintext: bytes)
+            else { return .lost }
+            return .found(event)
         }
     }
 
@@ -33,7 +33,7 @@ extension Decider {
         var facts: [Fact] = []
         for (id, row) in try rows.delayedEvents(of: userID) {
             var device: DeviceID?
-            if case .found(let event)? = try? decrypt(row.ciphertext, of: id, in: row.roomID) {
+            if case .found(let event) = decrypt(row.ciphertext, of: id, in: row.roomID) {
                 guard !event.isCallDeparture else { continue }
                 device = event.send.deviceID
             }

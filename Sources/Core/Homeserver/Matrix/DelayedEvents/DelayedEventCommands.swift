@@ -28,7 +28,7 @@ extension DelayedEventCommand {
     ) throws -> Decision {
         var facts: [Fact] = [.delayedEventRemoved(DelayedEventRemoved(id))]
         guard sends else { return .append(facts, .done) }
-        switch try decider.decrypt(row.ciphertext, of: id, in: row.roomID) {
+        switch decider.decrypt(row.ciphertext, of: id, in: row.roomID) {
         case .absent: return .parked
         case .destroyed, .lost: break
         case .found(let event):
@@ -63,7 +63,7 @@ package struct RestartDelayedEvent: DelayedEventCommand {
         // The row of a short delay keeps the time of scheduling, so a heartbeat decrypts nothing.
         var scheduledAt = row.timing.runningSince
         if row.timing.recordsRestarts {
-            switch try decider.decrypt(row.ciphertext, of: id, in: row.roomID) {
+            switch decider.decrypt(row.ciphertext, of: id, in: row.roomID) {
             case .absent: return .parked
             case .destroyed, .lost: return .rejected(.delayedEventNotFound)
             case .found(let event): scheduledAt = event.scheduledAt ?? scheduledAt

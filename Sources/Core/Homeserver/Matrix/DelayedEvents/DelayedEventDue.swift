@@ -40,7 +40,7 @@ package struct DelayedEventDue: PartitionMessage {
         _ context: DecisionContext
     ) throws -> MessageDisposition {
         let event: DelayedEvent
-        switch try decider.decrypt(ciphertext, of: id, in: roomID) {
+        switch decider.decrypt(ciphertext, of: id, in: roomID) {
         case .destroyed, .lost: return .replaced([])
         case .absent: return .parked
         case .found(let found): event = found
@@ -60,7 +60,10 @@ package struct DelayedEventDue: PartitionMessage {
             AccountLimits.isPlaintextMessage(event.send.draft.type)
         else { return false }
         let slot = StateSlot("m.room.encryption")
-        return try decider.head(roomID, loading: [slot])?.event(at: slot) != nil
+        guard let head = try decider.head(roomID, loading: [slot]) else { return false }
+        if head.event(at: slot) != nil { return true }
+        return decider.limits.encryptsPrivateRooms && head.joinRules.rule != .public
+            && head.power?.create.roomType == "m.space"
     }
 
     /// Returns whether another user has set the state that the event would replace since the event
