@@ -60,7 +60,7 @@ extension Gateway {
         return try isStored(in: await reading.latest(hashes.map(\.userID)))
     }
 
-    private func contains(_ hash: CredentialHash, in view: ReadView) throws -> Bool {
+    func contains(_ hash: CredentialHash, in view: ReadView) throws -> Bool {
         try view.credentialHashes(hash.kind, of: hash.userID).unexpired(at: time)
             .contains(hash.bytes)
     }

@@ -14,6 +14,7 @@ package import Primitives
 package struct GatewayNode: Sendable {
     package let map: PartitionMap
     package let release: Release
+    let sessionLifetime: SessionLifetime
     /// Returns the regions of the nodes and partitions, as far as this node knows them.
     package let topology: @Sendable () -> Topology
     /// Submits a command. The callback runs once, on a thread that must not be blocked.
@@ -57,6 +58,7 @@ package struct GatewayNode: Sendable {
     package init<Store: KeyValueStore>(_ node: Node<Store>) {
         map = node.map
         release = node.release
+        sessionLifetime = node.settings.accounts.sessionLifetime
         topology = { node.topology }
         lag = { node.lagMilliseconds($0) }
         isBehind = { node.isBehind($0) }

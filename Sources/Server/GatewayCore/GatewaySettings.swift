@@ -66,10 +66,6 @@ package struct GatewaySettings: Sendable {
     /// The time for which the previous refresh token stays valid, and for which two clients may
     /// refresh one login in parallel.
     package var refreshGraceMilliseconds: UInt64 = 86_400_000
-    /// The time after a login at which the session expires, or 0 for no limit.
-    package var sessionAgeMillisecondsMax: UInt64 = 0
-    /// The time without a request after which a session expires, or 0 for no limit.
-    package var sessionIdleMillisecondsMax: UInt64 = 0
 
     package var passwordCharactersMin = 8
     package static let passwordBytesMax = 512

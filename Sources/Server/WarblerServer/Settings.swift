@@ -68,8 +68,6 @@ extension GatewaySettings {
             }
         accessTokenLifetimeMilliseconds = UInt64(configuration.server.accessTokenSeconds) * 1_000
         refreshGraceMilliseconds = UInt64(configuration.server.refreshGraceSeconds) * 1_000
-        sessionAgeMillisecondsMax = UInt64(configuration.server.sessionAgeSecondsMax) * 1_000
-        sessionIdleMillisecondsMax = UInt64(configuration.server.sessionIdleSecondsMax) * 1_000
         passwordCharactersMin = configuration.passwords.charactersMin
         passwordCost = PasswordCost(
             passes: UInt32(configuration.passwords.passes),
@@ -200,6 +198,8 @@ extension NodeSettings {
         self.init(serverName: server.name, partitions: configuration.partitions.count)
         accounts.requiresEncryption = server.encryptNewRooms != .off
         accounts.encryptsPrivateRooms = accounts.requiresEncryption && server.encryptNewRooms != .dm
+        accounts.sessionLifetime.ageMilliseconds = UInt64(server.sessionAgeSecondsMax) * 1_000
+        accounts.sessionLifetime.idleMilliseconds = UInt64(server.sessionIdleSecondsMax) * 1_000
         accounts.devices = configuration.limits.devicesPerUser
         accounts.filters = configuration.limits.filtersPerUser
         accounts.mediaBytes = UInt64(configuration.media.bytesPerUser)

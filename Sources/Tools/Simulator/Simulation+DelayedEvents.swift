@@ -123,7 +123,8 @@ extension Simulation {
             roomID: room.id,
             sender: client.user,
             senderKeyID: keyID,
-            deviceID: client.device,
+            // A compromise of the server keys would discard the events of every device.
+            deviceID: options.rotatesKeys ? nil : client.device,
             transactionID: "d\(now)",
             draft: EventIntent(type: DelayedEventHistory.type, content: Array("{}".utf8))
         )

@@ -12,6 +12,7 @@ from harness.delayed_events import PATH, pending, schedule, update
 from harness.eventually import eventually
 from harness.history import page_to_start
 from harness.matrix import Client, Refused
+from harness.wire import Connection, Transport
 
 ELSEWHERE = "203.0.113.66"
 HOUR = 3_600
@@ -132,6 +133,7 @@ def test_admission(context, check, kind):
 
 @pytest.mark.timeout(400)
 def test_credentials_work_and_end_on_every_node_with_default_limits(context):
+    context.transport = Transport.TLS
     site = Issuer(context, 3, rate_limits=None)
     credentials = [getattr(site, kind)() for kind in ("session", "app_service", "agent", "webhook", "delay_id", "browser")]
     for credential in credentials:
@@ -205,6 +207,55 @@ def test_derived_credentials_end_with_their_session_except_a_departure_from_a_ca
     assert status_of(anna.get, stolen_identity) == 401 and anna.get(own_identity)["sub"] == anna.user
     update(port, departure, "send")
     eventually(lambda: anna.state(room, call, key) == {}, "the device leaves the call")
+
+
+def assert_only_own_event_is_sent(anna, room, port):
+    for event in pending(anna):
+        update(port, event["delay_id"], "send")
+    types = eventually(lambda: [one["type"] for one in page_to_start(anna, room)], "the event arrives", until=lambda found: "org.example.own" in found)
+    assert "org.example.planted" not in types
+
+
+@pytest.mark.parametrize("end", ["logout", "expiry"])
+def test_tokens_and_listed_delay_ids_end_with_the_session_that_received_them(context, end):
+    lifetime = {"session_idle_timeout_seconds": 10 if end == "expiry" else 0}
+    port = context.node(settings={"partitions": {"count": 1}, "server": lifetime}).start().port
+    anna = Client.register(port, "anna")
+    room = anna.create_room()
+    own = schedule(anna, room, "send/org.example.own/1", {}, HOUR)
+    thief = Client.login(port, anna.user)
+    listed = pending(thief)[0]["delay_id"]
+    update(port, listed, "restart")
+    planted = schedule(thief, room, "send/org.example.planted/1", {}, HOUR / 2)
+    anna.sync()
+    identity = "/_matrix/federation/v1/openid/userinfo?access_token=" + thief.post(f"{API}/user/{anna.user}/openid/request_token", {})["access_token"]
+    auth = {"type": "m.login.password", "identifier": {"type": "m.id.user", "user": "anna"}, "password": "a long password"}
+    own_login, stolen_login = (
+        {"type": "m.login.token", "token": one.post("/_matrix/client/v1/login/get_token", {"auth": auth})["login_token"]} for one in (anna, thief)
+    )
+    if end == "logout":
+        thief.post(f"{API}/logout", {})
+
+    def has_ended():
+        anna.sync()
+        with Connection(port) as connection:
+            return connection.request("GET", identity).status == 401
+
+    eventually(has_ended, "the OpenID token ends", 30, interval=0.5)
+    assert {status_of(update, port, delay_id, "restart") for delay_id in (listed, planted)} == {404}
+    assert status_of(anna.post, f"{API}/login", stolen_login) == 403
+    anna.post(f"{API}/login", own_login)
+    assert pending(anna)[-1]["delay_id"] == own
+    assert_only_own_event_is_sent(anna, room, port)
+
+
+def test_compromise_of_the_server_keys_discards_earlier_delayed_events(context):
+    site = Issuer(context)
+    schedule(site.anna, site.room, "send/org.example.planted/1", {}, HOUR)
+    site.node.cli("keys", "rotate", "--cluster", "--compromised", "--yes")
+    anna = Client.login(site.node.port, site.anna.user)
+    schedule(anna, site.room, "send/org.example.own/1", {}, HOUR)
+    assert_only_own_event_is_sent(anna, site.room, site.node.port)
 
 
 def test_dead_delay_id_is_charged_to_the_address(context):

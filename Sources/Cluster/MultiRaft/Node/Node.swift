@@ -54,7 +54,7 @@ package final class Node<Store: KeyValueStore>: Sendable {
     package let keys: Keys
     package let logStore: Store
     let stateStore: Store
-    let settings: NodeSettings
+    package let settings: NodeSettings
     let scheduler: SchedulerThread
     let storage: StorageThread
     let liveness: LivenessThread

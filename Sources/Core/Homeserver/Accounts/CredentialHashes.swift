@@ -15,6 +15,7 @@ package enum CredentialKind: UInt8, Sendable, CaseIterable {
     case cliConfirmation = 6
     case agentToken = 7
     case holdExport = 8
+    case delayID = 9
 
     fileprivate init(from reader: inout ByteReader) throws(DecodeError) {
         let number = try reader.u8()

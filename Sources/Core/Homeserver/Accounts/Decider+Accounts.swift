@@ -14,6 +14,7 @@ package struct AccountLimits: Sendable, Hashable {
     package var requiresEncryption = false
     /// Whether a space that is not public also discards such a message.
     package var encryptsPrivateRooms = false
+    package var sessionLifetime = SessionLifetime()
     package init() {}
 
     /// Returns whether events of this type are messages without end-to-end encryption.

@@ -14,7 +14,7 @@ extension AccountCall {
         let token = AccessToken.mint(
             .login,
             partition(of: proof.userID),
-            secret: gateway.node.random(AccessToken.secretCount)
+            secret: base.makeDerivedSecret()
         )
         let issue = IssueLoginToken(
             userID: proof.userID,

@@ -98,14 +98,14 @@ extension Call {
 }
 
 extension JSONWriter {
-    fileprivate mutating func describe(_ event: PendingDelayedEvent, id: String) {
-        let draft = event.send.draft
+    fileprivate mutating func describe(_ pending: PendingDelayedEvent, id: String) {
+        let draft = pending.event.send.draft
         member("delay_id", id)
-        member("room_id", event.send.roomID.raw)
+        member("room_id", pending.event.send.roomID.raw)
         member("type", draft.type.raw)
         optional("state_key", draft.stateKey?.raw)
-        member("delay", Int64(clamping: event.timing.delayMilliseconds))
-        member("running_since", Int64(clamping: event.timing.runningSince.milliseconds))
+        member("delay", Int64(clamping: pending.timing.delayMilliseconds))
+        member("running_since", Int64(clamping: pending.timing.runningSince.milliseconds))
         member("content", raw: draft.content)
     }
 }

@@ -109,9 +109,9 @@ extension Endpoint {
         else { throw refusal }
         let mac = AccessToken.mac(loginToken, key: call.gateway.node.tokenKey)
         let reading = call.gateway.reading
-        guard let account = try await reading.account(ofLoginToken: mac, in: partition) else {
-            throw refusal
-        }
+        guard let account = try await reading.account(ofLoginToken: mac, in: partition),
+            try !call.gateway.hasParentEnded(of: loginToken, in: account)
+        else { throw refusal }
         let (tokens, command, isNewDevice) = try call.login(device, to: account)
         try await call.perform(
             .spendLoginToken(SpendLoginToken(tokenMAC: mac, device: command)),

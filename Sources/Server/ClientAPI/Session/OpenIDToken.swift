@@ -20,12 +20,7 @@ extension Endpoint {
         let user = try call.ownUser()
         _ = try call.optionalBody()
         let node = call.gateway.node
-        let secret = node.random(AccessToken.secretCount)
-        let text = OpenIDText.mint(
-            for: user,
-            secret: secret,
-            sessionMAC: call.authenticated?.mac.bytes ?? []
-        )
+        let text = OpenIDText.mint(for: user, secret: call.makeDerivedSecret())
         let token = ExpiringName(
             AccessToken.mac(text, key: node.tokenKey),
             until: call.time.adding(milliseconds: UInt64(lifetimeSeconds) * 1_000)
@@ -61,7 +56,7 @@ extension Endpoint {
             let account = try await call.latest(user).account(user), !account.isDeactivated,
             account.locks.isEmpty,
             try account.openIDTokens().unexpired(at: call.time).contains(mac),
-            try OpenIDText.hasSession(text, in: account)
+            try !call.gateway.hasParentEnded(of: text, in: account)
         else { throw MatrixError.unknownToken() }
         return Reply(["sub": .string(user.raw)])
     }
@@ -69,29 +64,12 @@ extension Endpoint {
 
 /// The format of an OpenID token: `wot_<user>.<secret>`, both in Base64url. The token includes the
 /// user ID because its purpose is to identify the user, and the ID locates the account's row.
-/// The secret ends with a tag that binds the token to the session that requested it.
 private enum OpenIDText {
     private static let prefix = "wot_"
 
-    static func mint(for user: UserID, secret: [UInt8], sessionMAC: [UInt8]) -> String {
+    static func mint(for user: UserID, secret: [UInt8]) -> String {
         prefix + Base64.encode(user.utf8, urlSafe: true) + "."
-            + Base64.encode(tagged(secret, sessionMAC), urlSafe: true)
-    }
-
-    private static func tagged(_ secret: [UInt8], _ sessionMAC: [UInt8]) -> [UInt8] {
-        secret + Cipher.sha256(secret + sessionMAC).prefix(16)
-    }
-
-    /// Returns whether the session that requested a genuine token still exists.
-    static func hasSession(_ text: String, in account: AccountView) throws -> Bool {
-        let encoded = text.utf8.drop { $0 != UInt8(ascii: ".") }.dropFirst()
-        let bytes = Base64.decode(encoded, urlSafe: true) ?? []
-        // Release 0.9.0 issues tokens without a tag.
-        guard bytes.count > AccessToken.secretCount else { return true }
-        let secret = Array(bytes.prefix(AccessToken.secretCount))
-        return try account.deviceIDs().contains { id in
-            try account.device(id).map { tagged(secret, $0.tokenMAC) } == bytes
-        }
+            + Base64.encode(secret, urlSafe: true)
     }
 
     /// Returns the user that a token claims to belong to.

@@ -59,7 +59,30 @@ extension Call {
         guard case .text(let text) = try await perform(command, in: partition(of: user)),
             let number = UInt64(text)
         else { throw MatrixError.invalidParam("The transaction ID was used for another request") }
-        return gateway.delayID(of: DelayedEventID(userID: user, number: number))
+        let parent = try await schedule.event.isCallDeparture ? nil : recordedParent()
+        return DelayID(event: DelayedEventID(userID: user, number: number), parent: parent)
+            .text(tokenKey: gateway.node.tokenKey)
+    }
+
+    /// Returns the caller's session as the parent of delay IDs, and stores its hash once. Returns
+    /// nil at feature level 1.
+    private func recordedParent() async throws -> DelayID.Parent? {
+        guard try await gateway.recordsCredentials() else { return nil }
+        guard let mac = authenticated?.mac, let source = mac.source else {
+            throw MatrixError.unknownToken()
+        }
+        // All tokens of a refreshable session share one secret, so a refresh changes no delay ID.
+        let login: [UInt8] =
+            gateway.parseRefreshableToken(source.token, .expiring)?.secret
+            ?? Array(source.token.utf8)
+        let secret = Cipher.hmacSHA256(key: login, Array("delay ID".utf8))
+        let parent = DelayID.Parent(
+            deviceID: session.deviceID,
+            secret: Array(secret.prefix(DelayID.Parent.secretCount))
+        )
+        let hash = parent.hash(of: user, sessionMAC: mac.bytes)
+        try await gateway.recordIssue(of: hash, until: .distantFuture)
+        return parent
     }
 
     /// Restarts, cancels or sends a delayed event. The delay ID is the only credential.
@@ -80,7 +103,13 @@ extension Call {
 
     /// Returns the caller's pending delayed events with their delay IDs.
     package func delayedEvents() async throws -> [(id: String, event: PendingDelayedEvent)] {
-        try await latest(user).delayedEvents(of: user).map { (gateway.delayID(of: $0.id), $0) }
+        let all = try await latest(user).delayedEvents(of: user)
+        let needsParent = all.contains { $0.event.needsParent }
+        let parent = try await needsParent ? recordedParent() : nil
+        return all.map { pending in
+            let id = DelayID(event: pending.id, parent: pending.event.needsParent ? parent : nil)
+            return (id.text(tokenKey: gateway.node.tokenKey), pending)
+        }
     }
 }
 
@@ -96,21 +125,39 @@ extension CredentialVerifier {
 
 extension Call {
     fileprivate func holderOfDelayID() async throws -> CredentialHolder {
-        guard let id = gateway.verified(path("delayId")) else {
+        guard let id = DelayID.verified(path("delayId"), tokenKey: gateway.node.tokenKey) else {
             throw MatrixError.delayedEventNotFound
         }
-        // The leader checks the event again, so a heartbeat needs no read barrier here.
-        if let local = try delayHolder(of: id, in: gateway.reading.localView()) { return local }
-        // Another node may have just scheduled the event.
-        try gateway.checkLimit(.other, network)
-        guard let found = try await delayHolder(of: id, in: latest(id.userID)) else {
+        if let local = try delayHolder(of: id, in: gateway.reading.localView()) {
+            // The leader checks the event again, but not the session that received the ID.
+            let home = partition(of: id.event.userID)
+            if id.parent == nil || gateway.tokenFreshness.isFresh(home) { return local }
+        } else {
+            // Another node may have just scheduled the event.
+            try gateway.checkLimit(.other, network)
+        }
+        guard let found = try await delayHolder(of: id, in: latest(id.event.userID)) else {
             throw MatrixError.delayedEventNotFound
         }
         return found
     }
 
-    private func delayHolder(of id: DelayedEventID, in view: ReadView) throws -> CredentialHolder? {
-        guard let hasDevice = try view.hasDevice(ofDelayedEvent: id) else { return nil }
+    private func delayHolder(of delayID: DelayID, in view: ReadView) throws -> CredentialHolder? {
+        let id = delayID.event
+        let (isPending, event) = try view.delayedEvent(id)
+        guard isPending, let account = try view.account(id.userID) else { return nil }
+        if let parent = delayID.parent {
+            guard let mac = try gateway.activeSessionMAC(on: parent.deviceID, of: account),
+                try gateway.contains(parent.hash(of: id.userID, sessionMAC: mac), in: view)
+            else { return nil }
+        } else if event?.needsParent == true {
+            return nil
+        }
+        let hasSession = try gateway.activeSessionMAC(on: event?.send.deviceID, of: account) != nil
+        // Another session may still cancel the event of an expired one.
+        guard hasSession || delayID.parent != nil || event?.isCallDeparture != false else {
+            return nil
+        }
         // The limits are not the user's own, because the user may have passed the ID to another
         // service. A device that was signed out must not block the heartbeats of the others.
         return CredentialHolder(
@@ -118,33 +165,9 @@ extension Call {
             actingAs: id.userID,
             roles: [gateway.role(of: id.userID)],
             at: .client,
-            queue: ByteString("\(hasDevice ? "delayed events" : "departures") of \(id.userID)"),
+            queue: ByteString("\(hasSession ? "delayed events" : "departures") of \(id.userID)"),
             use: .manyNetworks,
             restrictionError: .senderRestricted
         )
-    }
-}
-
-extension Gateway {
-    /// Returns the encoded ID followed by its MAC (`Specs/Reference/Formats/AccessToken.md`).
-    fileprivate func delayID(of id: DelayedEventID) -> String {
-        var writer = ByteWriter()
-        writer.u8(1)
-        id.encode(into: &writer)
-        let key = node.tokenKey.expanded(for: .delayID)
-        let mac = Cipher.hmacSHA256(key: key, writer.bytes)
-        return Base64.encode(writer.bytes + mac.prefix(16), urlSafe: true)
-    }
-
-    /// Returns the event that a delay ID names, or nil if this cluster did not issue the ID.
-    fileprivate func verified(_ text: String) -> DelayedEventID? {
-        guard text.utf8.count <= 512, let bytes = Base64.decode(text, urlSafe: true) else {
-            return nil
-        }
-        var reader = ByteReader(bytes.dropFirst())
-        guard let id = try? DelayedEventID(from: &reader),
-            Cipher.constantTimeEquals(Array(delayID(of: id).utf8), Array(text.utf8))
-        else { return nil }
-        return id
     }
 }

@@ -11,15 +11,14 @@ extension Gateway {
     private static let useRecordsPerIdleTimeout: UInt64 = 10
 
     package func isExpired(_ owner: TokenOwner) -> Bool {
-        let idleEnd = Self.end(settings.sessionIdleMillisecondsMax, after: owner.usedAt)
-        return min(ageEnd(of: owner), idleEnd) <= time
+        node.sessionLifetime.end(loggedInAt: owner.loggedInAt, usedAt: owner.usedAt) <= time
     }
 
     /// Records the use of a session in the background, unless a recent record exists.
     ///
     /// - Returns: The time until which the session needs no further check or record.
     func recordUse(of mac: TokenMAC, by owner: TokenOwner) -> WallTime {
-        let (now, idle) = (time, settings.sessionIdleMillisecondsMax)
+        let (now, idle) = (time, node.sessionLifetime.idleMilliseconds)
         let interval = min(
             Self.useIntervalMillisecondsMax,
             idle == 0 ? .max : idle / Self.useRecordsPerIdleTimeout
@@ -34,15 +33,7 @@ extension Gateway {
                 _ = try? await perform(.recordSessionUse(use), in: mac.partition)
             }
         }
-        return min(next, ageEnd(of: owner))
-    }
-
-    private func ageEnd(of owner: TokenOwner) -> WallTime {
-        Self.end(settings.sessionAgeMillisecondsMax, after: owner.loggedInAt)
-    }
-
-    private static func end(_ limit: UInt64, after start: WallTime) -> WallTime {
-        limit == 0 ? .distantFuture : start.adding(milliseconds: limit)
+        return min(next, node.sessionLifetime.end(loggedInAt: owner.loggedInAt))
     }
 }
 

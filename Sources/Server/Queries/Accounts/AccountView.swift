@@ -1,5 +1,6 @@
 package import Encryption
 package import Homeserver
+import Keyspace
 package import MatrixModel
 package import Primitives
 package import Projections
@@ -226,6 +227,14 @@ package struct AccountView: Sendable {
         var devices: [Device] = []
         for (id, row) in rows { devices.append(try device(id, row)) }
         return devices
+    }
+
+    /// Returns the session of a device and the stored MAC of its token. The session may have expired.
+    package func session(on id: DeviceID) throws -> (tokenMAC: [UInt8], owner: TokenOwner)? {
+        guard let mac = try view.home(of: userID).device(userID, id)?.tokenMAC,
+            let owner = try view.owner(of: mac, in: view.store.map.partition(of: userID))
+        else { return nil }
+        return (mac, owner)
     }
 
     package func device(_ id: DeviceID) throws(MatrixError) -> Device? {

@@ -1,6 +1,8 @@
+import Encryption
 import GatewayCore
 import GatewayTestSupport
 import MatrixModel
+import Primitives
 import Testing
 
 private let delayedEvents = "/_matrix/client/unstable/org.matrix.msc4140/delayed_events"
@@ -70,6 +72,29 @@ struct CallEndpointTests {
             try await server.ask("POST", path + "/pause").expect(400, "M_INVALID_PARAM")
             try await server.ask("POST", path, #"{"action":"cancel"}"#).expect(200)
             try await server.ask("POST", path + "/restart").expect(404, "M_NOT_FOUND")
+        }
+    }
+
+    @Test("The server keys and the stored event are not enough to compute a delay ID")
+    func forgery() async throws {
+        try await TestServer.run { server in
+            let alice = try await server.user("alice")
+            let genuine = try await alice.schedule("a", in: try await alice.createRoom())
+            let bytes = try #require(Base64.decode(genuine, urlSafe: true))
+            let key = server.gateway.node.tokenKey.expanded(for: .delayID)
+            let content = Array(bytes.dropLast(16))
+            var guessed = content
+            guessed[content.count - 1] ^= 1
+            // Version 1 ends after the user ID, with its length, and the event's number.
+            var downgraded = Array(content.prefix(alice.id.utf8.count + 10))
+            downgraded[0] = 1
+            for (fields, status) in [(content, 200), (guessed, 404), (downgraded, 404)] {
+                let mac = Array(Cipher.hmacSHA256(key: key, fields).prefix(16))
+                let id = Base64.encode(fields + mac, urlSafe: true)
+                #expect(
+                    try await server.ask("POST", "\(delayedEvents)/\(id)/restart").status == status
+                )
+            }
         }
     }
 

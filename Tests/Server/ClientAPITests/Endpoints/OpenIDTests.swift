@@ -83,7 +83,9 @@ struct OpenIDTests {
             let left = stored.expiresAt.milliseconds(since: .now)
             #expect((3_500_000...3_600_000).contains(left))
 
-            let other = token.prefix { $0 != "." } + ".another"
+            // Like a token of release 0.9.0, this one is bound to no session.
+            let secret = String(repeating: "A", count: 43)
+            let other = token.prefix { $0 != "." } + ".\(secret)"
             try await issue(other, of: alice.id, expiresAt: .now, on: server)
             try await ask(server, other).expect(401, "M_UNKNOWN_TOKEN")
             try await issue(other, of: alice.id, expiresAt: .distantFuture, on: server)

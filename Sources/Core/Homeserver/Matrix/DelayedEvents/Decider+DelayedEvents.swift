@@ -42,10 +42,15 @@ extension Decider {
         return facts
     }
 
-    /// Returns whether an event should have ended with its device. A restore, for example, removes
-    /// devices without cancelling their events.
-    func isOrphan(_ event: DelayedEvent) throws -> Bool {
-        guard let device = event.send.deviceID, !event.isCallDeparture else { return false }
-        return try rows.device(event.send.sender, device) == nil
+    /// Returns whether the session that scheduled an event has ended without cancelling the event:
+    /// by expiry, in a restore, or with a compromise of the server keys.
+    func isOrphan(_ event: DelayedEvent, in row: DelayedEventRow, at now: WallTime) throws -> Bool {
+        guard let deviceID = event.send.deviceID, !event.isCallDeparture else { return false }
+        let firstTrusted = keys.generationRows.firstTrusted?.keyID ?? 0
+        guard try SealedHeader(of: row.ciphertext[...]).generation.raw >= firstTrusted,
+            let device = try rows.device(event.send.sender, deviceID),
+            let token = try rows.token(device.tokenMAC)
+        else { return true }
+        return limits.sessionLifetime.end(loggedInAt: token.loggedInAt, usedAt: token.usedAt) <= now
     }
 }

@@ -24,6 +24,7 @@ extension DelayedEventCommand {
     fileprivate func finish(
         _ row: DelayedEventRow,
         sends: Bool,
+        at now: WallTime,
         in decider: inout Decider
     ) throws -> Decision {
         var facts: [Fact] = [.delayedEventRemoved(DelayedEventRemoved(id))]
@@ -32,7 +33,7 @@ extension DelayedEventCommand {
         case .absent: return .parked
         case .destroyed, .lost: break
         case .found(let event):
-            guard try !decider.isOrphan(event) else { break }
+            guard try !decider.isOrphan(event, in: row, at: now) else { break }
             let message = DelayedEventDue(id, roomID: row.roomID, ciphertext: row.ciphertext)
             facts.append(message.queued(for: decider.map.partition(of: row.roomID)))
         }
@@ -107,7 +108,7 @@ package struct FinishDelayedEvent: DelayedEventCommand {
     package func decide(in decider: inout Decider, _ context: DecisionContext) throws -> Decision {
         guard let row = try row(in: decider) else { return .rejected(.delayedEventNotFound) }
         if sends, try !decider.maySendDelayedEvents(userID) { return .rejected(.senderRestricted) }
-        return try finish(row, sends: sends, in: &decider)
+        return try finish(row, sends: sends, at: context.now, in: &decider)
     }
 }
 
@@ -131,6 +132,11 @@ package struct FireDelayedEvent: DelayedEventCommand {
 
     package func decide(in decider: inout Decider, _ context: DecisionContext) throws -> Decision {
         guard let row = try row(in: decider) else { return .rejected(.delayedEventNotFound) }
-        return try finish(row, sends: decider.maySendDelayedEvents(userID), in: &decider)
+        return try finish(
+            row,
+            sends: decider.maySendDelayedEvents(userID),
+            at: context.now,
+            in: &decider
+        )
     }
 }
