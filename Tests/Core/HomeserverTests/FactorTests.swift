@@ -24,6 +24,28 @@ struct FactorTests {
         .init(id: [id], publicKey: [], signCount: count, name: "", createdAt: 0)
     }
 
+    @Test(
+        "One command adds a factor and ends app passwords, with or without their devices",
+        arguments: [FactorChange.signOutDevices, .discardAppPassword([1])]
+    )
+    func endingAppPasswords(_ ending: FactorChange) throws {
+        var leader = try Leader(withAccount: alice)
+        let end = start.adding(milliseconds: 60_000)
+        let password = Factors.AppPassword(mac: [1], name: "", createdAt: start, expiresAt: end)
+        let login = change(.useAppPassword([1], device: "BOT"), device: "BOT")
+        _ = try leader.run(change(.addAppPassword(password), device: "PHONE"))
+        _ = try leader.run(login)
+        let command = change(.addPasskey(passkey(1, count: 0)), ending)
+        #expect(command.requiredLevel == .integrations)
+        #expect(login.requiredLevel == .first)
+        #expect(try leader.run(command).rejection == nil)
+        for device: DeviceID in ["PHONE", "BOT"] {
+            let isRemoved = try leader.reader.device(alice, device) == nil
+            #expect(isRemoved == (ending == .signOutDevices))
+        }
+        #expect(try leader.run(login).rejection?.status == 403)
+    }
+
     @Test("A TOTP code works once and invalidates all earlier codes")
     func authenticator() throws {
         var leader = try Leader(withAccount: alice)

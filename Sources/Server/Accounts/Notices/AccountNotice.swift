@@ -53,6 +53,7 @@ package enum AccountNotice: String, Sendable {
         case .link(let identity, _): (.accountLinked, identity.provider)
         case .unlink(let identity): (.accountUnlinked, identity.provider)
         case .useAuthenticator, .usePasskey, .useAppPassword, .setIdentityStatus, .approve: nil
+        case .signOutDevices, .discardAppPassword: nil
         }
     }
 }

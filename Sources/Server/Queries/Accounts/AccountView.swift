@@ -216,9 +216,7 @@ package struct AccountView: Sendable {
     /// Returns the IDs of all devices except the dehydrated one.
     package func loggedInDeviceIDs() throws(MatrixError) -> [DeviceID] {
         try view.mappingErrors {
-            try view.home(of: userID).devices(userID).filter { !$1.tokenMAC.isEmpty }.map(
-                \.deviceID
-            )
+            try view.home(of: userID).loggedInDevices(userID).map(\.deviceID)
         }
     }
 

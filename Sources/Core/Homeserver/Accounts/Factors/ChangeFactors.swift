@@ -15,6 +15,7 @@ package struct ChangeFactors: UserCommand {
     }
 
     package static var kind: UInt8 { 56 }
+    package var requiredLevel: FeatureLevel { changes.map(\.requiredLevel).max() ?? .first }
 
     package func encode(into writer: inout ByteWriter) {
         writer.string(userID)
@@ -55,6 +56,7 @@ package struct ChangeFactors: UserCommand {
                 }
             }
             let loggedInDevices = Set(try decider.rows.loggedInDevices(userID).map(\.deviceID))
+            if changes.contains(.signOutDevices) { revokedDevices = loggedInDevices }
             for index in factors.appPasswords.indices {
                 factors.appPasswords[index].devices.removeAll {
                     !loggedInDevices.contains($0) && $0 != device?.deviceID

@@ -28,6 +28,17 @@ package enum FactorChange: Sendable, Hashable {
     /// unless the stored status has that confirmation time.
     case setIdentityStatus(IdentityStatus, replacing: WallTime?)
     case approve(ExpiringName)
+    /// Removes all app passwords, and logs out all devices except the dehydrated one.
+    case signOutDevices
+    /// Removes an app password that no longer works. Its devices keep their encryption keys.
+    case discardAppPassword([UInt8])
+
+    var requiredLevel: FeatureLevel {
+        switch self {
+        case .signOutDevices, .discardAppPassword: .integrations
+        default: .first
+        }
+    }
 
     /// Whether the change adds or removes a second factor, which increases the account's
     /// `passwordVersion`.
@@ -80,7 +91,9 @@ package enum FactorChange: Sendable, Hashable {
                 return .tooManyAppPasswords
             }
             factors.appPasswords.append(new)
-        case .removeAppPassword(let mac): factors.appPasswords.removeAll { $0.mac == mac }
+        case .removeAppPassword(let mac), .discardAppPassword(let mac):
+            factors.appPasswords.removeAll { $0.mac == mac }
+        case .signOutDevices: factors.appPasswords = []
         case .useAppPassword(let mac, let device):
             guard
                 let index = factors.appPasswords.firstIndex(where: {
@@ -170,6 +183,10 @@ package enum FactorChange: Sendable, Hashable {
             status.encode(into: &writer)
             writer.bool(expected != nil)
             if let expected { writer.varint(expected) }
+        case .signOutDevices: writer.u8(17)
+        case .discardAppPassword(let mac):
+            writer.u8(18)
+            writer.blob(mac)
         case .approve(let new):
             writer.u8(14)
             new.encode(into: &writer)
@@ -202,6 +219,8 @@ package enum FactorChange: Sendable, Hashable {
         case 13: self = .unlink(try ExternalIdentity(from: &reader))
         case 14: self = .approve(try ExpiringName(from: &reader))
         case 16: self = .link(try ExternalIdentity(from: &reader), byUser: true)
+        case 17: self = .signOutDevices
+        case 18: self = .discardAppPassword(Array(try reader.blob()))
         case 160:
             let status = try IdentityStatus(from: &reader)
             let expected: WallTime? = try reader.bool() ? try reader.wallTime() : nil

@@ -100,7 +100,8 @@ extension FactorChange {
         case .setRecoveryCodes: "recovery codes set"
         case .useRecoveryCode: "recovery code used"
         case .addAppPassword: "app password added"
-        case .removeAppPassword: "app password removed"
+        case .removeAppPassword, .discardAppPassword: "app password removed"
+        case .signOutDevices: "sessions and app passwords revoked"
         case .link(let identity, _): "\(identity.provider) identity linked"
         case .unlink(let identity): "\(identity.provider) identity unlinked"
         case .useAuthenticator, .usePasskey, .useAppPassword, .setIdentityStatus, .approve: nil

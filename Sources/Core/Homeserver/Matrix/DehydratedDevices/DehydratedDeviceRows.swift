@@ -47,7 +47,7 @@ extension StateReader {
     }
 
     /// Returns the user's devices except the dehydrated device.
-    func loggedInDevices(_ user: UserID) throws -> [(deviceID: DeviceID, row: DeviceRow)] {
+    package func loggedInDevices(_ user: UserID) throws -> [(deviceID: DeviceID, row: DeviceRow)] {
         let dehydrated = try dehydratedDevice(of: user)?.deviceID
         return try devices(user).filter { $0.deviceID != dehydrated }
     }

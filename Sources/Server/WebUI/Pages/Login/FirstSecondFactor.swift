@@ -4,6 +4,7 @@ import HTTPService
 import Homeserver
 import Identity
 import MatrixModel
+import Primitives
 import Queries
 
 /// Ends the access that a password alone has granted when a user turns on two-factor authentication.
@@ -21,6 +22,10 @@ extension AccountCall {
             let factors = try await latestAccount(of: user)?.factors(),
             !factors.requiresSecondFactor
         else { return try await change(user, changes) }
+        if try gateway.reading.localIntegrations().featureLevel() >= .integrations {
+            return try await change(user, changes + [.signOutDevices])
+        }
+        // Release 0.9.0 needs two commands.
         try await change(user, changes + factors.appPasswords.map { .removeAppPassword($0.mac) })
         // The devices are read afterwards, when an intruder can no longer add one.
         let devices = try await latestAccount(of: user)?.loggedInDeviceIDs() ?? []
