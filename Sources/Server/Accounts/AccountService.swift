@@ -45,6 +45,7 @@ package final class AccountService: Sendable {
             waitingMax: settings.passwordWaitingMax,
             cost: settings.passwordCost,
             pepper: node.pepper,
+            keyGeneration: { node.keyGenerations().last?.number ?? 0 },
             random: node.random
         )
     }

@@ -82,6 +82,9 @@ package enum PasswordHash {
             + "$\(Base64.encode(salt))$\(Base64.encode(tag))"
     }
 
+    /// Returns the ID of a hash's pepper, or nil if the hash is malformed or has no pepper.
+    package static func pepperID(of text: String) -> UInt32? { StoredHash(text)?.pepper }
+
     /// The result of checking a password against a stored hash.
     package enum PasswordMatch: Equatable, Sendable {
         /// The password is correct. If `stale` is true, the cost or pepper is outdated and the

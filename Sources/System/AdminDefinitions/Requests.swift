@@ -28,6 +28,8 @@ package struct RoomRequest: Codable, Sendable {
 /// The arguments of `user.list`.
 package struct UserListRequest: Codable, Sendable {
     package let withoutMFA: Bool
+    /// Whether to list only the accounts whose factors were all stored on a stolen node.
+    package var exposed: Bool?
     /// Text that the user ID or the display name must contain.
     package var search: String?
     /// The value of `next` in the previous result.

@@ -26,9 +26,11 @@ struct PasswordTests {
             waitingMax: 1,
             cost: PasswordCost(passes: 1, memoryKiB: 64, lanes: 1),
             pepper: SecretKey([UInt8](repeating: 3, count: 32)),
+            keyGeneration: { 4 },
             random: { randomBytes($0) }
         )
         let stored = try await hasher.hash("correct horse", from: "a")
+        #expect(PasswordHasher.keyGeneration(of: stored) == 4)
         #expect(
             try await hasher.check("correct horse", against: stored, from: "a")
                 == .correct(isStale: false)

@@ -95,6 +95,8 @@ extension AccountCall {
 
     /// Hashes a password again with the current parameters.
     private func rehash(of password: String, _ account: AccountView) async throws {
+        // A new hash would hide the exposure.
+        guard try !gateway.isPasswordExposed(of: account) else { return }
         let change = ChangePassword(
             userID: account.userID,
             passwordHash: try await accounts.passwords.hash(password, from: site),

@@ -254,15 +254,18 @@ extension AdminCommands {
     func listUsers(_ request: UserListRequest) throws(AdminFailure) -> UserListResponse {
         let paging = try Paging(search: request.search, after: request.after, limit: request.limit)
         return try waiting { [gateway] in
-            func lacksMFA(_ account: AccountView) throws -> Bool {
-                try !account.isDeactivated && !account.isServerNoticesUser
+            func matches(_ account: AccountView) throws -> Bool {
+                if request.exposed == true, try !gateway.isExposed(account) { return false }
+                guard request.withoutMFA else { return true }
+                return try !account.isDeactivated && !account.isServerNoticesUser
                     && !account.factors().requiresSecondFactor
             }
+            let isFiltered = request.withoutMFA || request.exposed == true
             let page = try await gateway.reading.latestOfShared().accountPage(
                 matching: paging.search,
                 after: paging.after.map { UserID(trusted: $0) },
                 limit: paging.limit,
-                where: request.withoutMFA ? lacksMFA : nil
+                where: isFiltered ? matches : nil
             )
             let users = try page.items.map { try summary(of: $0, $0.factors()) }
             return UserListResponse(users: users, next: page.next?.raw)

@@ -43,7 +43,7 @@ extension Endpoint {
                 return .empty
             }
             guard let password else { throw MatrixError.missingParam("new_password") }
-            let hash = try await call.accounts.passwords.hash(password, from: call.site)
+            let hash = try await call.hash(newPassword: password, of: account)
             let hasOthers = try account.deviceIDs().count > 1
             try await call.perform(
                 .passwordChange(

@@ -28,7 +28,8 @@ package final class PasswordHasher: Sendable {
     private let fairQueue: FairQueue
     private let limiter: Mutex<AdmissionLimiter>
     private let cost: PasswordCost
-    private let pepper: Pepper
+    private let pepper: SecretKey
+    private let keyGeneration: @Sendable () -> UInt32
     /// A dummy hash that is verified when an account does not exist, so that the response time does
     /// not reveal which accounts exist.
     private let decoy: String
@@ -42,12 +43,14 @@ package final class PasswordHasher: Sendable {
     ///   remain for other work.
     /// - Parameter waitingMax: The maximum number of queued and running requests. Further requests
     ///   are rejected.
+    /// - Parameter keyGeneration: Returns the newest server key generation, which each hash records.
     /// - Parameter random: Returns fresh random bytes.
     package init(
         threads: Int = 2,
         waitingMax: Int = 64,
         cost: PasswordCost = .user,
         pepper: SecretKey,
+        keyGeneration: @escaping @Sendable () -> UInt32,
         random: @escaping @Sendable (Int) -> [UInt8]
     ) {
         let threads = Self.threads(wanted: threads, processors: processorCount)
@@ -57,7 +60,8 @@ package final class PasswordHasher: Sendable {
         fairQueue = FairQueue { job in if !pool.submit(job) { job() } }
         limiter = Mutex(AdmissionLimiter(capacity: waitingMax))
         self.cost = cost
-        self.pepper = Pepper(id: 1, secret: pepper)
+        self.pepper = pepper
+        self.keyGeneration = keyGeneration
         self.random = random
         let salt = random(PasswordHash.saltCount)
         let tag = random(PasswordHash.tagCount)
@@ -70,11 +74,17 @@ package final class PasswordHasher: Sendable {
         max(1, min(wanted, processors - 1))
     }
 
+    /// Returns the server key generation that was the newest when a hash was computed.
+    package static func keyGeneration(of hash: String) -> UInt32 {
+        max(1, PasswordHash.pepperID(of: hash) ?? 1) - 1
+    }
+
     /// Returns the encoded hash to store for a password.
     ///
     /// - Parameter source: The origin of the request, used for fair scheduling.
     package func hash(_ password: String, from source: String) async throws -> String {
         let salt = random(PasswordHash.saltCount)
+        let pepper = Pepper(id: keyGeneration() + 1, secret: self.pepper)
         let encoded = try await run(for: source) { [cost, pepper] in
             PasswordHash.hash(Self.bytes(of: password), salt: salt, cost: cost, pepper: pepper)
         }
@@ -90,6 +100,7 @@ package final class PasswordHasher: Sendable {
         from source: String
     ) async throws -> VerificationResult {
         let text = stored ?? decoy
+        let pepper = Pepper(id: Self.keyGeneration(of: text) + 1, secret: self.pepper)
         let result = try await run(for: source) { [cost, pepper] in
             PasswordHash.verify(
                 Self.bytes(of: password),

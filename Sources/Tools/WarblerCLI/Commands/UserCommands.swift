@@ -87,6 +87,11 @@ struct UserList: ParsableCommand {
 
     @Flag(help: "List only accounts that have no second factor, omitting deactivated accounts.")
     var withoutMfa = false
+    @Flag(
+        help:
+            "List only accounts to which the thief of a node could log in by guessing the password."
+    )
+    var exposed = false
     @Option(
         help: ArgumentHelp(
             "List only accounts whose user name or display name contains this text.",
@@ -96,14 +101,28 @@ struct UserList: ParsableCommand {
     @OptionGroup var node: NodeOptions
 
     func run() throws {
-        let users: [UserSummary] = try allPages { after, limit in
-            let page = try node.call(
-                \.userList,
-                .init(withoutMFA: withoutMfa, search: search, after: after, limit: limit)
+        let users = try node.users(withoutMFA: withoutMfa, exposed: exposed, search: search)
+        node.show(UserListResponse(users: users), asText: users)
+    }
+}
+
+extension NodeOptions {
+    fileprivate func users(
+        withoutMFA: Bool = false,
+        exposed: Bool,
+        search: String? = nil
+    ) throws -> [UserSummary] {
+        try allPages { after, limit in
+            var request = UserListRequest(
+                withoutMFA: withoutMFA,
+                search: search,
+                after: after,
+                limit: limit
             )
+            if exposed { request.exposed = true }
+            let page = try call(\.userList, request)
             return (page.users, page.next)
         }
-        node.show(UserListResponse(users: users), asText: users)
     }
 }
 
@@ -251,10 +270,35 @@ struct UserRecover: ParsableCommand {
             """
     )
 
-    @Argument(help: "The user name (alice) or full user ID (@alice:example.org).") var name: String
+    @Argument(help: "The user name (alice) or full user ID (@alice:example.org).") var name: String?
+    @Flag(help: "Recover every account that `warbler user list --exposed` shows.")
+    var exposed = false
+    @Flag(help: "With --exposed: do not ask for confirmation.") var yes = false
     @OptionGroup var node: NodeOptions
 
-    func run() throws { node.show(try node.call(\.userRecover, .init(name: name))) }
+    func validate() throws {
+        guard exposed == (name == nil) else {
+            throw ValidationError("Specify either a user name or --exposed.")
+        }
+    }
+
+    func run() throws {
+        if let name { return node.show(try node.call(\.userRecover, .init(name: name))) }
+        let users = try node.users(exposed: true).map(\.userID)
+        guard !users.isEmpty else { return Terminal.note("No account is exposed.\n") }
+        if !yes {
+            try Terminal.confirm(
+                "Remove the passwords, second factors and devices of \(users.count) accounts?",
+                cancelled: "Cancelled. No account was changed."
+            )
+        }
+        // Each result is printed at once, so that a later failure loses no link.
+        for user in users {
+            let recovery = AdminValue(encoding: try node.call(\.userRecover, .init(name: user)))
+            let result: AdminValue = ["user_id": .string(user), "recovery": recovery]
+            node.show(result)
+        }
+    }
 }
 
 struct UserLock: ParsableCommand {

@@ -354,7 +354,7 @@ extension AccountCall {
         let keepsDevices = fields["keep_devices"] != nil
         let change = Command.Action.passwordChange(
             of: owner.authenticatedUser.userID,
-            to: try await accounts.passwords.hash(password, from: site),
+            to: try await hash(newPassword: password, of: owner.account),
             revoking: !keepsDevices
         )
         try await perform(change, confirmedBy: owner.authenticatedUser)

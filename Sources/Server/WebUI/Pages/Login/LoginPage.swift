@@ -197,11 +197,11 @@ extension AccountCall {
         let page =
             switch step {
             case .credentials: form.password(name: name, problem: problem)
-            case .secondFactor(_, let factors):
+            case .secondFactor(let account, let factors):
                 form.secondFactor(
                     factors,
-                    acceptsAuthenticator: acceptsAuthenticator(of: factors, during: login),
-                    isAuthenticatorExposed: isAuthenticatorExposed(factors),
+                    acceptsAuthenticator: acceptsAuthenticator(of: account, factors),
+                    isAuthenticatorExposed: gateway.isAuthenticatorExposed(factors),
                     passkey: passkeyForm(of: factors, for: login),
                     problem: problem
                 )

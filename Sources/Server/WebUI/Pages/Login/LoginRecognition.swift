@@ -19,7 +19,7 @@ extension AccountCall {
     }
 
     private func knownBrowserMAC(of user: UserID) -> String {
-        String(accounts.networks.name(of: "browser of \(user)"))
+        String(NetworkHasher(key: gateway.node.tokenKey).name(of: "browser of \(user)"))
     }
 
     /// Returns this call with the evidence that the password form and the cookies contain.
@@ -44,7 +44,7 @@ extension AccountCall {
         }
         let factors = try account.factors()
         if factors.recoveryCodes.contains(accounts.oauth.generatedSecrets.mac(code)) { return true }
-        guard !isAuthenticatorExposed(factors), let authenticator = factors.authenticator,
+        guard !gateway.isAuthenticatorExposed(factors), let authenticator = factors.authenticator,
             let step = TOTP.step(
                 of: code,
                 TOTP.parse(stored: authenticator.secret).secret,

@@ -26,7 +26,7 @@ extension AccountCall {
         )
         let guess = try isUnguessable ? [attempt] : codeGuess(at: account)
         try gateway.take(guess)
-        guard let use = try factor(presentedIn: fields, of: factors, during: login) else {
+        guard let use = try factor(presentedIn: fields, of: account, factors, during: login) else {
             throw MatrixError.forbidden("The code is incorrect or has already been used")
         }
         try await change(authenticatedUser, [use])
@@ -39,7 +39,8 @@ extension AccountCall {
     /// wrong.
     private func factor(
         presentedIn fields: OAuthFields,
-        of factors: Factors,
+        of account: AccountView,
+        _ factors: Factors,
         during login: PageLogin
     ) throws(MatrixError) -> FactorChange? {
         if let assertion = fields["passkey"] {
@@ -49,7 +50,7 @@ extension AccountCall {
             let mac = accounts.oauth.generatedSecrets.mac(recovery)
             return factors.recoveryCodes.contains(mac) ? .useRecoveryCode(mac) : nil
         }
-        guard acceptsAuthenticator(of: factors, during: login) else { return nil }
+        guard acceptsAuthenticator(of: account, factors) else { return nil }
         return factors.authenticator.flatMap { authenticator in
             TOTP.step(
                 of: fields["code"] ?? "",
@@ -59,19 +60,14 @@ extension AccountCall {
         }
     }
 
-    /// Returns whether the secret of the authenticator app was stored on a compromised node.
-    func isAuthenticatorExposed(_ factors: Factors) -> Bool {
-        guard let stored = factors.authenticator?.secret else { return false }
-        return TOTP.parse(stored: stored).keyGeneration < gateway.node.rotatingKey.oldest.generation
-    }
-
     /// Returns whether the user may log in with an authenticator app.
     ///
-    /// An exposed app is refused only for users with an administrative role. Refusing it for all
-    /// users would lock out everyone who has lost their recovery codes.
-    func acceptsAuthenticator(of factors: Factors, during login: PageLogin) -> Bool {
-        guard factors.authenticator != nil, let user = login.user else { return false }
-        return !isAuthenticatorExposed(factors) || !gateway.role(of: user.userID).isPrivileged
+    /// An exposed app works only from a network from which the user has logged in before, and never
+    /// for an administrative role. Refusing it everywhere would lock out all users who have lost
+    /// their recovery codes.
+    func acceptsAuthenticator(of account: AccountView, _ factors: Factors) -> Bool {
+        guard gateway.isAuthenticatorExposed(factors) else { return factors.authenticator != nil }
+        return account.networks.contains(network) && !gateway.role(of: account.userID).isPrivileged
     }
 
     /// Sets up a second factor for a user who requires one and has none, and then continues the
