@@ -1,3 +1,4 @@
+import Encryption
 package import GatewayCore
 package import Identity
 package import Providers

@@ -484,6 +484,7 @@ package final class PushService: @unchecked Sendable {
         defer { charge(user, since: begun) }
         let view = readService.localView()
         guard (try? view.isLocked(user)) != true else { return }
+        guard (try? view.hasEnded(pusher: id, of: user)) != true else { return }
         guard (try? view.session(ofPusher: id, of: user)).map(isExpired) != true else { return }
         let oldest = WallTime.now.subtracting(milliseconds: settings.ageMaxMilliseconds)
         // If the read state is unavailable, the notification is sent, because an unnecessary one is

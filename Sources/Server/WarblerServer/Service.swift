@@ -257,6 +257,7 @@ final class Service: Sendable {
                 providerSync: directory
             )
         }
+        try commands.withLock { $0 }?.replaceLostServerKeys(logger)
         commands.withLock { $0 }?.attach(to: alerts)
         maintenance.start()
         let view = ClusterView(node: node, links: cluster)

@@ -136,6 +136,15 @@ package final class DirectorySeal: Sendable {
         try state.withLock { try update(&$0) { $0.generations[kind] = generation } }
     }
 
+    /// The number of the oldest server key generation that this node may trust. It is stored here
+    /// because the log can lose the entry that marked the earlier ones as compromised.
+    package var firstTrustedGeneration: UInt32 { state.withLock { $0.record.firstTrusted } }
+
+    /// Durably raises `firstTrustedGeneration`. A lower number changes nothing.
+    package func distrustGenerations(before number: UInt32) throws {
+        try state.withLock { try update(&$0) { $0.firstTrusted = max($0.firstTrusted, number) } }
+    }
+
     /// Stores the seal and keeps it up to date from now on. Call this before `ring`, which requires
     /// the seal, is written.
     func activate(for ring: KeyRing) throws {
@@ -212,6 +221,7 @@ private struct SealRecord: Equatable {
     /// Sixteen random bytes that distinguish this seal from one that was created later.
     let id: [UInt8]
     var sequence: UInt64 = 0
+    var firstTrusted: UInt32 = 0
     var generations: [KeyRingKind: UInt64] = [:]
     /// The two accepted hashes of each file. They differ only while the file is being replaced.
     var hashes: [DirectorySeal.File: [Digest]] = [:]
@@ -233,6 +243,7 @@ private struct SealRecord: Equatable {
             let old = Digest(try reader.raw(Digest.count))
             hashes[file] = [old, Digest(try reader.raw(Digest.count))]
         }
+        firstTrusted = try reader.u32()
         try reader.expectEnd()
     }
 
@@ -243,6 +254,7 @@ private struct SealRecord: Equatable {
         for file in DirectorySeal.File.allCases {
             for hash in hashes[file] ?? [] { writer.raw(hash.bytes) }
         }
+        writer.u32(firstTrusted)
         return writer.bytes
     }
 

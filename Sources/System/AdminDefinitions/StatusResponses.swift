@@ -261,6 +261,8 @@ package struct ServerKeyRotationResponse: Codable, Sendable {
 package struct CompromiseAdvice: Codable, Sendable {
     package let done, attackerCanStillRead, youMustReplace: [String]
     package let guide: String
+    /// The steps that are incomplete, such as a node that has not confirmed the new keys.
+    package var warnings: [String]?
     package init(
         done: [String], attackerCanStillRead: [String], youMustReplace: [String], guide: String
     ) {

@@ -30,6 +30,7 @@ struct FactorTests {
     )
     func endingAppPasswords(_ ending: FactorChange) throws {
         var leader = try Leader(withAccount: alice)
+        leader.featureLevel = .integrations
         let end = start.adding(milliseconds: 60_000)
         let password = Factors.AppPassword(mac: [1], name: "", createdAt: start, expiresAt: end)
         let login = change(.useAppPassword([1], device: "BOT"), device: "BOT")

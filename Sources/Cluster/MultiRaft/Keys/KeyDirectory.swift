@@ -77,7 +77,7 @@ package final class KeyDirectory<Store: KeyValueReader>: KeyReader, Sendable {
             let all = Set(before + stored).sorted { $0.keyID < $1.keyID }
             guard known.count <= all.count else { return }
             // Two timelines can use the same number, but key IDs increase across restores.
-            let firstTrusted = all.last { $0.followsCompromise }?.keyID ?? 0
+            let firstTrusted = all.firstTrusted?.keyID ?? 0
             func generation(_ number: UInt32, keyID: UInt64) -> ServerKeyGeneration? {
                 let secret: SecretKey? =
                     switch key(keyID) {

@@ -405,6 +405,14 @@ package final class KeyRingLoop<Store: KeyValueStore>: Sendable {
         return try (pendingMembers(rows) + node.removedNodes()).sorted()
     }
 
+    /// Returns the other members that have not reported that they applied the key partition's log
+    /// up to the start of the re-wrap under `epoch`.
+    package func peers(behindRewrapUnder epoch: UInt32) throws -> [NodeID] {
+        var tracker = work.withLock { $0.tracker }
+        tracker.change(to: try node.keyMembers())
+        return tracker.behind(rewrapUnder: epoch).map(\.node).filter { $0 != node.shared.node }
+    }
+
     private func pendingMembers(_ rows: KeyErasureRow) throws -> [NodeID] {
         var tracker = work.withLock { $0.tracker }
         tracker.change(to: try node.keyMembers())

@@ -29,6 +29,9 @@ extension Node {
     /// generations can be compromised.
     package var serverKeyGenerations: [ServerKeyGeneration] { keys.generations }
 
+    /// The number of the oldest generation that is not compromised, even if its secret is missing.
+    package var firstTrustedGeneration: UInt32 { keys.generationRows.firstTrusted?.number ?? 0 }
+
     /// Returns `secret`, or its replacement after a compromise. A routine rotation does not change
     /// the result.
     package func uncompromisedSecret(_ secret: ServerSecret) throws(KeyError) -> SecretKey {

@@ -65,7 +65,7 @@ package struct RevokeCredentials: UserCommand {
         in decider: inout Decider,
         _ context: DecisionContext
     ) throws -> Decision {
-        try decider.withFactors(of: userID) { decider, key, factors in
+        try decider.withFactors(of: userID, replacesLost: resetsFactors) { decider, key, factors in
             var facts: [Fact]
             if let passwordHash {
                 facts = [try decider.setPassword(passwordHash, of: userID, key)]

@@ -1,17 +1,25 @@
 import AdminDefinitions
 import AdminProtocol
 import Configuration
+import Dispatch
 import Encryption
-import Glibc
+import GatewayCore
 import Homeserver
+import KeyFiles
+import Keyspace
+package import Logging
+import MatrixModel
 import MultiRaft
 import NodeRuntime
-import Platform
+import Observability
+import Partitions
 import Primitives
+import Queries
 
 /// The rotation of the server keys, and the removal of a compromised node.
 extension AdminCommands {
-    private static var rotationStepSeconds: UInt64 { 60 }
+    private static var rotationStepSeconds: Int { 60 }
+    private static var confirmationSeconds: Int { 15 }
 
     /// Adds a server key generation, and waits until this node uses it.
     func rotateServerKeys(
@@ -21,15 +29,58 @@ extension AdminCommands {
         try requireKeyRotation()
         let removed = UInt32(try reading { try node.formerNodes().count })
         try waitForWrapKey(without: removed)
+        // The attacker may have copied the key ring of a node that was never removed.
+        if request.compromised { try replaceWrapKey(without: removed) }
+        let number = try addGeneration(isCompromised: request.compromised, removedNodes: removed)
+        var advice: CompromiseAdvice?
         if request.compromised {
-            // The attacker may have copied the key ring of a node that was never removed.
-            let epoch = try reading { try node.keyErasure().epoch }
-            let newest = max(epoch, node.keys.ring.epochs.last?.epoch.number ?? 0)
-            let retired = WrapKeysRetired(epoch: newest, removedNodes: removed)
-            _ = try submit(.retireWrapKeys(RetireWrapKeys(retired)), to: .keys)
-            try waitForWrapKey(without: removed)
+            // The keys are replaced, so no failure may keep the CLI from reissuing the recovery file.
+            var warnings: [String] = []
+            do { try deleteEndedCredentials() } catch {
+                warnings.append("Some ended credentials are still listed. \(error.message)")
+            }
+            do {
+                warnings += try nodesWithOldKeys(removedNodes: removed).map {
+                    "Node \($0) has not confirmed the new keys and may still trust the stolen "
+                        + "ones. Keep clients away from it until `warbler keys status` on that "
+                        + "node shows generation \(number)."
+                }
+            } catch {
+                warnings.append(
+                    "Other nodes may still trust the stolen keys. Check that `warbler keys status` "
+                        + "shows generation \(number) on each node. \(error.message)"
+                )
+            }
+            advice = CompromiseAdvice.advice
+            advice?.warnings = warnings.isEmpty ? nil : warnings
         }
-        let command = RotateServerKeys(isCompromised: request.compromised, removedNodes: removed)
+        return ServerKeyRotationResponse(serverKeyGeneration: Int64(number), compromise: advice)
+    }
+
+    /// Marks the server keys as compromised again if the log has lost the entry that did so. Call
+    /// this before the node serves clients. A member of a cluster receives the entry from its peers.
+    package func replaceLostServerKeys(_ logger: Logger) throws {
+        let required = files.keyRings.seal.firstTrustedGeneration
+        guard node.firstTrustedGeneration < required else { return }
+        try waiting { [node] in try await node.readBarrier([.keys]) }
+        let rows = try node.view().reader(.keys).serverKeyGenerations()
+        guard (rows.firstTrusted?.number ?? 0) < required else { return }
+        try waitForWrapKey(without: 0)
+        // Passwords and authenticator apps can record any earlier number.
+        while try addGeneration(isCompromised: true, removedNodes: 0) < required {}
+        logger.log(
+            .warning,
+            "lost server keys replaced",
+            [.status: "All sessions have ended. Reissue the recovery file."]
+        )
+    }
+
+    /// Adds a generation, and returns its number once this node uses it.
+    private func addGeneration(
+        isCompromised: Bool,
+        removedNodes: UInt32
+    ) throws(AdminFailure) -> UInt32 {
+        let command = RotateServerKeys(isCompromised: isCompromised, removedNodes: removedNodes)
         _ = try submit(.rotateServerKeys(command), to: .keys)
         try waiting { [node] in try await node.readBarrier([.keys]) }
         let rows = try reading { try node.view().reader(.keys).serverKeyGenerations() }
@@ -37,10 +88,66 @@ extension AdminCommands {
         try wait(for: "the new server keys to reach this node") {
             node.serverKeyGenerations.contains { $0.number == number }
         }
-        return ServerKeyRotationResponse(
-            serverKeyGeneration: Int64(number),
-            compromise: request.compromised ? .advice : nil
-        )
+        try reading {
+            try files.keyRings.seal.distrustGenerations(before: node.firstTrustedGeneration)
+        }
+        return number
+    }
+
+    /// Waits until all reachable nodes have applied the newest generation, and returns the names of
+    /// the nodes that have not.
+    private func nodesWithOldKeys(removedNodes: UInt32) throws(AdminFailure) -> [String] {
+        guard !node.isSingleNode else { return [] }
+        // Every node reports the latest re-wrap that it has applied, and this one follows the
+        // generation in the log.
+        try replaceWrapKey(without: removedNodes)
+        let epoch = try reading { try node.keyErasure().epoch }
+        _ = try waitForKeys(seconds: Self.confirmationSeconds) {
+            try keyRings.loop.peers(behindRewrapUnder: epoch).allSatisfy {
+                node.cluster()?.isUp($0) == false
+            }
+        }
+        return try reading {
+            try keyRings.loop.peers(behindRewrapUnder: epoch).map {
+                try node.view().reader(.control).node($0)?.description.name ?? "\($0)"
+            }
+        }
+    }
+
+    /// Deletes the credentials that a compromise has made invalid. Devices remain, because their
+    /// clients would otherwise delete their encryption keys.
+    private func deleteEndedCredentials() throws(AdminFailure) {
+        let now = gateway.time
+        try waiting { [node] in try await node.readBarrier([.control]) }
+        let deletions = try reading { () throws -> [Command.Action] in
+            let view = node.view()
+            var all: [Command.Action] = []
+            for token in try view.reader(.control).serviceTokens() {
+                all.append(
+                    .setServiceToken(SetServiceToken(ServiceTokenSet(id: token.id, row: nil)))
+                )
+            }
+            // Each deletion of an invitation or a join token can also delete the expired ones.
+            for (user, row) in try view.reader(.control).invitations() where row.expiresAt > now {
+                all.append(.setInvitation(SetInvitation(InvitationSet(userID: user, row: nil))))
+            }
+            for join in try view.reader(.control).joinTokens() where join.token.expiresAt > now {
+                all.append(.setJoinToken(SetJoinToken(name: join.name, token: nil)))
+            }
+            return all
+        }
+        for deletion in deletions { _ = try submit(deletion, to: .control) }
+        try waiting { [gateway] in
+            for account in try await gateway.reading.latestOfShared().accounts() {
+                let ended = try account.factors().appPasswords.filter { $0.createdAt <= now }
+                guard !ended.isEmpty else { continue }
+                let changes = ended.map { FactorChange.discardAppPassword($0.mac) }
+                _ = try await gateway.perform(
+                    .changeFactors(ChangeFactors(of: account.userID, changes)),
+                    in: gateway.node.map.partition(of: account.userID)
+                )
+            }
+        }
     }
 
     /// Removes a node, unless it is already removed, and then replaces the server keys. Repeating
@@ -116,18 +223,37 @@ extension AdminCommands {
         }
     }
 
+    private func replaceWrapKey(without removedNodes: UInt32) throws(AdminFailure) {
+        let epoch = try reading { try node.keyErasure().epoch }
+        let newest = max(epoch, node.keys.ring.epochs.last?.epoch.number ?? 0)
+        let retired = WrapKeysRetired(epoch: newest, removedNodes: removedNodes)
+        _ = try submit(.retireWrapKeys(RetireWrapKeys(retired)), to: .keys)
+        try waitForWrapKey(without: removedNodes)
+    }
+
     private func wait(for step: String, _ isDone: () throws -> Bool) throws(AdminFailure) {
-        let end = WallTime.now.adding(milliseconds: Self.rotationStepSeconds * 1_000)
-        while try !reading(isDone) {
-            guard WallTime.now < end else {
-                throw AdminFailure(
-                    code: "E-CLUSTER-QUORUM",
-                    message: "Timed out while waiting for \(step). Check `warbler cluster status`, "
-                        + "start the nodes that are down, and repeat the command."
-                )
-            }
-            usleep(100_000)
+        guard try waitForKeys(seconds: Self.rotationStepSeconds, until: isDone) else {
+            throw AdminFailure(
+                code: "E-CLUSTER-QUORUM",
+                message: "Timed out while waiting for \(step). Check `warbler cluster status`, "
+                    + "start the nodes that are down, and repeat the command."
+            )
         }
+    }
+
+    /// Evaluates `isDone` after each step of the key ring loop. Returns false after a timeout.
+    private func waitForKeys(
+        seconds: Int,
+        until isDone: () throws -> Bool
+    ) throws(AdminFailure) -> Bool {
+        let progressed = DispatchSemaphore(value: 0)
+        let observer = keyRings.thread.addObserver { _ in progressed.signal() }
+        defer { keyRings.thread.removeObserver(observer) }
+        let deadline = DispatchTime.now() + .seconds(seconds)
+        while try !reading(isDone) {
+            guard progressed.wait(timeout: deadline) == .success else { return try reading(isDone) }
+        }
+        return true
     }
 }
 
@@ -135,7 +261,7 @@ extension CompromiseAdvice {
     fileprivate static let advice = CompromiseAdvice(
         done: [
             "New content, backups and audit checkpoints use keys that the attacker does not have.",
-            "All sessions, tokens, app passwords and links have ended. Integrations are paused.",
+            "All sessions, tokens, app passwords, pushers and links have ended. Integrations are paused.",
         ],
         attackerCanStillRead: [
             "All messages, files and audit entries on the stolen disk, even if you erase them now.",
@@ -148,7 +274,9 @@ extension CompromiseAdvice {
             "The storage credentials of each backup target. Then run `warbler backup start TARGET`.",
             "The join secret, if you use seeds: `warbler keys rotate --join-secret`.",
             "The root key of each node that shares the stolen one: `warbler keys rotate --root`.",
-            "Passwords and authenticator apps, administrators first: `warbler user recover NAME`.",
+            "The administrators' passwords and authenticator apps, now: `warbler user recover NAME`.",
+            "All other passwords. Ask the users in `warbler user list --exposed` to change theirs.",
+            "The passwords that remain after a short deadline: `warbler user recover --exposed`.",
             "The tokens and secrets of integrations. Then run `warbler integration resume NAME`.",
             "The TLS key, and the OIDC, LDAP, TURN and other secrets in the configuration.",
             "The audit log's verification key in witnesses and scripts: `warbler audit status`.",

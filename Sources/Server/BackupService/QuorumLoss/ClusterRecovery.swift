@@ -113,7 +113,9 @@ package struct ClusterRecovery: Sendable {
         try checkMajorityIsLost()
         if let obstacle = try findObstacle(survivor, isForced: request.force) { throw obstacle }
         try checkNothingWasCommitted(since: survivor)
-        try files.auditSpool.move(to: restored.seal())
+        let seal = try restored.seal()
+        try seal.distrustGenerations(before: files.keyRings.seal.firstTrustedGeneration)
+        try files.auditSpool.move(to: seal)
         isComplete = true
         if configuration.keys.provider == .env {
             let key = hexadecimal(root.secret.exposedBytes)

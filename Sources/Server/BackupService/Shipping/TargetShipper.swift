@@ -150,7 +150,7 @@ final class TargetShipper: @unchecked Sendable {
     }
 
     private var hasCurrentKeys: Bool {
-        return source.node.serverKeyGenerations.trusted.last?.number == keys.generation
+        source.node.serverKeyGenerations.trusted.last?.number == keys.generation
     }
 
     var isRunning: Bool { isBusy.load(ordering: .acquiring) }

@@ -5,7 +5,7 @@ package import RocksKeyValue
 
 /// The loop and the thread that maintain the cluster key ring and its files on this node.
 package struct ClusterKeyRingService: Sendable {
-    let loop: KeyRingLoop<RocksKeyValueStore>
+    package let loop: KeyRingLoop<RocksKeyValueStore>
     package let thread: KeyRingThread<RocksKeyValueStore>
 
     package init(
@@ -40,6 +40,11 @@ package struct ClusterKeyRingService: Sendable {
             )
         )
         thread = KeyRingThread(loop, failed: failed)
+        _ = thread.addObserver { [seal = files.keyRings.seal] _ in
+            do { try seal.distrustGenerations(before: node.firstTrustedGeneration) } catch {
+                failed(error)
+            }
+        }
     }
 
     /// Returns the erasure state of all keys destroyed so far.

@@ -75,7 +75,8 @@ package struct AccountView: Sendable {
         timeline: UInt64
     ) throws -> [(grant: AgentGrantsRow.Grant, content: [UInt8])] {
         try view.home(of: userID).agentGrants(of: userID).filter {
-            $0.validity.holds(at: now, passwordVersion: passwordVersion, timeline: timeline)
+            try $0.validity.holds(at: now, passwordVersion: passwordVersion, timeline: timeline)
+                && !view.predatesCompromise($0.ciphertext)
         }.compactMap { grant in
             try view.decryptor.decrypt(grant.ciphertext, for: .agentGrant(userID, grant.id))
                 .map { (grant, $0) }
@@ -108,7 +109,15 @@ package struct AccountView: Sendable {
     package var networks: [UInt64] { row.networks }
 
     package func passwordHash() throws(MatrixError) -> String? {
-        try open(row.encryptedCredentials, .credentials(userID))
+        // If the key generation of the factors was lost, the password must not work without them.
+        let hasFactors = try view.mappingErrors {
+            let rows = view.home(of: userID)
+            return try rows[rows.keys.factors(userID)] != nil
+        }
+        if hasFactors, try item({ $0.factors(userID) }, boundTo: .factors(userID)) == nil {
+            return nil
+        }
+        return try open(row.encryptedCredentials, .credentials(userID))
     }
 
     /// Whether the account has a password. An account with an external identity may have none.

@@ -284,12 +284,25 @@ extension ReadView {
 
     package func pushers(of userID: UserID) throws(MatrixError) -> [Pusher] {
         try mappingErrors {
-            try home(of: userID).pushers(of: userID).compactMap { id, row in
-                try decryptor.decrypt(row.sealed, for: .pusher(userID, id)).map {
+            try home(of: userID).pushers(of: userID).compactMap { id, row -> Pusher? in
+                guard try !predatesCompromise(row.sealed) else { return nil }
+                return try decryptor.decrypt(row.sealed, for: .pusher(userID, id)).map {
                     Pusher(id: id, deviceID: row.deviceID, setAt: row.setAt, content: $0)
                 }
             }
         }
+    }
+
+    /// Returns whether an item was stored by a session that a compromise of the server keys ended.
+    func predatesCompromise(_ item: [UInt8]) throws -> Bool {
+        try reader(.keys).serverKeyGenerations().isCompromised(item: item)
+    }
+
+    /// Returns whether a compromise of the server keys has ended a pusher.
+    package func hasEnded(pusher id: PusherID, of userID: UserID) throws -> Bool {
+        let rows = home(of: userID)
+        guard let pusher = try rows[rows.keys.pusher(userID, id)] else { return false }
+        return try predatesCompromise(pusher.sealed)
     }
 
     /// Returns the session of the device that set a pusher, or nil if it has none.

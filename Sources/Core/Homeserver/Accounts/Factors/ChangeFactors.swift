@@ -85,15 +85,22 @@ extension Decider {
     /// Calls `body` with an account's key and factors, as `withKey` does with the key alone.
     ///
     /// Rejects the command if the stored factors cannot be decrypted or decoded.
+    ///
+    /// - Parameter replacesLost: Whether factors whose key generation was lost count as empty.
     mutating func withFactors(
         of userID: UserID,
+        replacesLost: Bool = false,
         _ body: (inout Self, UserKey, Factors) throws -> Decision
     ) throws -> Decision {
         try withKey(userID) { decider, key in
             guard let sealed = try decider.rows.encryptedFactors(of: userID) else {
                 return try body(&decider, key, Factors())
             }
-            if case .absent = decider.userKey(key.id.raw, toOpen: sealed) { return .parked }
+            switch decider.userKey(key.id.raw, toOpen: sealed) {
+            case .absent: return .parked
+            case .lost where replacesLost: return try body(&decider, key, Factors())
+            default: break
+            }
             guard let bytes = decider.decrypt(sealed, .factors(userID), key),
                 let factors = try? Factors(versioned: bytes[...])
             else { return .rejected(.unreadableFactors) }

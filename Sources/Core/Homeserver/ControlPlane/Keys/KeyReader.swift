@@ -51,7 +51,7 @@ extension KeyReader {
     /// Returns a server key that only a compromise replaces: the key `id` at first, and later the
     /// secret of the oldest generation that is not compromised.
     package func uncompromisedKey(initially id: UInt64) -> KeyLookup {
-        key(generationRows.last { $0.followsCompromise }?.keyID ?? id)
+        key(generationRows.firstTrusted?.keyID ?? id)
     }
 }
 

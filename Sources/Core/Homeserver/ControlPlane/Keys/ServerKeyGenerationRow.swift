@@ -65,3 +65,14 @@ extension StateReader {
         return found
     }
 }
+
+extension [ServerKeyGenerationRow] {
+    /// The oldest generation that is not compromised, or nil if that is the first generation.
+    package var firstTrusted: ServerKeyGenerationRow? { last { $0.followsCompromise } }
+
+    /// Returns whether an item of user data was encrypted before the latest compromise.
+    package func isCompromised(item: [UInt8]) throws -> Bool {
+        guard let trusted = firstTrusted else { return false }
+        return try ItemSealer.keyIDs(of: item[...]).generation.raw < trusted.keyID
+    }
+}

@@ -55,6 +55,7 @@ package struct SetPusher: UserCommand {
             let binding = ItemBinding.pusher(userID, id)
             // Apps set the same pusher again at every launch.
             if let known = all.first(where: { $0.id == id })?.row, known.deviceID == deviceID,
+                try !decider.keys.generationRows.isCompromised(item: known.sealed),
                 decider.decrypt(known.sealed, binding, key) == content
             {
                 return .repeated(.done, after: .zero)
