@@ -1,20 +1,24 @@
 """A copy of a node's disk and root key is not enough to sign in, and a rotation ends what the thief may have seen."""
 
+import hmac
 import json
 import re
 
 import pytest
 
-from harness import agents, webhooks
+from harness import agents, file_encryption, webhooks, write_ahead
 from harness.admin_api import AdminAPI
 from harness.browser import Browser
 from harness.cluster import Cluster
 from harness.eventually import eventually
-from harness.matrix import Client
+from harness.matrix import Client, Refused
 from harness.node import Release
+from harness.push_gateway import PushGateway
 from harness.remote_cli import PASSWORD, PREFIX, PUBLIC, RemoteUser, recovery_codes_on, totp_code
 from harness.thief import Thief
-from harness.wire import Connection
+from harness.wire import Connection, Transport
+
+from .test_accept_loss import _flip, _log, _verify
 
 SETTINGS = {"server": PUBLIC, "partitions": {"count": 2}}
 PAGES = PUBLIC["public_base_url"] + PREFIX
@@ -122,6 +126,7 @@ def test_token_of_an_agent_cannot_be_rebuilt_from_its_stored_grant(context):
     assert agents.rpc(node.port, token).status == 200
     node.cli("keys", "rotate", "--cluster", "--compromised", "--yes")
     assert agents.rpc(node.port, token).status == 401
+    assert _json(node, "integration", "list")["grants"] == []
 
 
 def test_forged_ticket_does_not_replace_the_approval_of_an_export(context):
@@ -185,6 +190,8 @@ def test_routine_rotation_keeps_every_credential_and_a_compromise_ends_them(cont
     for node in nodes:
         assert not any((found := accepted(node)).values()), found
         assert all(response.json()["soft_logout"] for response in sessions(node).values())
+    assert _json(first, "user", "show", "anna")["app_passwords"] == []
+    assert _json(first, "token", "list")["tokens"] == _json(first, "invitation", "list")["invitations"] == []
     tokens = _request(first, "v3/login", {**login, "device_id": tokens["device_id"]}).json()
     assert sessions(nodes[1])["expiring token"].status == 200 and _is_signed_in(_enter_password(ports, "anna"))
     hook = _json(first, "webhook", "rotate", "alerts")
@@ -209,15 +216,17 @@ def test_compromise_holds_back_deliveries_until_the_integration_is_resumed(conte
     receiver.wait_until(lambda _: {"first", "second"} <= set(receiver.bodies()))
 
 
-def test_exposed_authenticator_is_refused_for_an_administrator_until_it_is_replaced(context):
+def test_exposed_authenticator_is_refused_for_an_administrator_and_from_a_new_network(context):
     node = context.node(settings=SETTINGS).start()
     ports, factors = [node.port], {}
-    for name in ("anna", "olga"):
+    for name in ("anna", "ben", "olga"):
         node.create_account(name, PASSWORD)
+        if name != "ben":
+            Client.login(node.port, name)
         factors[name] = _add_authenticator(_enter_password(ports, name))
     node.cli("role", "assign", "olga", "owner")
     node.cli("keys", "rotate", "--cluster", "--compromised", "--yes")
-    for name, status in (("anna", 303), ("olga", 403)):
+    for name, status in (("anna", 303), ("ben", 403), ("olga", 403)):
         browser = _enter_password(ports, name)
         assert b"may have been stolen" in browser.page.body
         assert browser.fill(code=totp_code(factors[name][0], 1)).status == status
@@ -226,3 +235,126 @@ def test_exposed_authenticator_is_refused_for_an_administrator_until_it_is_repla
     browser = _enter_password(ports, "olga")
     assert b"may have been stolen" not in browser.page.body
     assert browser.fill(code=totp_code(secret, 1)).status == 303
+
+
+def test_exposed_accounts_are_listed_until_their_passwords_are_replaced(context):
+    node = context.node(settings=SETTINGS).start()
+
+    def exposed():
+        return [user["user_id"][1:].partition(":")[0] for user in _json(node, "user", "list", "--exposed")["users"]]
+
+    node.create_account("anna", PASSWORD)
+    node.cli("keys", "rotate", "--cluster")
+    node.create_account("ben", PASSWORD)
+    assert exposed() == []
+    assert "user recover --exposed" in node.cli("keys", "rotate", "--cluster", "--compromised", "--yes").stdout
+    node.create_account("carl", PASSWORD)
+    browser = _enter_password([node.port], "anna")
+    assert browser.post("account", do="changePassword", new=PASSWORD).status == 400
+    assert exposed() == ["anna", "ben"]
+    browser.post("account", do="changePassword", new="four other unrelated words")
+    assert exposed() == ["ben"]
+    assert node.cli("user", "recover", "--exposed", "--yes").stdout.count("link?token=") == 1
+    assert exposed() == []
+    with pytest.raises(Refused, match="M_FORBIDDEN"):
+        Client.login(node.port, "ben")
+    Client.login(node.port, "carl")
+
+
+def test_compromise_ends_a_pusher_until_its_client_sets_it_again(context):
+    node = context.node(settings={**SETTINGS, "push": {"allowed_private_networks": ["127.0.0.1"]}}).start()
+    old, witness = (context.cleanup.enter_context(PushGateway()) for _ in range(2))
+    anna, ben, carl = (Client.register(node.port, name) for name in ("anna", "ben", "carl"))
+    room = ben.create_room(preset="public_chat")
+    anna.join(room)
+    carl.join(room)
+    device = _request(node, "v3/account/whoami", token=anna.token).json()["device_id"]
+
+    def push_to(gateway, token, name):
+        assert _request(node, "v3/pushers/set", gateway.pusher(gateway.url), token).status == 200
+        event = ben.send(room, name, name)
+        gateway.wait_until(lambda _: event in gateway.events())
+        return event
+
+    first = push_to(old, anna.token, "first")
+    node.cli("keys", "rotate", "--cluster", "--compromised", "--yes")
+    ben = Client.login(node.port, "ben")
+    push_to(witness, Client.login(node.port, "carl").token, "second")
+    login = {"type": "m.login.password", "user": "anna", "password": PASSWORD, "device_id": device}
+    token = _request(node, "v3/login", login).json()["access_token"]
+    assert _request(node, "v3/pushers", token=token).json()["pushers"] == [] and old.events() == [first]
+    push_to(old, token, "third")
+
+
+@pytest.mark.timeout(180)
+def test_compromise_ends_uploads_on_other_nodes_and_names_a_node_that_is_down(context):
+    context.transport = Transport.TLS
+    cluster = Cluster(context, 3, {**SETTINGS, "limits": None})
+    a, b, c = cluster.nodes.values()
+    anna = Client.register(a.port, "anna")
+    head = f"POST /_matrix/media/v3/upload HTTP/1.1\r\nHost: b\r\nAuthorization: Bearer {anna.token}\r\n"
+
+    def upload_during(*options):
+        with b.connect() as connection:
+            connection.open()
+            connection.socket.sendall(f"{head}Content-Length: 100001\r\n\r\n".encode() + b"a" * 100_000)
+            result = _json(a, "keys", "rotate", "--cluster", *options)
+            connection.socket.sendall(b"a")
+            return result, connection.read_response()
+
+    uri = upload_during()[1].json()["content_uri"]
+    assert _request(a, "v1/media/download/" + uri.removeprefix("mxc://"), token=anna.token).body == b"a" * 100_001
+    result, response = upload_during("--compromised", "--yes")
+    assert response.status == 401 and response.json()["soft_logout"]
+    assert "warnings" not in result["compromise"] and _json(c, "keys", "status")["compromised_generations"] == 2
+    c.stop()
+    (warning,) = _json(a, "keys", "rotate", "--cluster", "--compromised", "--yes")["compromise"]["warnings"]
+    assert warning.startswith("Node c has not confirmed")
+
+
+def _lose_first_writes(node):
+    """Kills the node, accepts the loss of the first log entries since its start, and starts it."""
+    node.kill()
+    _flip(write_ahead.largest(node)[0], file_encryption.HEADER_BYTES + 100)
+    loss_ids = [row["loss_id"] for row in _verify(node, status=2)["corrupt"]]
+    assert any(word.startswith("keys:") for word in loss_ids), loss_ids
+    _log(node, "accept-loss", "--confirm-loss", *loss_ids, status=0)
+    node.start()
+
+
+def test_compromise_outlives_the_loss_of_its_log_entry(context):
+    node = context.node(settings=SETTINGS).start()
+    node.cli("keys", "rotate", "--cluster", "--compromised", "--yes")
+    anna = Client.register(node.port, "anna")
+    node.stop()
+    # The command stores its entry in a table file, beside the first server keys. A seal that demands the next
+    # generation makes the node write one to the write-ahead log, where it can be lost alone.
+    seal = (node.data / "seal").read_bytes()
+    assert seal[-36:-32] == (1).to_bytes(4, "big")
+    ring = file_encryption._Ring(node.data / "keys" / "KEYRING", file_encryption.root_key(node))
+    keys = [file_encryption.hkdf(key, None, b"warbler/node-file/1", 32) for _, key in ring.keys().values()]
+    (key,) = (key for key in keys if hmac.digest(key, b"seal\0" + seal[:-32], "sha256") == seal[-32:])
+    seal = seal[:-36] + (2).to_bytes(4, "big")
+    for name in ("seal", "keys/SEAL"):
+        (node.data / name).write_bytes(seal + hmac.digest(key, b"seal\0" + seal, "sha256"))
+    Client.register(node.start().port, "ben")
+    _lose_first_writes(node)
+    assert node.log_text().count("lost server keys replaced") == 2
+    assert _request(node, "v3/account/whoami", token=anna.token).status == 401
+    Client.login(node.port, "anna").create_room()
+
+
+def test_password_alone_does_not_sign_in_after_the_loss_of_the_second_factors_key(context):
+    node = context.node(settings=SETTINGS).start()
+    anna = Client.register(node.port, "anna")
+    room = anna.create_room()
+    node.stop()
+    node.start().cli("keys", "rotate", "--cluster")
+    for number in range(10):
+        anna.send(room, str(number), "padding " * 2_000)
+    _add_authenticator(_enter_password([node.port], "anna"))
+    _lose_first_writes(node)
+    assert _json(node, "keys", "status")["server_key_generation"] == 0
+    with pytest.raises(Refused, match="M_FORBIDDEN"):
+        Client.login(node.port, "anna")
+    assert _json(node, "user", "recover", "anna")["link"]

@@ -62,7 +62,7 @@ def test_thief_cannot_sign_in_join_or_decrypt_later_messages(context):
 
     output = node.cli("cluster", "remove", "c", "--compromised", "--yes").stdout
     assert "attacker can still read" in output and "you must replace" in output
-    eventually(lambda: _keys(cluster.nodes["b"])["compromised_generations"], "all nodes have the new keys")
+    assert _keys(cluster.nodes["b"])["compromised_generations"] and "warnings" not in output
 
     for survivor in cluster.running():
         assert not thief.can_sign_in(survivor.port, anna.user)
