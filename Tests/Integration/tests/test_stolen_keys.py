@@ -312,6 +312,20 @@ def test_compromise_ends_uploads_on_other_nodes_and_names_a_node_that_is_down(co
     assert warning.startswith("Node c has not confirmed")
 
 
+def test_waiting_sync_receives_no_message_after_a_compromise(context):
+    node = context.node(settings=SETTINGS).start()
+    anna = Client.register(node.port, "anna")
+    room = anna.create_room()
+    path = f"/_matrix/client/v3/sync?timeout=30000&set_presence=offline&since={anna.sync()['next_batch']}"
+    with node.connect() as connection:
+        connection.open()
+        connection.socket.sendall(f"GET {path} HTTP/1.1\r\nHost: a\r\nAuthorization: Bearer {anna.token}\r\n\r\n".encode())
+        node.cli("keys", "rotate", "--cluster", "--compromised", "--yes")
+        Client.login(node.port, "anna").send(room, "1", "later")
+        response = connection.read_response()
+    assert response.status == 401 and response.json()["soft_logout"]
+
+
 def _lose_first_writes(node):
     """Kills the node, accepts the loss of the first log entries since its start, and starts it."""
     node.kill()
@@ -331,7 +345,7 @@ def test_compromise_outlives_the_loss_of_its_log_entry(context):
     # generation makes the node write one to the write-ahead log, where it can be lost alone.
     seal = (node.data / "seal").read_bytes()
     assert seal[-36:-32] == (1).to_bytes(4, "big")
-    ring = file_encryption._Ring(node.data / "keys" / "KEYRING", file_encryption.root_key(node))
+    ring = file_encryption._Ring(node.data / "keys" / "KEYRING", bytes.fromhex(node.key.read_text().strip()))
     keys = [file_encryption.hkdf(key, None, b"warbler/node-file/1", 32) for _, key in ring.keys().values()]
     (key,) = (key for key in keys if hmac.digest(key, b"seal\0" + seal[:-32], "sha256") == seal[-32:])
     seal = seal[:-36] + (2).to_bytes(4, "big")

@@ -14,6 +14,7 @@ import NodeRuntime
 import Observability
 import Partitions
 import Primitives
+import Projections
 import Queries
 
 /// The rotation of the server keys, and the removal of a compromised node.

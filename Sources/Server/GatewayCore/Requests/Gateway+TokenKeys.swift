@@ -20,7 +20,7 @@ extension Gateway {
     }
 
     /// Returns whether a token was verified with a key that has been replaced since.
-    func hasObsoleteKey(_ mac: TokenMAC) -> Bool {
+    package func hasObsoleteKey(_ mac: TokenMAC) -> Bool {
         mac.source.map { $0.generation != node.rotatingKey.oldest.generation } ?? false
     }
 

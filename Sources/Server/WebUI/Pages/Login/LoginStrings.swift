@@ -117,7 +117,7 @@ struct LoginStrings: Sendable {
         nameInvalid:
             "A username can contain only the letters a to z, digits and these characters: . _ - / = +",
         weakPassword:
-            "This password is too short or too common. Choose a longer one, such as four unrelated words.",
+            "This password is too short or too easy to guess. Choose a longer one, such as four unrelated words.",
         passwordTooLong: "This password is too long. Use a shorter one.",
         tooManyPasskeys: "You can have at most % passkeys. Remove one first.",
         tooManyAppPasswords: "You can have at most % app passwords. Revoke one first.",
