@@ -12,8 +12,8 @@ package struct BackupObject: Hashable, Sendable {
     /// The path within the target.
     package var name: String { BackupTarget.object(kind, number, term: writer.term) }
 
-    /// The size above which the object is corrupt, in bytes. A reader holds an object in memory
-    /// until it has verified the signature. Only key objects are not split at 32 MiB.
+    /// The size above which the object is corrupt, in bytes. Only key objects are not split at
+    /// 32 MiB.
     package var bytesMax: Int { kind == .keys ? 1 << 30 : 128 << 20 }
 
     /// The text that the object's signature covers.
@@ -74,6 +74,11 @@ package struct BackupObjectContents: Sendable {
 }
 
 extension BackupTarget {
+    /// The memory that the frames of an object may take before its signature is verified.
+    private static let unverifiedBytesMax = 64 << 20
+    /// The memory that a frame takes in addition to its contents.
+    private static let frameOverheadBytes = 64
+
     /// Reads, verifies and decrypts an object.
     ///
     /// - Parameter next: The object that will be read next, which is downloaded in the background.
@@ -84,19 +89,65 @@ extension BackupTarget {
         with credentials: ArchiveCredentials,
         prefetching next: BackupObject? = nil
     ) throws -> BackupObjectContents {
+        let first = try read(
+            object,
+            with: credentials,
+            next: next,
+            bytesMax: object.bytesMax,
+            keeping: Self.unverifiedBytesMax
+        )
+        guard !first.isComplete else { return first.contents }
+        // The signature has confirmed the size, which also limits a file that has changed since.
+        let size = first.contents.byteCount
+        return try read(object, with: credentials, next: next, bytesMax: size, keeping: .max)
+            .contents
+    }
+
+    /// Verifies an object one frame at a time. Returns the message that its signature covers, or
+    /// nil if the object is missing or corrupt.
+    func signedMessage(
+        of object: BackupObject,
+        with credentials: ArchiveCredentials
+    ) throws -> [UInt8]? {
         do {
-            let file = try storage.open(object.name, bytesMax: object.bytesMax)
+            return try read(
+                object,
+                with: credentials,
+                next: nil,
+                bytesMax: object.bytesMax,
+                keeping: 0
+            ).contents.signedMessage
+        } catch ArchiveError.corrupt { return nil }
+    }
+
+    /// Reads an object. The result has no frames if they take more than `memoryMax` bytes.
+    private func read(
+        _ object: BackupObject,
+        with credentials: ArchiveCredentials,
+        next: BackupObject?,
+        bytesMax: Int,
+        keeping memoryMax: Int
+    ) throws -> (contents: BackupObjectContents, isComplete: Bool) {
+        do {
+            let file = try storage.open(object.name, bytesMax: bytesMax)
             var archive = try ArchiveReader(file, as: object.signedName, with: credentials)
             if let next { storage.prefetch(next.name, bytesMax: next.bytesMax) }
-            var contents = BackupObjectContents(byteCount: archive.count)
-            while let frame = try archive.next() {
-                if archive.canDecrypt { contents.frames.append(frame) }
+            var (contents, memory) = (BackupObjectContents(byteCount: archive.count), 0)
+            while var frame = try archive.next() {
+                guard archive.canDecrypt else { continue }
+                memory += frame.count + Self.frameOverheadBytes
+                if memory <= memoryMax {
+                    contents.frames.append(frame)
+                } else {
+                    Cipher.wipe(&frame)
+                    while var kept = contents.frames.popLast() { Cipher.wipe(&kept) }
+                }
             }
             if let last = contents.frames.popLast() {
                 contents.summary = try BackupObjectSummary(last)
             }
             contents.signedMessage = archive.digest.bytes
-            return contents
+            return (contents, memory <= memoryMax)
         } catch let error as RcloneError where !error.message.contains("not found") {
             throw ArchiveError.unreachable("\(object.name): \(error)")
         } catch { throw ArchiveError.corrupt("\(object.name): \(error)") }

@@ -1,4 +1,3 @@
-import Encryption
 import Primitives
 
 /// The checks and repairs of the small files in a target.
@@ -88,11 +87,6 @@ extension BackupTarget {
         _ object: BackupObject,
         with credentials: ArchiveCredentials
     ) throws -> Bool {
-        do {
-            var frames = try read(object, with: credentials).frames
-            guard object.kind == .keys else { return true }
-            for index in frames.indices { Cipher.wipe(&frames[index]) }
-            return true
-        } catch ArchiveError.corrupt { return false }
+        try signedMessage(of: object, with: credentials) != nil
     }
 }

@@ -35,13 +35,9 @@ extension BackupTarget {
         }
         let credentials = ArchiveCredentials(.recovery(key), signer: earlier)
         for object in objects {
-            do {
-                var contents = try read(object, with: credentials)
-                for index in contents.frames.indices { Cipher.wipe(&contents.frames[index]) }
-                pins.insert(Digest(of: contents.signedMessage))
-            } catch ArchiveError.corrupt {
-                // The object is damaged, has expired or has the current signer.
-                continue
+            // The object may be damaged, may have expired or may have the current signer.
+            if let message = try signedMessage(of: object, with: credentials) {
+                pins.insert(Digest(of: message))
             }
         }
         return pins

@@ -92,15 +92,13 @@ package struct RecoveryFile: Sendable {
         guard let (name, path) = Self.remote(of: target) else {
             return BackupTarget(DirectoryStorage(try resolvingOwnLinks(target)))
         }
-        guard let section = remotes[ByteString(name)] ?? Rclone.section(of: name) else {
+        guard let section = remotes[ByteString(name)] ?? RemoteSettings.section(of: name) else {
             throw ArchiveError.unrecognized(
                 "the rclone remote \(name) is not configured; create it with `rclone "
                     + "config`"
             )
         }
-        return BackupTarget(
-            RemoteStorage(section: section, path: path, spool: try Spool())
-        )
+        return try .remote(section: section, path: path, spool: Spool())
     }
 
     /// Parses a recovery file, ignoring lines that start with `#`. Returns nil if it is malformed

@@ -70,12 +70,15 @@ package final class OpenDirectory: Sendable {
     }
 
     /// Returns the names and sizes of the regular files, in no particular order.
-    package func regularFiles() throws(SystemFailure) -> [(name: String, bytes: Int)] {
+    /// Returns nil if the directory has more than `limit` entries.
+    package func regularFiles(limit: Int) throws(SystemFailure) -> [(name: String, bytes: Int)]? {
         let opened = openat(descriptor, ".", O_RDONLY | O_DIRECTORY | O_CLOEXEC)
         guard opened >= 0, let listing = fdopendir(opened) else {
             throw SystemFailure("opendir", file.path)
         }
-        return names(closing: listing).compactMap { name -> (name: String, bytes: Int)? in
+        let entries = names(closing: listing, limit: limit + 1)
+        guard entries.count <= limit else { return nil }
+        return entries.compactMap { name -> (name: String, bytes: Int)? in
             let found: stat?
             // A file whose metadata cannot be read is listed, so that reading it reports the error.
             do { found = try status(of: name) } catch { return (name, 0) }

@@ -3,11 +3,25 @@ internal import Glibc
 /// The number of symbolic links that Linux follows in one path.
 private let linksMax = 40
 
-/// Throws unless an entry belongs to root, to this process's user or to the user who ran `sudo`.
-private func checkOwner(_ status: stat, of path: String, remedy: String) throws(SystemFailure) {
+/// Whether root has started this process as the service account, with the ambient capability
+/// `CAP_DAC_READ_SEARCH`. The service account is then another user, and must not choose what the
+/// process reads.
+private let readsForRoot: Bool = {
+    let line = kernelFileLines("/proc/self/status").first { $0.hasPrefix("CapAmb:") }
+    let capabilities: UInt64 = line.flatMap { UInt64($0.suffix(16), radix: 16) } ?? 0
+    return capabilities & 0b100 != 0
+}()
+
+/// Throws unless an entry belongs to root, to `user` or to the user who ran `sudo`.
+private func checkOwner(
+    _ status: stat,
+    of path: String,
+    user: uid_t = readsForRoot ? 0 : geteuid(),
+    remedy: String
+) throws(SystemFailure) {
     let invoker = getenv("SUDO_UID").flatMap { uid_t(String(cString: $0)) }
     let owner = status.st_uid
-    guard owner != 0, owner != geteuid(), owner != invoker else { return }
+    guard owner != 0, owner != user, owner != invoker else { return }
     let reason = "it belongs to another user (ID \(owner)); \(remedy)"
     throw SystemFailure("cannot use", path, code: EPERM, reason: reason)
 }
@@ -75,5 +89,5 @@ package func ensureOwnDirectory(_ given: String) throws(SystemFailure) {
     if mkdir(path, 0o700) == 0 { return try Files.syncDirectory(Files.parent(of: path)) }
     var status = stat()
     guard errno == EEXIST, lstat(path, &status) == 0 else { throw SystemFailure("mkdir", path) }
-    try checkOwner(status, of: path, remedy: "specify a new directory")
+    try checkOwner(status, of: path, user: geteuid(), remedy: "specify a new directory")
 }

@@ -170,11 +170,11 @@ package func fileNames(in path: String) throws(SystemFailure) -> [String] {
     return names(closing: listing).sorted()
 }
 
-/// Reads all names from a directory stream, and closes it.
-func names(closing listing: OpaquePointer) -> [String] {
+/// Reads up to `limit` names from a directory stream, and closes it.
+func names(closing listing: OpaquePointer, limit: Int = .max) -> [String] {
     defer { closedir(listing) }
     var names: [String] = []
-    while let entry = readdir(listing) {
+    while names.count < limit, let entry = readdir(listing) {
         let name = withUnsafePointer(to: &entry.pointee.d_name) {
             $0.withMemoryRebound(to: CChar.self, capacity: 256) { String(cString: $0) }
         }
@@ -187,6 +187,14 @@ func names(closing listing: OpaquePointer) -> [String] {
 package func fileSize(_ path: String) -> Int {
     var status = stat()
     return stat(path, &status) == 0 ? Int(status.st_size) : 0
+}
+
+/// Returns the lines of a small file in `/proc` or `/sys`, or none if it cannot be read.
+package func kernelFileLines(_ path: String) -> [Substring] {
+    do {
+        var file = try FileStream(path)
+        return String(decoding: try file.read(1 << 16), as: UTF8.self).split(separator: "\n")
+    } catch { return [] }
 }
 
 /// Nil when there is no such file.

@@ -47,9 +47,7 @@ package struct SnapshotSource: Sendable {
             return BackupTarget(DirectoryStorage(target))
         }
         try ensureDirectory(spool)
-        return BackupTarget(
-            RemoteStorage(section: access, path: remote.path, spool: try Spool(in: spool))
-        )
+        return try .remote(section: access, path: remote.path, spool: Spool(in: spool))
     }
 
     /// The last applied index of each partition that backups include.

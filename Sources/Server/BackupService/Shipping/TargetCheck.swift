@@ -120,10 +120,12 @@ final class TargetCheck: @unchecked Sendable {
         {
             findings.withLock { $0.hasSmallFile = true }
         }
+        let listed = Set(manifest.restorableObjects.map { ByteString($0.name) })
         var sizes: [ByteString: Int] = [:]
         for kind in [BackupTarget.Kind.base, .merged, .log, .keys] {
             for (name, bytes) in try target.storage.files(in: kind.rawValue) {
-                sizes[ByteString("\(kind)/\(name)")] = bytes
+                let path = ByteString("\(kind)/\(name)")
+                if listed.contains(path) { sizes[path] = bytes }
             }
         }
         var files: [(name: String, bytes: Int, file: File)] = []

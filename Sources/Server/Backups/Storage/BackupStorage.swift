@@ -117,8 +117,12 @@ package struct DirectoryStorage: BackupStorage {
     }
 
     package func uncheckedFiles(in directory: String) throws -> [(name: String, bytes: Int)] {
-        try ifPresent { try OpenDirectory.withoutLinks("\(path)/\(directory)").regularFiles() }
-            ?? []
+        guard let opened = try ifPresent({ try OpenDirectory.withoutLinks("\(path)/\(directory)") })
+        else { return [] }
+        guard let files = try opened.regularFiles(limit: ListingLimits.entriesMax) else {
+            throw ArchiveError.unreachable("\(directory): \(ListingLimits.exceeded)")
+        }
+        return files
     }
 
     package func put<Result>(

@@ -2,6 +2,7 @@ import AdminProtocol
 import Egress
 import Glibc
 import KeyFiles
+import MatrixModel
 import Primitives
 import Synchronization
 import Platform
@@ -25,8 +26,6 @@ package final class Rclone: Sendable {
     private static let probeMilliseconds = 2_000
     /// The amount of rclone's text that an error includes.
     private static let errorBytesMax = 2_000
-    /// The maximum size of a response, which fits a listing of about five million files.
-    private static let responseBytesMax = 1 << 30
 
     private static let identity = Result { try LoopbackCertificate() }
 
@@ -35,7 +34,7 @@ package final class Rclone: Sendable {
         var settings = EgressClient.Settings()
         // rclone's own timeouts for the remote are shorter.
         settings.timeoutMilliseconds = 600_000
-        settings.responseBytesMax = responseBytesMax
+        settings.responseBytesMax = ListingLimits.responseBytesMax
         settings.authorities = identity.certificate
         settings.identity = (identity.certificate, identity.privateKey)
         return EgressClient(settings)
@@ -47,51 +46,23 @@ package final class Rclone: Sendable {
         var password: String
     }
 
-    /// The `key = value` lines of the remote's section.
-    private let settings: [(key: String, value: String)]
+    private let settings: RemoteSettings
     private let spool: Spool
     private let process = Mutex<Process?>(nil)
 
     /// Creates an instance. The process starts on first use.
     ///
-    /// - Parameter section: The remote's configuration, as printed by `rclone config show NAME`.
-    /// - Parameter spool: A private directory for the certificate.
-    init(section: String, spool: Spool) {
+    /// - Parameter spool: A private directory for the files that rclone reads.
+    init(_ settings: RemoteSettings, spool: Spool) {
+        self.settings = settings
         self.spool = spool
-        settings = section.split(whereSeparator: \.isNewline).compactMap { line in
-            guard !line.hasPrefix("["), !line.hasPrefix("#"), let equals = line.firstIndex(of: "=")
-            else { return nil }
-            return (
-                Self.trimmed(line[..<equals]), Self.trimmed(line[line.index(after: equals)...])
-            )
-        }
-    }
-
-    /// Returns a remote's section from the current user's rclone configuration, or nil if there is
-    /// none.
-    package static func section(of remote: String) -> String? {
-        let isName = remote.utf8.allSatisfy {
-            (0x30...0x39).contains($0) || (0x41...0x5A).contains($0) || (0x61...0x7A).contains($0)
-                || $0 == UInt8(ascii: "_") || $0 == UInt8(ascii: "-")
-        }
-        guard isName, !remote.isEmpty,
-            let (status, section) = try? Subprocess.run(["rclone", "config", "show", remote])
-        else { return nil }
-        return status == .exited(0) && section.hasPrefix("[\(remote)]") ? section : nil
     }
 
     deinit { process.withLock { $0 }?.child.send(SIGTERM) }
 
-    private static func trimmed(_ text: Substring) -> String {
-        var text = text
-        while text.first?.isWhitespace == true { text.removeFirst() }
-        while text.last?.isWhitespace == true { text.removeLast() }
-        return String(text)
-    }
-
     // MARK: Requests
 
-    func call(_ command: String, _ arguments: AdminValue) throws -> AdminValue {
+    func call(_ command: String, _ arguments: AdminValue) throws -> JSONView {
         let running = try process.withLock { process in
             if let process, process.child.exists { return process }
             let started = try start()
@@ -99,7 +70,8 @@ package final class Rclone: Sendable {
             return started
         }
         let (status, body) = try send(running, command, arguments.json())
-        let response = try? AdminValue(parsing: body)
+        let limits = JSONLimits(bytes: .max, depth: 64, values: body.count)
+        let response = try? JSONDocument(parsing: body, limits: limits).root
         guard status == 200, let response else {
             let reason = response?["error"]?.string ?? "rclone returned HTTP status \(status)"
             // The remote chooses this text.
@@ -135,8 +107,12 @@ package final class Rclone: Sendable {
         isDone.wait()
         switch result.withLock({ $0 }) {
         case .success(let response): return (response.status, response.body)
+        case .failure(.tooLarge): throw RcloneError(message: ListingLimits.exceeded)
         case .failure(let failure):
-            throw RcloneError(message: "rclone is not responding: \(failure)")
+            throw RcloneError(
+                message: "rclone is not responding: \(failure). If it reported a lack of memory, "
+                    + ListingLimits.remedy
+            )
         }
     }
 
@@ -157,6 +133,8 @@ package final class Rclone: Sendable {
         _ = write(key.writer, identity.privateKey, identity.privateKey.count)
         close(key.writer)
         let commandLine = [
+            // rclone holds a whole listing in memory. The stacks of its threads count as data.
+            "prlimit", "--data=\(ListingLimits.rcloneBytesMax)", "--stack=\(1 << 20)",
             "rclone", "rcd", "--rc-addr", "127.0.0.1:\(port)",
             "--rc-cert", certificate, "--rc-client-ca", certificate, "--rc-key", "/dev/stdin",
             "--rc-user", "warbler", "--config", "/dev/null", "--contimeout", "10s", "--timeout",
@@ -172,9 +150,8 @@ package final class Rclone: Sendable {
             if let value = getenv(name) { variables.append("\(name)=\(String(cString: value))") }
         }
         variables += EgressPolicy.childEnvironment
-        for (key, value) in settings {
-            variables.append("RCLONE_CONFIG_TARGET_\(key.uppercased())=\(value)")
-        }
+        variables += ["GOMAXPROCS=4", "GOMEMLIMIT=\(ListingLimits.rcloneBytesMax / 2)"]
+        variables += try settings.environment(spool: spool)
         let spawned = Mutex<Subprocess?>(nil)
         let didSpawn = Semaphore()
         let exitReport = Mutex<String?>(nil)

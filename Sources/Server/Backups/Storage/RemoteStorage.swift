@@ -1,26 +1,38 @@
 import AdminProtocol
-package import KeyFiles
+import KeyFiles
+import MatrixModel
+
+extension BackupTarget {
+    /// Opens a target on an rclone remote. rclone follows symbolic links, so it never receives a
+    /// target on this machine's file system.
+    ///
+    /// - Parameter section: The remote's configuration, as printed by `rclone config show NAME`.
+    /// - Parameter path: The path within the remote, such as a bucket and a directory in it.
+    package static func remote(section: String, path: String, spool: Spool) throws -> BackupTarget {
+        let settings = RemoteSettings(section: section)
+        if settings.isLocal { return BackupTarget(DirectoryStorage(path.isEmpty ? "." : path)) }
+        guard !settings.wrapsLocalPath else {
+            throw ArchiveError.unreachable(
+                "the rclone remote refers to a local directory, in which rclone would follow "
+                    + "symbolic links; specify a directory by its path instead"
+            )
+        }
+        return BackupTarget(RemoteStorage(Rclone(settings, spool: spool), path: path, spool: spool))
+    }
+}
 
 /// Backup storage on an rclone remote, such as an S3-compatible store, SFTP or WebDAV.
 ///
 /// rclone may leave a truncated file under its final name, so an upload is complete only after its
 /// size has been read back.
-package struct RemoteStorage: BackupStorage {
+struct RemoteStorage: BackupStorage {
     private let rclone: Rclone
     private let path: String
     /// The temporary directory for files in transit.
     private let spool: Spool
     private let transfers = Transfer()
 
-    /// Creates the storage.
-    ///
-    /// - Parameter path: The path within the remote, such as a bucket and a directory in it.
-    /// - Parameter section: The remote's configuration, as printed by `rclone config show NAME`.
-    package init(section: String, path: String, spool: Spool) {
-        self.init(Rclone(section: section, spool: spool), path: path, spool: spool)
-    }
-
-    private init(_ rclone: Rclone, path: String, spool: Spool) {
+    init(_ rclone: Rclone, path: String, spool: Spool) {
         self.rclone = rclone
         self.path = path
         self.spool = spool
@@ -28,11 +40,11 @@ package struct RemoteStorage: BackupStorage {
 
     private var remote: AdminValue { .string(Rclone.remote + path) }
 
-    package func prepare(_ directories: [String]) throws {
+    func prepare(_ directories: [String]) throws {
         _ = try rclone.call("operations/mkdir", ["fs": remote, "remote": ""])
     }
 
-    package func forAnotherThread() throws -> any BackupStorage {
+    func forAnotherThread() throws -> any BackupStorage {
         RemoteStorage(rclone, path: path, spool: try Spool(in: spool.path))
     }
 
@@ -43,7 +55,7 @@ package struct RemoteStorage: BackupStorage {
     /// Disables rclone's checksums, because each file already has its own digest.
     private static let settings: AdminValue = ["IgnoreChecksum": true]
 
-    package func put<Result>(
+    func put<Result>(
         _ name: String,
         _ body: (consuming FileDraft) throws -> Result
     ) throws -> Result {
@@ -82,7 +94,7 @@ package struct RemoteStorage: BackupStorage {
         }
     }
 
-    package func prefetch(_ name: String, bytesMax: Int) {
+    func prefetch(_ name: String, bytesMax: Int) {
         transfers.begin(name) { [self] in try download(name, bytesMax: bytesMax) }
     }
 
@@ -107,7 +119,7 @@ package struct RemoteStorage: BackupStorage {
         }
     }
 
-    package func open(_ name: String, bytesMax: Int) throws -> FileStream {
+    func open(_ name: String, bytesMax: Int) throws -> FileStream {
         let path = spoolPath(of: name)
         defer { try? removeFile(path) }
         if try transfers.finish() != name { try download(name, bytesMax: bytesMax) }
@@ -116,15 +128,15 @@ package struct RemoteStorage: BackupStorage {
         return file
     }
 
-    package func write(_ bytes: [UInt8], as name: String) throws {
+    func write(_ bytes: [UInt8], as name: String) throws {
         try put(bytes, as: name)
         try transfers.finish()
     }
 
-    package func read(_ name: String) throws -> [UInt8]? {
+    func read(_ name: String) throws -> [UInt8]? {
         try transfers.finish()
         let found = try rclone.call("operations/stat", ["fs": remote, "remote": .string(name)])
-        guard found["item"]?.object != nil else { return nil }
+        guard found["item"]?.kind == .object else { return nil }
         do {
             var file = try open(name, bytesMax: Self.smallBytesMax)
             return try file.read(Self.smallBytesMax)
@@ -134,18 +146,18 @@ package struct RemoteStorage: BackupStorage {
         }
     }
 
-    package func remove(_ name: String) throws {
+    func remove(_ name: String) throws {
         try transfers.finish()
         _ = try rclone.call("operations/deletefile", ["fs": remote, "remote": .string(name)])
     }
 
     /// Does nothing, because rclone uploads from a local spool and remote stores do not list
     /// partial uploads.
-    package func removeLeftovers(in directories: [String]) {}
+    func removeLeftovers(in directories: [String]) {}
 
-    package func uncheckedFiles(in directory: String) throws -> [(name: String, bytes: Int)] {
+    func uncheckedFiles(in directory: String) throws -> [(name: String, bytes: Int)] {
         let options: AdminValue = ["noModTime": true, "noMimeType": true, "filesOnly": true]
-        let found: AdminValue
+        let found: JSONView
         do {
             found = try rclone.call(
                 "operations/list",
@@ -154,8 +166,10 @@ package struct RemoteStorage: BackupStorage {
         } catch let error as RcloneError where error.message.contains("directory not found") {
             return []
         }
-        return (found["list"]?.array ?? []).compactMap { item in
-            item["Name"]?.string.map { ($0, Int(item["Size"]?.integer ?? 0)) }
+        guard let list = found["list"] else { return [] }
+        return list.elements.compactMap { item -> (name: String, bytes: Int)? in
+            guard let name = item["Name"]?.string else { return nil }
+            return (name, Int(item["Size"]?.integer ?? .max))
         }
     }
 }

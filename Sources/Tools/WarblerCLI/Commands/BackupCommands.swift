@@ -54,7 +54,7 @@ struct BackupStart: ParsableCommand {
 
     func run() throws {
         let remote = RecoveryFile.remote(of: target)
-        let section = remote.flatMap { Rclone.section(of: $0.name) }
+        let section = remote.flatMap { RemoteSettings.section(of: $0.name) }
         if let remote, section == nil {
             throw Outcome.fail(
                 "The rclone remote \(remote.name) is not configured for the current "
