@@ -124,6 +124,7 @@ package struct CommandHandlers: Sendable {
         add(\.backupSigner) { try $0.server.showSigner() }
         add(\.backupStart) { try $0.server.startBackup($1) }
         add(\.backupStatus) { try $0.server.backupStatus() }
+        add(\.backupWatch) { try $0.server.nextBackupStatus() }
         add(\.backupStop) { .completed(try $0.server.stopBackup($1)) }
         add(\.backupPreview) { try $0.server.previewBackupWindow($1) }
         add(\.backupKeep) { .completed(try $0.server.setBackupWindow($1)) }

@@ -7,7 +7,7 @@ package struct ArchiveCredentials: Sendable {
         /// The recovery key, which decrypts everything.
         case recovery(RecoveryKey)
         /// The server's keys, which decrypt the log entries that the nodes already hold, but not
-        /// the backed-up keys.
+        /// the backed-up keys. Without any key, only the signature is verified.
         case servers([SecretKey])
     }
 

@@ -50,7 +50,9 @@ package struct BackupKeys: Sendable {
         for manifest: BackupManifest
     ) -> (BackupObject) -> ArchiveCredentials {
         let needed = Set((try? BackupReadPlan(manifest, at: nil).objects) ?? [])
-        let (strict, lenient) = (credentials(trusted), credentials(anySigner))
+        let strict = credentials(trusted)
+        // An earlier timeline can have generations that the source of the restore did not contain.
+        let lenient = ArchiveCredentials(.servers([]), signer: anySigner)
         return { needed.contains($0) ? strict : lenient }
     }
 

@@ -131,6 +131,16 @@ package struct BackupManifest: Hashable, Sendable {
         state.clock = .zero
     }
 
+    /// Withdraws every claim to cover a time after `now`. A manifest that a thief has signed could
+    /// otherwise direct the restore of a later time to a forged timeline.
+    package mutating func limitTimes(to now: WallTime) {
+        state.clock = min(state.clock, HybridTimestamp(now, counter: .max))
+        expiryTime = min(expiryTime, now)
+        branches = branches.map {
+            Branch(at: min($0.at, now), pointInTime: min($0.pointInTime, now), earlier: $0.earlier)
+        }
+    }
+
     /// The backups of all timelines, oldest first. The last one is this manifest.
     package var timelines: [BackupManifest] { branches.map(\.earlier) + [self] }
 

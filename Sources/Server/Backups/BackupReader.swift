@@ -93,7 +93,12 @@ package struct BackupReader: RestoreSource {
         {
             throw ArchiveError.wrongKey(wanted: last.recipient.description)
         }
-        self.init(target, with: credentials, plan, of: last, at: clock, tolerance, damaged)
+        var accepted = credentials
+        // A pinned base backup may be a forgery, so deleting its successor must not bring it back.
+        if try plan.baseIndex != BackupReadPlan(last, at: clock, before: keysTime).baseIndex {
+            accepted.signer?.pins = []
+        }
+        self.init(target, with: accepted, plan, of: last, at: clock, tolerance, damaged)
         if let manifestError {
             loss.causes.append(manifestError)
             loss.gaps.append(.init(counts: last.ends.mapValues { _ in 0 }, start: last.latestClock))

@@ -7,15 +7,25 @@ extension BackupTarget {
     ///
     /// A manifest does not contain the hashes of its objects, so the objects are pinned too. If
     /// `current` has signed a manifest, nothing that a thief has added after it is pinned.
+    ///
+    /// - Parameter isActive: Whether the cluster backs up to this target. `current` must then have
+    ///   signed a manifest, or a thief could stall the target to have a forgery pinned.
     package func pins(
         replacing earlier: BackupTrust,
         with current: BackupSigner.PublicKey,
-        key: RecoveryKey
+        key: RecoveryKey,
+        isActive: Bool
     ) throws -> Set<Digest>? {
         let continued: BackupManifest?
         do { continued = try newestManifest(signedBy: BackupTrust([current])) } catch ArchiveError
             .corrupt
         { continued = nil }
+        guard continued != nil || !isActive else {
+            throw ArchiveError.unreachable(
+                "this machine finds no backup with the new key there; repair the target, or stop "
+                    + "it to pin it as it is"
+            )
+        }
         guard let newest = try continued ?? newestManifest(signedBy: earlier) else { return nil }
         guard try newest.recipient == key.recipient.fingerprint else {
             throw ArchiveError.wrongKey(wanted: newest.recipient.description)

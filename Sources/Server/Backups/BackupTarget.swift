@@ -227,6 +227,21 @@ package struct BackupTarget: Sendable {
     /// Deletes an object. It is not an error if the object no longer exists.
     package func remove(_ file: ObjectFile) throws { try removeIfPresent(file.name) }
 
+    /// Returns the size of the base backup objects that a manifest does not list yet, in bytes.
+    package func unfinishedBaseBytes(after manifest: BackupManifest) throws -> Int {
+        let listed = Set(
+            manifest.chains.filter { $0.kind == .base }.flatMap(\.objects).map {
+                ByteString($0.name)
+            }
+        )
+        var sum = 0
+        for (name, bytes) in try storage.files(in: Kind.base.rawValue)
+        where !listed.contains(ByteString("\(Kind.base)/\(name)")) {
+            sum += min(bytes, Int.max - sum)
+        }
+        return sum
+    }
+
     /// The total size of the target's objects, in bytes.
     package var size: Int {
         get throws {

@@ -341,7 +341,7 @@ package struct ArchiveReader: ~Copyable {
                 content = try ArchiveFormat.contentKey(recipient)
             } catch { throw corruption }
         case .servers(let keys):
-            guard !shared.isEmpty else {
+            guard !shared.isEmpty, !keys.isEmpty else {
                 content = nil
                 break
             }

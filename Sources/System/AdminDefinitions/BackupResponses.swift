@@ -4,7 +4,7 @@ package import AdminProtocol
 // The results of the `backup` and `snapshot` commands. Fields are encoded in the order of their
 // declaration. Times are in milliseconds since the Unix epoch.
 
-/// The result of `backup.status`.
+/// The result of `backup.status` and `backup.watch`.
 package struct BackupStatusResponse: Codable, Sendable {
     package let healthy: Bool
     package let restoredUntil: Int64?
@@ -37,6 +37,9 @@ package struct BackupStatusResponse: Codable, Sendable {
         @Nullable package var error: String?
         /// Present if `error` is the failure of a restore drill.
         package var failedDrill: FailedDrill?
+        /// The uploaded part of the base backup that must follow the replacement of stolen keys.
+        /// Present until that base backup is complete.
+        package var newBaseBytes: Int64?
         package init(
             target: String, restorableUntil: Int64?, lagSeconds: Int64, pendingEntries: Int64,
             pendingFiles: Int64, lostFiles: Int64, sizeBytes: Int64?, healthy: Bool, error: String?

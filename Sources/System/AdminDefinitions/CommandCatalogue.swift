@@ -279,6 +279,8 @@ package struct CommandCatalogue: Sendable {
     package let backupReport = AdminCommand<DrillRequest, DrillReportResponse>(
         "backup.report", .readCluster, .unaudited, effect: .readOnly,
         about: [.backupTarget("target")])
+    package let backupWatch = AdminCommand<NoArguments, BackupStatusResponse>(
+        "backup.watch", .manageCluster, .unaudited, effect: .readOnly)
     package let backupSigner = AdminCommand<NoArguments, SignerResponse>(
         "backup.signer", .readCluster, .unaudited, effect: .readOnly)
     package let backupDrill = AdminCommand<DrillRequest, DrillResponse>(

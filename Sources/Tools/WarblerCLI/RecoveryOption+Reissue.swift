@@ -3,7 +3,6 @@ import AdminProtocol
 import ArgumentParser
 import Backups
 import Encryption
-import Glibc
 import KeyFiles
 import Primitives
 
@@ -32,29 +31,23 @@ extension RecoveryOption {
         new.signer = signer
         var failures = ""
         for name in old.targets {
-            Terminal.note(
-                "Waiting for a new base backup in \(name), then pinning the earlier data.\n"
-            )
+            let status = try awaitBaseBackup(in: name, on: node)
+            Terminal.note("Pinning the earlier data in \(name).\n")
             do {
-                let target = try old.open(name)
-                while (try? target.newestManifest(signedBy: BackupTrust([signer]))) == nil,
-                    try isShipping(to: name, target, on: node)
-                { sleep(1) }
-                // A thief could stall the target to have a forgery pinned as its newest backup.
-                if (try? target.newestManifest(signedBy: BackupTrust([signer]))) == nil,
-                    try node.call(\.backupStatus).targets.contains(where: { $0.target == name })
-                {
-                    throw ArchiveError.unreachable(
-                        "it has no backup with the new key; repair it, or stop it to pin it as it is"
+                guard
+                    let pins = try old.open(name).pins(
+                        replacing: earlier,
+                        with: signer,
+                        key: old.key,
+                        isActive: status != nil
                     )
-                }
-                guard let pins = try target.pins(replacing: earlier, with: signer, key: old.key)
                 else {
                     throw ArchiveError.unrecognized("this machine finds no backup there")
                 }
                 new.pins.formUnion(pins)
-            } catch let exit as ExitCode { throw exit } catch {
+            } catch {
                 failures += "\n  \(name): \(error)"
+                if let cause = status?.error { failures += " (\(cause))" }
             }
         }
         let kept = "\(path).before-\(hexadecimal(Array(signer.bytes.prefix(4))))"
@@ -75,13 +68,30 @@ extension RecoveryOption {
         )
     }
 
-    /// Returns whether the cluster is writing to a target that this machine can read.
-    private func isShipping(
-        to name: String,
-        _ target: BackupTarget,
+    /// The number of consecutive errors after which a target counts as stalled. The removal of a
+    /// node can cause a few.
+    private static var errorsMax: Int { 8 }
+
+    /// Waits until a target has a backup with the new keys, or has stalled. Returns its last status,
+    /// or nil if the cluster does not back up to it.
+    private func awaitBaseBackup(
+        in name: String,
         on node: NodeOptions
-    ) throws -> Bool {
-        try target.storage.read(BackupTarget.identity) != nil
-            && node.call(\.backupStatus).targets.contains { $0.target == name && $0.error == nil }
+    ) throws -> BackupStatusResponse.Target? {
+        let progress = ProgressLine(isShown: !node.json)
+        defer { progress.end() }
+        var (status, errors) = (try node.call(\.backupStatus), 0)
+        while let target = status.targets.first(where: { $0.target == name }) {
+            errors = target.error == nil || target.failedDrill != nil ? 0 : errors + 1
+            let isComplete = target.restorableUntil != nil && target.newBaseBytes == nil
+            if isComplete || errors == Self.errorsMax { return target }
+            progress.show([
+                "waiting_for_base_backup": .string(name),
+                "uploaded_bytes": .integer(target.newBaseBytes ?? 0),
+                "lag_seconds": .integer(target.lagSeconds),
+            ])
+            status = try node.call(\.backupWatch)
+        }
+        return nil
     }
 }

@@ -30,7 +30,7 @@ PERMISSIONS = {
     "cluster.read":     ("✓ ✓ ✓ - ✓ -", "status, doctor, keys status, backup status, backup history, backup report, backup signer, cluster status, "
                                         "alert list, settings show, history show, "
                                         "cluster show, cluster can-stop, cluster check, cluster token list, cluster placement, retention status"),
-    "cluster.manage":   ("✓ ✓ ✓ - - -", "keys rotate, keys rotate-cluster, log verify, log inspect, log digest, rebuild, backup drill, "
+    "cluster.manage":   ("✓ ✓ ✓ - - -", "keys rotate, keys rotate-cluster, log verify, log inspect, log digest, rebuild, backup drill, backup watch, "
                                         "cluster drain, cluster undrain, cluster transfer-leadership, cluster remove, "
                                         "cluster address, cluster token revoke, cluster placement set, cluster finalize"),
     "alerts.manage":    ("✓ ✓ ✓ - - -", "alert silence, alert unsilence, alert test"),

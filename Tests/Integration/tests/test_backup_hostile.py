@@ -18,7 +18,7 @@ from harness.matrix import Client
 from harness.node import binary
 from harness.prerequisites import needs_root, program
 
-from .test_backup_remotes import _configure
+from .test_backup_remotes import _configure, _serve
 from .test_backups import _shipped, _status
 from .test_snapshots import FEW, restore
 
@@ -63,9 +63,10 @@ def test_links_and_special_files_in_a_target_are_replaced(context):
 
 
 @pytest.mark.timeout(120)
-@pytest.mark.parametrize("name", ["target/log", "target"])
-def test_linked_directory_in_a_target_is_not_entered(context, name):
-    node = _start(context, context.scratch / "target")
+@pytest.mark.parametrize("prefix, name", [("", "target/log"), ("", "target"), ("away:", "target/log")])
+def test_linked_directory_in_a_target_is_not_entered(context, prefix, name):
+    _configure(context, type="local")
+    node = _start(context, f"{prefix}{context.scratch}/target")
     node.stop()
     outside = (context.scratch / name).rename(context.scratch / "outside")
     (context.scratch / name).symlink_to(outside)
@@ -77,6 +78,18 @@ def test_linked_directory_in_a_target_is_not_entered(context, name):
     assert set(outside.rglob("*")) == before
 
 
+def test_remote_that_wraps_a_local_directory_is_refused(context):
+    node, path = context.node(settings=FEW).start(), context.scratch
+    for settings in [
+        {"type": "alias", "remote": path},
+        {"type": "chunker", "remote": f":local:{path}"},
+        {"type": "union", "upstreams": f":memory: {path}:nc"},
+    ]:
+        _configure(context, **settings)
+        result = node.cli("backup", "start", "away:target", "--recovery-file", str(path / "recovery"), check=False)
+        assert "symbolic links" in result.stderr, settings
+
+
 @pytest.fixture
 def memory_directory():
     """A directory on tmpfs, which allows the largest file size."""
@@ -85,10 +98,10 @@ def memory_directory():
 
 
 @pytest.mark.timeout(180)
-@pytest.mark.parametrize("prefix", ["", "away:"])
-def test_huge_files_in_a_target_are_repaired(context, memory_directory, prefix):
-    _configure(context, type="local")
-    node = _start(context, f"{prefix}{memory_directory}")
+@pytest.mark.parametrize("remote", [None, "away:"])
+def test_huge_files_in_a_target_are_repaired(context, memory_directory, remote):
+    _serve(context, memory_directory)
+    node = _start(context, remote or memory_directory)
     node.stop()
     for file in [*memory_directory.glob("base/*"), memory_directory / "erased-keys"]:
         os.truncate(file, 2**63 - 1)
@@ -107,6 +120,26 @@ def test_huge_files_in_a_target_are_repaired(context, memory_directory, prefix):
     assert result.returncode == 0, result.stderr
 
 
+@pytest.mark.usefixtures("as_root")
+@pytest.mark.timeout(180)
+@pytest.mark.parametrize("remote", [None, "away:"])
+def test_huge_listing_stalls_only_the_backup(context, memory_directory, remote):
+    _serve(context, memory_directory)
+    # The node sees a memory limit of 4 MiB, which allows 4,096 entries or a response of 256 KiB.
+    limit = f'mount -t tmpfs none /sys/fs/cgroup; echo {4 << 20} > /sys/fs/cgroup/memory.max; exec "$@"'
+    node = _start(context, remote or memory_directory, ["unshare", "--mount", "sh", "-ec", limit, "limit"])
+    if remote:
+        assert re.search(rf"Max data size +{130 << 20} ", (_rclone_of(node) / "limits").read_text())
+    planted = [memory_directory / "manifests" / f"{number:0250}" for number in range(500 if remote else 4_100)]
+    for path in planted:
+        path.touch()
+    eventually(lambda: _status(node)["targets"], "the listing is refused", until=lambda rows: "too many files" in str(rows))
+    Client.register(node.port, "anna")
+    for path in planted:
+        path.unlink()
+    _shipped(node)
+
+
 def _rclone_of(node):
     """Returns the /proc directory of the rclone process that writes the node's backup."""
 
@@ -122,8 +155,8 @@ def _port(arguments):
 
 @pytest.mark.timeout(120)
 def test_local_user_cannot_call_rclone(context):
-    _configure(context, type="local")
-    port = _port((_rclone_of(_start(context, f"away:{context.scratch}/target")) / "cmdline").read_text())
+    _serve(context, context.scratch / "target")
+    port = _port((_rclone_of(_start(context, "away:")) / "cmdline").read_text())
     # rclone does not ask for its password in an OPTIONS request.
     plain = http.client.HTTPConnection("127.0.0.1", port)
     plain.request("OPTIONS", "/debug/pprof/cmdline")
@@ -137,15 +170,15 @@ def test_local_user_cannot_call_rclone(context):
 @pytest.mark.usefixtures("as_root")
 @pytest.mark.timeout(120)
 def test_rclone_inherits_no_capabilities(context):
-    _configure(context, type="local")
+    _serve(context, context.scratch / "target")
     wrapper = ["setpriv", "--inh-caps=+net_bind_service", "--ambient-caps=+net_bind_service"]
-    status = (_rclone_of(_start(context, f"away:{context.scratch}/target", wrapper)) / "status").read_text()
+    status = (_rclone_of(_start(context, "away:", wrapper)) / "status").read_text()
     assert re.findall(r"Cap(?:Inh|Amb):\t(\w+)", status) == ["0" * 16] * 2
 
 
 @pytest.mark.timeout(120)
 def test_local_user_who_takes_the_port_of_rclone_receives_no_request(context):
-    _configure(context, type="local")
+    _configure(context, type="memory")
     # This rclone never listens, so the attacker always wins the race for the port.
     slow, arguments, pem = (context.scratch / name for name in ("rclone", "arguments", "attacker.pem"))
     slow.write_text(f'#!/bin/sh\necho "$@" > {arguments}\nexec sleep 60\n')

@@ -3,6 +3,7 @@
 import getpass
 import os
 import pwd
+import re
 import shutil
 import subprocess
 import sys
@@ -14,7 +15,7 @@ from harness.eventually import eventually
 from harness.lazy import LazyModule
 from harness.matrix import Client
 from harness.node import binary, free_port
-from harness.prerequisites import program, unpacked_command, unpacked_file
+from harness.prerequisites import needs_root, program, unpacked_command, unpacked_file
 from harness.wire import is_listening
 
 from .test_backups import _shipped
@@ -30,6 +31,19 @@ def _configure(context, **settings):
     lines = [f"{name} = {value}" for name, value in settings.items()]
     file.write_text("\n".join(["[away]", *lines]) + "\n")
     os.environ["RCLONE_CONFIG"] = str(file)
+
+
+def _serve(context, directory):
+    """Serves a directory over WebDAV as the remote `away`, and returns the server's process."""
+    port = free_port()
+    _configure(context, type="webdav", url=f"http://127.0.0.1:{port}")
+    directory.mkdir(exist_ok=True)
+    # Without any cache, the server reads a directory again for each file that it lists.
+    command = ["rclone", "serve", "webdav", directory, "--addr", f"127.0.0.1:{port}", "--dir-cache-time", "200ms"]
+    server = context.cleanup.enter_context(subprocess.Popen(command, stderr=subprocess.DEVNULL))
+    context.cleanup.callback(server.kill)
+    _await_port(server, port, "the WebDAV server")
+    return server
 
 
 def _check_backup_and_restore(context, path, corrupt_object):
@@ -126,8 +140,9 @@ def test_backup_to_authenticated_s3_restores_the_server(context):
         store.wait()
 
 
-@pytest.mark.timeout(120)
-def test_backup_over_sftp_restores_the_server(context):
+@pytest.fixture
+def sftp(context):
+    """Starts an SFTP server that accepts the key `keys/user`, and yields the other settings of its remote."""
     program("rclone")
     # sshd requires the account "sshd", which only an installation creates. nss_wrapper supplies it.
     passwd, account = context.scratch / "passwd", pwd.getpwuid(os.getuid())
@@ -153,17 +168,55 @@ def test_backup_over_sftp_restores_the_server(context):
     server = subprocess.Popen([*sshd, "-D", "-e", "-f", str(keys / "sshd")], stderr=subprocess.DEVNULL)
     try:
         _await_port(server, port, "sshd")
-        pem = (keys / "user").read_text().replace("\n", "\\n")
-        _configure(
-            context, type="sftp", host="127.0.0.1", port=port, user=getpass.getuser(), key_pem=pem
-        )
-        directory = context.scratch / "far" / "away"
-
-        def corrupt_object():
-            file = sorted((directory / "log").iterdir())[0]
-            file.write_bytes(with_flipped_bit(file.read_bytes(), 900))
-
-        _check_backup_and_restore(context, str(directory), corrupt_object)
+        yield {"type": "sftp", "host": "127.0.0.1", "port": port, "user": getpass.getuser()}
     finally:
         server.kill()
         server.wait()
+
+
+@pytest.mark.timeout(120)
+def test_backup_over_sftp_restores_the_server(context, sftp):
+    _configure(context, **sftp, key_pem=(context.scratch / "keys/user").read_text().replace("\n", "\\n"))
+    directory = context.scratch / "far" / "away"
+
+    def corrupt_object():
+        file = sorted((directory / "log").iterdir())[0]
+        file.write_bytes(with_flipped_bit(file.read_bytes(), 900))
+
+    _check_backup_and_restore(context, str(directory), corrupt_object)
+
+
+@pytest.mark.timeout(180)
+def test_restore_by_root_uses_the_files_of_root_and_gives_rclone_no_capability(context, sftp, monkeypatch):
+    if os.geteuid() != 0:
+        raise needs_root("restore for another user")
+    context.scratch.chmod(0o755)
+    key, spy, capabilities = (context.scratch / name for name in ("recovery", "rclone", "capabilities"))
+    _configure(context, **sftp, key_file=context.scratch / "keys/user")
+    node = context.node(settings=FEW).start()
+    node.cli("backup", "start", f"away:{context.scratch}/target", "--recovery-file", str(key))
+    _shipped(node)
+    node.stop()
+    spy.write_text(f'#!/bin/sh\ngrep CapEff /proc/self/status >> {capabilities}\nexec {shutil.which("rclone")} "$@"\n')
+    spy.chmod(0o755)
+    capabilities.touch()
+    capabilities.chmod(0o666)
+    monkeypatch.setenv("PATH", f"{context.scratch}:{os.environ['PATH']}")
+    monkeypatch.setenv("TMPDIR", "/tmp")
+    # Without these lines, the restore needs root's rclone configuration.
+    key.write_text(re.sub(r"(?m)^remote .*\n", "", key.read_text()))
+
+    def restore_for_service_account(name):
+        new = context.node(name, settings=FEW)
+        new.data.mkdir(exist_ok=True)
+        for path in [new.root, *new.root.rglob("*")]:
+            shutil.chown(path, "nobody")
+        return restore(new, key)
+
+    for mode in (0o600, 0o644):
+        (context.scratch / "rclone.conf").chmod(mode)
+        assert (result := restore_for_service_account(f"new-{mode:o}")).returncode == 0, result.stderr
+    assert set(capabilities.read_text().split()) == {"CapEff:", "0" * 16}
+    # The service account could name any file of root as the key file.
+    shutil.chown(key, "nobody")
+    assert "another user" in restore_for_service_account("refusing").stderr

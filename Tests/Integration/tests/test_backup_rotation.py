@@ -9,9 +9,11 @@ import pytest
 
 from harness import content_encryption, file_encryption
 from harness.cluster import Cluster
+from harness.eventually import eventually
 from harness.lazy import LazyModule
 from harness.matrix import Client
 from harness.node import binary
+from harness.wire import Transport
 
 from .test_backups import FAST_RETRY, _shipped, _status
 from .test_snapshots import FEW, read_messages, restore
@@ -97,9 +99,64 @@ def test_routine_rotation_keeps_the_recovery_file_valid(context):
         assert read_messages(anna.clone(new.port), room) == read_messages(anna, room)
 
 
+@pytest.mark.timeout(300)
+def test_timelines_with_different_generations_share_a_target(context):
+    node = context.node(settings=FAST_RETRY).start()
+    key, target, snapshot = (context.scratch / name for name in ("recovery", "target", "snapshot"))
+    option = ["--recovery-file", str(key)]
+    node.cli("snapshot", "export", str(snapshot), *option)
+    for _ in range(2):
+        node.cli("keys", "rotate", "--cluster")
+    node.cli("backup", "start", str(target), *option)
+    end = _shipped(node)["restorable_until"] // 1_000
+    node.stop()
+    eventually(lambda: time.time() > end + 1, "the second of the restore point has ended")
+
+    # This timeline lacks the generations with which the objects in the target are encrypted.
+    second = context.node("second", settings={**FEW, "testing": {"backup_check_seconds": 2}})
+    assert restore(second, key, snapshot).returncode == 0
+    second.start().cli("backup", "start", str(target), *option)
+    _shipped(second)
+    check = eventually(lambda: _status(second)["checks"][0], "the target is checked", until=lambda one: one["last_check_at"])
+    assert (check["damaged_files_found"], check["lost_objects"]) == (0, 0)
+
+    # The replacement is generation 1, and must supersede generations 1 and 2 of the first timeline.
+    second.cli("keys", "rotate", "--cluster", "--compromised", "--yes", *option)
+    second.stop()
+    third = _restored(context, "third", key, target, time.strftime("%Y-%m-%d %H:%M:%S", time.gmtime(end)))
+    fresh = third.root / "recovery"
+    third.cli("snapshot", "export", str(third.root / "snapshot"), "--recovery-file", str(fresh))
+    assert fresh.read_text().count("\nstolen ") == 3
+
+
+@pytest.mark.timeout(240)
+def test_target_that_a_thief_stalls_is_reported_and_not_pinned(context):
+    node = context.node(settings=FAST_RETRY).start()
+    key, target = context.scratch / "recovery", context.scratch / "target"
+    option = ["--recovery-file", str(key)]
+    node.cli("backup", "start", str(target), *option)
+    _shipped(node)
+    (first_base,) = target.glob("base/*")
+    obstacle = first_base.with_name(f"{2:016}{first_base.name[16:]}.part")
+    obstacle.mkdir()
+    result = node.cli("keys", "rotate", "--cluster", "--compromised", "--yes", *option, check=False, timeout=120)
+    assert result.returncode == 2 and "waiting for base backup" in result.stderr, result.stderr
+    assert "\npin " not in key.read_text() and _verify(key, target).returncode == 2
+    (status,) = _status(node)["targets"]
+    assert status["new_base_bytes"] == 0 and not status["healthy"]
+    # Alerts ignore the lag of a target that has no restorable time.
+    assert "\nwarbler_backup_restorable" in node.metrics_text()
+
+    obstacle.rmdir()
+    shutil.copy(*context.scratch.glob("recovery.before-*"), key)
+    node.cli("backup", "reissue", *option)
+    assert (result := _verify(key, target)).returncode == 0, result.stderr
+
+
 @pytest.mark.timeout(600)
 def test_thief_can_neither_read_nor_forge_later_backups(context):
-    cluster = Cluster(context, 3, FAST_RETRY)
+    context.transport = Transport.HTTP2
+    cluster = Cluster(context, 3, {**FAST_RETRY, "limits": None, "rate_limits": None, "detection": None})
     a, _, c = cluster.nodes.values()
     key, target, stopped, snapshot = (context.scratch / name for name in ("recovery", "target", "stopped", "snapshot"))
     option = ["--recovery-file", str(key)]

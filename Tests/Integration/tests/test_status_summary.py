@@ -1,8 +1,8 @@
 """The summary that `warbler status` prints, and the formatting of sizes, durations and times."""
 
 import json
-import os
 import re
+import signal
 from datetime import datetime, timezone
 
 import pytest
@@ -10,7 +10,7 @@ import pytest
 from harness.cluster import Cluster
 from harness.eventually import eventually
 
-from .test_backup_remotes import _configure
+from .test_backup_remotes import _serve
 
 SIZE = r"(\d+ B|\d+\.\d [KMGT]iB)"
 DURATION = r"(\d+m)? ?(\d+s)?"
@@ -82,15 +82,14 @@ def test_status_reports_a_failed_node_and_a_lost_quorum(context):
 
 def test_hung_backup_targets_do_not_hide_the_state_of_another_target(context):
     node = context.node(settings=SETTINGS).start()
-    targets = [context.scratch / name for name in "abc"]
-    _configure(context, type="local")
-    for target in targets:
-        node.cli("backup", "start", f"away:{target}", "--recovery-file", str(context.scratch / "recovery"))
+    server = _serve(context, context.scratch / "remote")
+    # The targets are listed by name, so the responsive one is checked last.
+    with open(context.scratch / "rclone.conf", "a") as file:
+        file.write("[near]\ntype = local\n")
+    for target in ("away:a", "away:b", f"near:{context.scratch}/c"):
+        node.cli("backup", "start", target, "--recovery-file", str(context.scratch / "recovery"))
     eventually(lambda: node.status()["backup"]["healthy"], "all backups are healthy")
-    # rclone blocks when it opens a FIFO, as it does when a remote is unresponsive.
-    for target in targets[:2]:
-        os.mkfifo(target / "fifo")
-        (target / "fifo").rename(target / "backup-id")
+    server.send_signal(signal.SIGSTOP)
     # The second call finds the checks of the first call still running.
     for _ in range(2):
         errors = [row["error"] for row in node.status()["backup"]["targets"]]

@@ -5,14 +5,8 @@ import Testing
 /// Tests which signatures and ciphertexts stay valid when the server keys rotate.
 @Suite("Backup keys")
 struct BackupKeysTests {
-    /// Returns the keys of `count` generations, of which the first `stolen` are compromised.
     private func keys(_ count: UInt8, stolen: UInt8 = 0) throws -> BackupKeys {
-        try BackupKeys(
-            (0..<count).map {
-                let secret = SecretKey([UInt8](repeating: $0, count: 32))
-                return .init(number: UInt32($0), secret: secret, isCompromised: $0 < stolen)
-            }
-        )
+        try .example(count, stolen: stolen)
     }
 
     private func isValid(_ manifest: [UInt8], for trust: BackupTrust) -> Bool {
@@ -63,6 +57,18 @@ struct BackupKeysTests {
     @Test("A node that has only compromised generations has no backup keys")
     func allStolen() {
         #expect(throws: ArchiveError.self) { try keys(2, stolen: 2) }
+    }
+}
+
+extension BackupKeys {
+    /// Returns the keys of `count` generations, of which the first `stolen` are compromised.
+    static func example(_ count: UInt8, stolen: UInt8 = 0) throws -> BackupKeys {
+        try BackupKeys(
+            (0..<count).map {
+                let secret = SecretKey([UInt8](repeating: $0, count: 32))
+                return .init(number: UInt32($0), secret: secret, isCompromised: $0 < stolen)
+            }
+        )
     }
 }
 

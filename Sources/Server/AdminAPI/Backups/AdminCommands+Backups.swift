@@ -188,10 +188,13 @@ extension AdminCommands {
         let nextStep =
             "No backup is configured, because a restore removes all backup targets. "
             + "Run `warbler backup start TARGET`."
+        let pause: String? =
+            rows.allSatisfy { $0.newBaseBytes == nil }
+            ? nil : "Stolen keys were replaced. The backup continues after a new base backup."
         return BackupStatusResponse(
             healthy: !rows.isEmpty && rows.allSatisfy(\.healthy),
             restoredUntil: restored.map { Int64($0.restorePoint.milliseconds) },
-            nextStep: restored != nil && plans.isEmpty ? nextStep : nil,
+            nextStep: restored != nil && plans.isEmpty ? nextStep : pause,
             windowDays: Int64(window.days),
             historyStartsAt: rows.compactMap(\.historyStartsAt).min(),
             contentRemoval: contentRemoval(with: window),
@@ -199,6 +202,15 @@ extension AdminCommands {
             checks: plans.isEmpty ? nil : zip(plans, results).map { checkRow($0.target, $1) },
             drills: plans.isEmpty ? nil : zip(plans, drills).map { drillRow($0.target, $1) }
         )
+    }
+
+    /// Returns the backup status. If a target is unhealthy, it first waits for the next report of
+    /// the node that writes the backup.
+    func nextBackupStatus() throws(AdminFailure) -> BackupStatusResponse {
+        let status = try backupStatus()
+        if status.targets.allSatisfy(\.healthy) { return status }
+        shipper.awaitReport(seconds: Self.checkTimeoutSeconds)
+        return try backupStatus()
     }
 
     private func checkRow(_ target: String, _ found: TargetCheck) -> BackupStatusResponse.Check {
@@ -215,6 +227,8 @@ extension AdminCommands {
     struct TargetCheck: Sendable {
         var newest: BackupManifest?
         var bytes = 0
+        /// The size of the unfinished base backup, if `newest` has a stolen signer.
+        var newBaseBytes: Int?
         /// The size of each large object, by name, if the sizes were requested.
         var sizes: [ByteString: Int] = [:]
         var errorMessage: String?
@@ -241,7 +255,12 @@ extension AdminCommands {
             do {
                 let storage = try source.open(target, by: plan)
                 try storage.check(id: plan.id)
-                seen.newest = try source.backupKeys.newestManifest(in: storage)?.manifest
+                if let read = try source.backupKeys.newestManifest(in: storage) {
+                    seen.newest = read.manifest
+                    if !read.isTrusted {
+                        seen.newBaseBytes = try storage.unfinishedBaseBytes(after: read.manifest)
+                    }
+                }
                 if let newest = seen.newest, let cut = try source.node.cutClosedLogs() {
                     _ = try source.checkProof(of: newest, in: cut)
                 }
@@ -291,6 +310,7 @@ extension AdminCommands {
             files.waiting == 0 || now < files.since.adding(milliseconds: Self.lagSecondsMax * 1_000)
         let isCurrent =
             restorableUntil > .zero && lagSeconds < Self.lagSecondsMax && areFilesCurrent
+            && found.newBaseBytes == nil
         var status = BackupStatusResponse.Target(
             target: target,
             restorableUntil: restorableUntil > .zero
@@ -303,6 +323,7 @@ extension AdminCommands {
             healthy: errorMessage == nil && isCurrent,
             error: errorMessage
         )
+        status.newBaseBytes = found.newBaseBytes.map { Int64($0) }
         if copyError == nil, drills.hasFailed {
             status.failedDrill = BackupStatusResponse.FailedDrill(
                 withRecoveryKey: drills.hasFailedWithKey,

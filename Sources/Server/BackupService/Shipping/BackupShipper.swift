@@ -50,6 +50,8 @@ package final class BackupShipper: @unchecked Sendable {
     /// The last report, or nil while this node ships.
     private let report = Mutex<RemoteReport?>(RemoteReport())
     private let activeProbes = Mutex<Set<ByteString>>([])
+    /// The callers of `awaitReport`.
+    private let waiters = Mutex<[DispatchSemaphore]>([])
     private let erasures = Atomic(0)
     /// The ages of log entries. Every node tracks them, because any node can be asked for the
     /// backup status.
@@ -166,6 +168,19 @@ package final class BackupShipper: @unchecked Sendable {
             // While this node ships, it ignores reports from a former leader.
             if report != nil { report = RemoteReport(node: node, errors: message.errors) }
         }
+        wakeWaiters()
+    }
+
+    /// Blocks until the shipping node next reports the state of the targets, at most for `seconds`.
+    package func awaitReport(seconds: Int) {
+        let waiter = DispatchSemaphore(value: 0)
+        waiters.withLock { $0.append(waiter) }
+        _ = waiter.wait(timeout: .now() + .seconds(seconds))
+        waiters.withLock { all in all.removeAll { $0 === waiter } }
+    }
+
+    private func wakeWaiters() {
+        for waiter in waiters.withLock({ $0 }) { waiter.signal() }
     }
 
     // MARK: =
@@ -187,7 +202,10 @@ package final class BackupShipper: @unchecked Sendable {
             return stopShippers(where: { _ in true })
         }
         report.withLock { $0 = nil }
-        defer { broadcast(BackupErrors(errors.withLock { $0 })) }
+        defer {
+            broadcast(BackupErrors(errors.withLock { $0 }))
+            wakeWaiters()
+        }
         let plans: [(target: String, plan: BackupPlan)]
         let keys: BackupKeys
         do {

@@ -125,7 +125,8 @@ extension TargetShipper {
         let isSmall = object.kind == .log
         let chain = isSmall ? manifest.log : manifest.merged
         guard chain.object(object.number) == object else { return false }
-        let credentials = keys.credentials(keys.anySigner)
+        // A thief must not choose which entries get the current signature.
+        let credentials = keys.credentials(keys.trusted)
         func summary(_ object: BackupObject) throws -> BackupObjectSummary {
             try objects.target.read(object, with: credentials).summary
         }

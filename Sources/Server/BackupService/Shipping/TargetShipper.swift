@@ -62,8 +62,8 @@ final class TargetShipper: @unchecked Sendable {
     /// The positions after which this target still needs the local log. Empty if they are unknown.
     let durableEnds = Mutex<[PartitionID: LogIndex]>([:])
 
-    /// The contents of the last manifest that this shipper wrote, for other threads. Nil before the
-    /// first manifest.
+    /// The contents of the last manifest that this shipper wrote or took over from a stolen signer,
+    /// for other threads. Nil before that.
     let progress = Mutex<(ends: [PartitionID: LogIndex], restorableUntil: WallTime)?>(nil)
     let createdAt = MonotonicTime.now
 
@@ -441,7 +441,7 @@ final class TargetShipper: @unchecked Sendable {
         {
             (base, storedBase) = (nil, nil)
         }
-        guard let newest = found else { return nil }
+        guard var newest = found else { return nil }
         let lineage = try source.lineage()
         guard newest.state.cluster == source.node.timeline.cluster,
             BackupManifest.common(lineage, newest.lineage) != nil
@@ -455,6 +455,14 @@ final class TargetShipper: @unchecked Sendable {
         writer.term = BackupManifest.firstTerm(of: era) | raftTerm
         guard newest.recipient == recipient.fingerprint else {
             throw ArchiveError.wrongKey(wanted: newest.recipient.description)
+        }
+        if awaitsTrustedBase {
+            guard let now = source.clusterTime else { throw closedTimestampPending() }
+            newest.limitTimes(to: now)
+            // Alerts must not mistake the wait for a first backup, which may take hours.
+            let ends = newest.ends.merging(source.shippedEnds) { min($0, $1) }
+            let reached = (ends, newest.state.clock.wallTime)
+            progress.withLock { $0 = reached }
         }
         return newest
     }
