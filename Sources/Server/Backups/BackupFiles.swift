@@ -14,6 +14,9 @@ import RaftSnapshots
 /// As with an erasure, a purge stays in effect at every restore point unless the administrator
 /// asks for the keys of an earlier time.
 struct BackupFiles {
+    /// A size that no upload reaches. It keeps a forged size from causing an overflow.
+    private static let fileBytesMax: UInt64 = 1 << 40
+
     /// The restore point, or nil for the end of the backup.
     private let end: HybridTimestamp?
     /// Purges after this time are undone if the target still has the file.
@@ -36,7 +39,7 @@ struct BackupFiles {
     /// The needed files, with their sizes in the target.
     var needed: [Digest: Int] {
         blobs.values.reduce(into: [:]) {
-            $0[$1.blob] = BlobDirectory.fileSize(of: Int(clamping: $1.size))
+            $0[$1.blob] = BlobDirectory.fileSize(of: Int(min($1.size, Self.fileBytesMax)))
         }
     }
 

@@ -53,7 +53,7 @@ extension BackupReader {
                 damage.example = BackupTarget.name(of: blob)
             }
             done += bytes
-            progress(done * 100 / totalBytes)
+            progress(Int(Double(done) * 100 / Double(totalBytes)))
         }
         return damage
     }

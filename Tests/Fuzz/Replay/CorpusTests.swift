@@ -8,6 +8,12 @@ struct CorpusTests {
     private static let corpus = URL(filePath: #filePath).deletingLastPathComponent()
         .deletingLastPathComponent().appending(path: "Corpus")
 
+    @Test("The backup target decrypts a seed and reaches the facts in its log entries")
+    func backupDepth() throws {
+        let seed = try Data(contentsOf: Self.corpus.appending(path: "backup/whole-backup"))
+        #expect(try BackupReaderTarget.fileCount(in: Array(seed)) == 1)
+    }
+
     @Test("Every seed and regression input passes its target", arguments: FuzzTarget.allCases)
     func replay(target: FuzzTarget) throws {
         let files = try FileManager.default.contentsOfDirectory(
