@@ -50,7 +50,9 @@ package struct CommandHandlers: Sendable {
         add(\.userLogout) { try $0.server.logOut($1) }
         add(\.userShow) { try $0.server.showUser($1) }
         add(\.userResetPassword) { .completed(try $0.server.resetPassword($1, by: $0.caller)) }
-        add(\.userDeactivate) { .completed(try $0.server.deactivate($1, $0.progress)) }
+        add(\.userDeactivate) {
+            .completed(try $0.server.deactivate($1, by: $0.caller, $0.progress))
+        }
         add(\.roleAssign) { .completed(try $0.server.assignRole($1, by: $0.caller)) }
         add(\.detectionList) { try $0.server.listDetections($1) }
         add(\.detectionDismiss) { try $0.server.dismissDetection($1, by: $0.caller.remoteUser) }

@@ -58,7 +58,7 @@ extension ConfigurationSchema {
                 "approvals.self_approval",
                 \.approvals.selfApproval,
                 """
-                Whether a requester who has no eligible approver can approve their own request after
+                Whether an administrator who really is alone can approve their own request after
                 24 hours. With false, root on a node must approve such a request, and two accounts
                 that have a common provisioner can never approve each other's requests.
                 """

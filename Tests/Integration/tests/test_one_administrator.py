@@ -156,6 +156,32 @@ def test_setting_forbids_self_approval(context):
 
 
 @pytest.mark.timeout(300)
+def test_owner_who_removes_the_approver_gains_nothing_by_waiting(context):
+    node = context.node(settings=SETTINGS).start()
+    olga = RemoteUser(context, node, "olga").create_with_role("owner").log_in()
+    api = AdminAPI.with_new_token([node], "olga", "owner")
+    first, second = (api.ok("user.create", name=name, password=PASSWORD, admin=True)["user_id"] for name in ("first", "second"))
+    early = api.post("retention.resume", {})[1]["id"]
+    adam, _ = _administrator([node], "adam", "administrator")
+    late = AdminAPI.with_new_token([node], first, "owner").post("retention.resume", {})[1]["id"]
+    node.stop()
+    node.wrapper = clock.ahead(context, 25 * 3600)
+    node.start()
+
+    def approvers(request):
+        return api.ok("approval.show", id=request)["approvers"]
+
+    assert approvers(early) == [], "Adam received the role after the request"
+    assert approvers(late) == [adam.user], "two accounts of one owner replaced the independent approver"
+    api.ok("user.deactivate", name="adam")
+    assert approvers(late) == []
+    _assert_refused(olga.log_in(), "approval", "approve", early, "retention", message="Ask root")
+    node.cli("role", "assign", "olga", "owner")
+    assert approvers(late) == [second]
+    olga.cli("approval", "approve", early, "retention")
+
+
+@pytest.mark.timeout(300)
 def test_ban_or_invitation_in_a_held_room_defers_no_erasure(context):
     node = context.node(settings=SETTINGS).start()
     anna, banned, invited, former = (Client.register(node.port, name) for name in ("anna", "banned", "invited", "former"))

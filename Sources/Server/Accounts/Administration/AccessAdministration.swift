@@ -187,6 +187,7 @@ extension AccountAdministration {
                     }
                 }
             } else {
+                try await roles.recordRemovalOfApprovers(byChanging: user)
                 try await accounts.unlink(identity, from: user, by: change)
                 // The state of the external identity no longer applies to this account.
                 if identity.isLDAP {

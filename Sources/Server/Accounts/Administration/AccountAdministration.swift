@@ -146,6 +146,7 @@ package struct AccountAdministration: Sendable {
     /// which makes everything encrypted with it unreadable.
     package func deactivate(_ name: String, erase: Bool) async throws -> UserID {
         let account = try await find(name)
+        try await roles.recordRemovalOfApprovers(byChanging: account.userID)
         if erase {
             try await gateway.erasing(ByteString(account.userID)) {
                 try await deactivate(account, erase: true)

@@ -27,8 +27,18 @@ extension Gateway {
             let next = try await holder(user)
             var row = next.row
             try row.add(provisioner: earlier, at: time)
+            // The earlier account's provisioners can no longer approve for this account either.
+            row.hasRemovedApprover = true
             try await updateRoleMetadata(SetRole(next, to: row))
         }
+    }
+
+    /// Returns whether every provisioner of an account has all permissions of a role.
+    func provisioners(of row: RoleRow, include role: Role) -> Bool {
+        !row.hasFullProvisionerList
+            && row.provisioners.allSatisfy {
+                ($0.serviceTokenRole ?? self.role(of: $0)).includes(role)
+            }
     }
 
     /// Updates a user's role from the groups at a provider.
@@ -47,14 +57,8 @@ extension Gateway {
             var role = name.flatMap { Role(name: $0) } ?? .user
             // A provisioner who set the account's password or linked it would otherwise gain the
             // higher role too.
-            if !holder.role.includes(role),
-                row.hasFullProvisionerList
-                    || !row.provisioners.allSatisfy({
-                        ($0.serviceTokenRole ?? self.role(of: $0)).includes(role)
-                    })
-            {
-                role = .user
-            }
+            if !holder.role.includes(role), !provisioners(of: row, include: role) { role = .user }
+            if !holder.role.includes(role) { row.provisionedAt = time }
             let lapses = role.isPrivileged && provider != ExternalIdentity.directory
             row.role = role
             row.provider = provider

@@ -87,56 +87,58 @@ extension RoleAdministration {
 
     /// Returns the users who may approve a request.
     package func approvers(for row: ApprovalRow) async throws -> [UserID] {
+        let sole = try await soleAdministrators(for: row.action, among: latestAdministrators())
         var found: [UserID] = []
         for holder in try await permittedHolders(to: row)
         where ByteString(holder.userID) != row.subject {
-            if try await conflictOfInterest(about: holder, row) == nil {
+            if try await conflictOfInterest(about: holder, row, sole: sole) == nil {
                 found.append(holder.userID)
             }
         }
         return found
     }
 
-    /// Returns whether a user who has no eligible approver may approve a request after the delay.
-    package func mayApproveOwnRequests(_ user: UserID) async throws -> Bool {
-        let holder = try await gateway.holder(user)
-        guard gateway.settings.allowsSelfApproval,
-            decide(.remoteCLI(holder), .decideApprovals).outcome == .yes
-        else { return false }
-        // A user could otherwise exclude all approvers by filling their own list of provisioners.
-        let view = try await gateway.reading.latestAccess()
-        return try !ProvisioningChain(of: holder, rows: view.roleRow).isIncomplete
+    /// Returns whether the requester may approve a request after the delay.
+    package func allowsSelfApproval(of row: ApprovalRow) async throws -> Bool {
+        let all = try await latestAdministrators()
+        guard let requester = all.first(where: { $0.holder.userID == row.requester }) else {
+            return false
+        }
+        let sole = try soleAdministrators(for: row.action, among: all)
+        return requester.controllers.isSubset(of: sole)
     }
 
     /// Returns the active administrators who can request the destruction of content, but have no
     /// eligible approver for it. It reads only the local replicas, so it needs no quorum.
     package func usersWithoutApprover() throws -> [UserID] {
-        let view = gateway.reading.localAccess()
-        let users = try gateway.privilegedUsers.map { user in
-            let holder = try gateway.localHolder(user).afterReauthentication
-            let actions = [AccessAction.eraseUsers, .eraseRooms].filter {
-                decide(.remoteCLI(holder), $0).outcome != .no
+        let all = try localAdministrators()
+        var found: Set<UserID> = []
+        for action in [AccessAction.eraseUsers, .eraseRooms] {
+            let sole = try soleAdministrators(for: action, among: all)
+            let active = all.filter {
+                $0.holder.role.approves(action)
+                    && $0.holder.afterReauthentication.restriction == nil
             }
-            let chain = try ProvisioningChain(of: holder, rows: view.roleRow)
-            return (id: user, actions: Set(actions), chain: chain)
-        }
-        return users.filter { user in
-            !user.actions.isEmpty
-                && !users.contains {
-                    $0.actions.isSuperset(of: user.actions)
-                        && independenceProblem(between: $0.chain, and: user.chain) == nil
+            for user in active {
+                let hasApprover = active.contains {
+                    independenceProblem(between: $0, and: user, sole: sole) == nil
                 }
-        }.map { $0.id }
+                if !hasApprover { found.insert(user.holder.userID) }
+            }
+        }
+        return found.sorted()
     }
 
     private func independenceProblem(
         between approver: ProvisioningChain,
-        and requester: ProvisioningChain
+        and requester: ProvisioningChain,
+        sole: Set<UserID>
     ) -> String? {
-        approver.independenceProblem(
+        let common = approver.provisioners.intersection(requester.provisioners)
+        return approver.independenceProblem(
             about: requester,
             now: gateway.time,
-            allowsSelfApproval: gateway.settings.allowsSelfApproval
+            allowsSelfApproval: common.isSubset(of: sole)
         )
     }
 
@@ -166,15 +168,20 @@ extension RoleAdministration {
                         """
                 )
             }
-            guard try await mayApproveOwnRequests(approver.userID) else {
+            guard try await allowsSelfApproval(of: row) else {
                 throw PermissionDenied(
-                    reason: "You cannot approve your own request. Ask root on a node to approve it."
+                    reason: "You cannot approve your own request, because you have or had another "
+                        + "approver, or `approvals.self_approval` is false. Ask root on a node to "
+                        + "approve it."
                 )
             }
-        } else if let approver, let conflict = try await conflictOfInterest(about: approver, row) {
-            throw PermissionDenied(
-                reason: "You are not an independent approver for this request: \(conflict)."
-            )
+        } else if let approver {
+            let sole = try await soleAdministrators(for: row.action, among: latestAdministrators())
+            if let conflict = try await conflictOfInterest(about: approver, row, sole: sole) {
+                throw PermissionDenied(
+                    reason: "You are not an independent approver for this request: \(conflict)."
+                )
+            }
         }
         try await advance(.approve, pending.id, ByteString(expectedSubject))
         if !row.isApproved { row.approver = actor }
@@ -293,7 +300,8 @@ extension RoleAdministration {
     /// approve.
     private func conflictOfInterest(
         about holder: RoleHolder,
-        _ row: ApprovalRow
+        _ row: ApprovalRow,
+        sole: Set<UserID>
     ) async throws -> String? {
         guard let user = row.requester else { return nil }
         guard ByteString(holder.userID) != row.subject else {
@@ -301,15 +309,24 @@ extension RoleAdministration {
         }
         let view = try await gateway.reading.latestAccess()
         let requester = try await ProvisioningChain(of: gateway.holder(user), rows: view.roleRow)
+        let approver = try ProvisioningChain(of: holder, rows: view.roleRow)
         guard row.purpose == .selfErasure else {
-            let approver = try ProvisioningChain(of: holder, rows: view.roleRow)
-            return independenceProblem(between: approver, and: requester)
+            if let problem = independenceProblem(between: approver, and: requester, sole: sole) {
+                return problem
+            }
+            let createdAt = try await gateway.account(holder.userID)?.createdAt ?? .distantFuture
+            guard max(createdAt, holder.row.provisionedAt) > row.requestedAt else { return nil }
+            return "you received your role or credentials after the request, so the requester must "
+                + "cancel it and make a new one"
         }
         // An administrator could otherwise reset a password, make the request as the user, and
-        // approve it at once.
-        guard requester.isIncomplete || requester.provisioners.contains(holder.userID),
-            try await !gateway.mayEraseItself(user)
-        else { return nil }
-        return "you granted access to this account, which was last provisioned within 24 hours"
+        // approve it with either of two accounts.
+        let common = requester.provisioners.intersection(approver.controllers)
+        guard !requester.isIncomplete, !approver.isIncomplete, common.isSubset(of: sole) else {
+            return "you or one of your provisioners may have access to this account"
+        }
+        guard !common.isEmpty, try await !gateway.mayEraseItself(user) else { return nil }
+        return "you or one of your provisioners granted access to this account, which was last "
+            + "provisioned within 24 hours"
     }
 }

@@ -91,6 +91,8 @@ package struct RoleAdministration: Sendable {
     /// - Parameter role: The role, or nil to let provider groups decide. Groups can grant any role,
     ///   so nil requires the permission to assign `owner`.
     package func assign(_ role: Role?, to name: String) async throws -> RoleHolder {
+        let before = try await holder(named: name)
+        if before.role != role { try await recordRemovalOfApprovers(byChanging: before.userID) }
         try await gateway.retryingOnConflict {
             let subject = try await holder(named: name)
             let actorHolder = try await require(
@@ -107,9 +109,17 @@ package struct RoleAdministration: Sendable {
             row.role = role ?? .user
             row.provider = role == nil ? RoleRow.anyProvider : ""
             row.expiresAt = .zero
-            // Root vouches for an account by giving it a role. A demotion vouches for nothing.
-            if actorHolder == nil, role?.isPrivileged != false { row.provisioners = [] }
-            if let actor, actor != subject.userID, !subject.role.includes(role ?? .user) {
+            let isPromotion = !subject.role.includes(role ?? .user)
+            if isPromotion { row.provisionedAt = gateway.time }
+            // Root vouches for an account by giving it a role, but not by demoting it. A provisioner
+            // with a lower role, such as `support`, remains until root assigns the role again.
+            if actorHolder == nil, role?.isPrivileged != false,
+                !isPromotion || gateway.provisioners(of: row, include: role ?? .user)
+            {
+                row.provisioners = []
+                row.hasRemovedApprover = false
+            }
+            if let actor, actor != subject.userID, isPromotion {
                 try row.add(provisioner: actor, at: gateway.time)
             }
             var others = role == .owner ? [] : try await gateway.remainingOwners(of: subject)
@@ -138,6 +148,7 @@ package struct RoleAdministration: Sendable {
         _ grant: () async throws -> Void
     ) async throws {
         guard let actor, actor != user else { return try await grant() }
+        if !isNew { try await recordRemovalOfApprovers(byChanging: user) }
         var previous: RoleHolder?
         try await gateway.retryingOnConflict {
             let subject = try await gateway.holder(user)

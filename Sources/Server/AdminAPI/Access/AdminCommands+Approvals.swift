@@ -158,7 +158,7 @@ extension AdminCommands {
             return response
         }
         let approvers = try waiting { try await roles.approvers(for: row) }
-        let mayDecide = try waiting { try await roles.mayApproveOwnRequests(requester) }
+        let mayDecide = try waiting { try await roles.allowsSelfApproval(of: row) }
         let instruction =
             if !approvers.isEmpty {
                 "One of the approvers must run"

@@ -16,7 +16,7 @@ import Queries
 extension AdminCommands {
     private var accounts: AccountAdministration { AccountAdministration(accountService) }
 
-    /// Returns the account operations for a command that gives its caller access to an account.
+    /// Returns the account operations for a command that changes who has access to an account.
     private func administration(by caller: AdminCaller) -> AccountAdministration {
         AccountAdministration(as: roles(caller))
     }
@@ -126,11 +126,12 @@ extension AdminCommands {
 
     func deactivate(
         _ request: UserDeactivateRequest,
+        by caller: AdminCaller,
         _ progress: (AdminValue) -> Void
     ) throws(AdminFailure) -> DeactivationResponse {
         let name = request.name
         guard request.erase else {
-            let user = try waiting { [accounts] in
+            let user = try waiting { [accounts = administration(by: caller)] in
                 try await accounts.deactivate(name, erase: false)
             }
             return DeactivationResponse(userID: user.raw)

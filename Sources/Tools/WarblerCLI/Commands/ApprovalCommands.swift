@@ -11,8 +11,8 @@ struct ApprovalCommands: ParsableCommand {
             After `warbler login`, the commands `warbler user deactivate --erase` and \
             `warbler keys shred-room` only create a request. Another user with the same permission \
             must approve it. An account and its provisioner (see `warbler role list --help`) \
-            cannot approve each other's requests. If there is no eligible approver, the requester \
-            can approve the request after 24 hours. A request expires after seven days.
+            cannot approve each other's requests. A sole administrator who has removed no approver \
+            can approve their own request after 24 hours. A request expires after seven days.
 
             Other commands that destroy content need approval too: `warbler media purge`, \
             `warbler hold lift`, `warbler retention resume`, and shortening the retention or the \

@@ -158,7 +158,7 @@ package enum Access {
                 .withApproval,
                 """
                 \(has), which has the permission \(name). Another user must approve the request. \
-                If there is no eligible approver, the requester can approve it after 24 hours, \
+                A sole administrator can approve their own request after 24 hours, \
                 unless `approvals.self_approval` is false.
                 """
             )

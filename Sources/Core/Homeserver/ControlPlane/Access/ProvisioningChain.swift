@@ -6,7 +6,7 @@ package import Primitives
 ///
 /// This prevents self-approval through a second account.
 package struct ProvisioningChain: Sendable {
-    private let holder: RoleHolder
+    package let holder: RoleHolder
     package private(set) var provisioners: Set<UserID> = []
     /// Whether the account or one of its provisioners may have provisioners that are not recorded.
     package private(set) var isIncomplete: Bool
@@ -24,8 +24,19 @@ package struct ProvisioningChain: Sendable {
         }
     }
 
+    /// The account and its provisioners.
+    package var controllers: Set<UserID> { provisioners.union([holder.userID]) }
+
+    /// Returns whether the accounts are the same, or one is a provisioner of the other.
+    package func isRelated(to other: ProvisioningChain) -> Bool {
+        holder.userID == other.holder.userID || provisioners.contains(other.holder.userID)
+            || other.provisioners.contains(holder.userID)
+    }
+
     /// Returns the reason why the two accounts might belong to one user, or nil if they count as
     /// independent.
+    ///
+    /// - Parameter allowsSelfApproval: Whether every common provisioner could approve alone.
     package func independenceProblem(
         about other: ProvisioningChain,
         now: WallTime,

@@ -57,6 +57,7 @@ package struct RestoredRoles: Sendable {
             for provisioner in laterRow.provisioners {
                 try? row.add(provisioner: provisioner, at: laterRow.provisionedAt)
             }
+            if laterRow.hasRemovedApprover { row.hasRemovedApprover = true }
             guard let role = laterRow.role else { continue }
             let currentRole = Role(assigned: row.role, isInitialOwner: initialOwners.contains(user))
             if currentRole.includes(role) {

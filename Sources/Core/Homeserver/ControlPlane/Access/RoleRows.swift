@@ -10,6 +10,9 @@ package struct RoleRow: Row {
     /// A wildcard for `provider`: any identity provider that has a role for the account may assign
     /// it.
     package static let anyProvider = "*"
+    /// The first entry of the encoded provisioners if `hasRemovedApprover` is set. The capital
+    /// letter keeps it from being a user, and release 0.9.0 preserves it as a provisioner.
+    private static let removalMarker = UserID(trusted: "@Removed.approver:invalid")
 
     /// The number of changes to the row, for optimistic concurrency. A command specifies the
     /// revision that it read.
@@ -27,8 +30,11 @@ package struct RoleRow: Row {
     /// The administrators who gave the account a role or credentials through the remote CLI, most
     /// recent last. They might control the account.
     package var provisioners: [UserID] = []
-    /// The time of the most recent action by a provisioner.
+    /// The time of the most recent promotion or action by a provisioner.
     package var provisionedAt: WallTime = .zero
+    /// Whether this account, or one that it provisioned, has changed the role or credentials of
+    /// one of this account's approvers. A full list of provisioners implies the flag and omits it.
+    package var hasRemovedApprover = false
     /// The time until which this owner does not count as a remaining owner, because another
     /// partition is locking or deactivating the account.
     package var departingUntil: WallTime = .zero
@@ -60,7 +66,9 @@ package struct RoleRow: Row {
         if let role { writer.u8(role.rawValue) }
         writer.string(provider)
         writer.varint(expiresAt)
-        writer.strings(provisioners)
+        let isMarked = hasRemovedApprover && !hasFullProvisionerList
+        let entries: [UserID] = isMarked ? [Self.removalMarker] + provisioners : provisioners
+        writer.strings(entries)
         writer.varint(provisionedAt)
         writer.varint(departingUntil)
     }
@@ -72,6 +80,8 @@ package struct RoleRow: Row {
         provider = try reader.string()
         expiresAt = try reader.wallTime()
         provisioners = try reader.strings(limit: Self.provisionersMax)
+        hasRemovedApprover = provisioners.first == Self.removalMarker
+        if hasRemovedApprover { provisioners.removeFirst() }
         provisionedAt = try reader.wallTime()
         departingUntil = try reader.wallTime()
     }
