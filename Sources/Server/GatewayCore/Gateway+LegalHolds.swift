@@ -26,18 +26,26 @@ extension Gateway {
     }
 
     /// Lifts the legal hold on a room.
-    package func liftLegalHold(on roomID: RoomID) async throws {
-        let command = SetLegalHold(roomID: roomID, isHeld: false)
-        _ = try await perform(.setLegalHold(command), in: node.map.partition(of: roomID))
+    ///
+    /// - Parameter withGrace: Whether to keep the originals of redacted events for the grace period.
+    ///   It has no effect until the upgrade to feature level 2 is finalized.
+    package func liftLegalHold(on roomID: RoomID, withGrace: Bool) async throws {
+        var action = Command.Action.setLegalHold(SetLegalHold(roomID: roomID, isHeld: false))
+        if withGrace, try await reading.latestIntegrations().featureLevel() >= .integrations {
+            action = .setHoldGrace(SetHoldGrace(roomID: roomID, starts: true))
+        }
+        _ = try await perform(action, in: node.map.partition(of: roomID))
     }
 
     /// Lifts the holds that room upgrades have passed on from a room. The newest is lifted first, so
     /// that an interrupted call can be repeated.
-    package func liftLegalHolds(inheritedFrom roomID: RoomID) async throws {
+    package func liftLegalHolds(inheritedFrom roomID: RoomID, withGrace: Bool) async throws {
         for replacement in try await reading.legalHolds().rooms(inheritingFrom: roomID).reversed() {
             var event = AuditScope.event
             event?.subject = ByteString(replacement)
-            try await AuditScope.recording(event) { try await self.liftLegalHold(on: replacement) }
+            try await AuditScope.recording(event) {
+                try await self.liftLegalHold(on: replacement, withGrace: withGrace)
+            }
         }
     }
 

@@ -116,6 +116,7 @@ package enum Table: UInt8, Sendable, CaseIterable {
     // Legal holds: room tables, then an account table
     case legalHold = 0xD9
     case heldOriginal = 0xDA
+    case holdGrace = 0xB0
     case deferredPurge = 0xDB
     // Audit partition
     case detection = 0xC9

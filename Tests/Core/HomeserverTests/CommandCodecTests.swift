@@ -93,6 +93,7 @@ struct CommandCodecTests {
         case .storeMedia: "storeMedia"
         case .removeMedia: "removeMedia"
         case .setLegalHold: "setLegalHold"
+        case .setHoldGrace: "setHoldGrace"
         case .fenceDeletions: "fenceDeletions"
         case .deferMediaPurge: "deferMediaPurge"
         case .quarantineMedia: "quarantineMedia"

@@ -547,6 +547,10 @@ struct GoldenCommand: Sendable, CustomStringConvertible {
             action: .setLegalHold(SetLegalHold(roomID: "!r:t", isHeld: true)),
             hex: "ee010421723a7401"
         ),
+        GoldenCommand(
+            action: .setHoldGrace(SetHoldGrace(roomID: "!r:t", starts: true)),
+            hex: "c1010421723a7401"
+        ),
         GoldenCommand(action: .fenceDeletions(FenceDeletions()), hex: "ef01"),
         GoldenCommand(
             action: .deferMediaPurge(DeferMediaPurge(userID: alice, mediaIDs: ["m"])),

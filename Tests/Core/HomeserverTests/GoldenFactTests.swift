@@ -29,6 +29,7 @@ struct GoldenFactTests {
         case .eventAppended: "eventAppended"
         case .roomPublished: "roomPublished"
         case .legalHoldSet: "legalHoldSet"
+        case .holdGraceSet: "holdGraceSet"
         case .mediaPurgeDeferred: "mediaPurgeDeferred"
         case .receiptsSet: "receiptsSet"
         case .contentReported: "contentReported"

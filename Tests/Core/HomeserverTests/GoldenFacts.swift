@@ -104,6 +104,10 @@ struct GoldenFact: Sendable, CustomStringConvertible {
             hex: "ee010421723a7401ac02"
         ),
         GoldenFact(
+            fact: .holdGraceSet(HoldGraceSet(roomID: room, endsAt: 300)),
+            hex: "c1010421723a7401ac02"
+        ),
+        GoldenFact(
             fact: .mediaPurgeDeferred(
                 MediaPurgeDeferred(MediaRemoved(userID: "@a:t", mediaIDs: ["m"]))
             ),

@@ -80,6 +80,9 @@ struct RandomFacts {
             )
         case 1 where below(2) == 0:
             let hold = below(3) == 0 ? nil : LegalHoldRow(placedAt: now)
+            if below(3) == 0 {
+                return .holdGraceSet(HoldGraceSet(roomID: room, endsAt: hold?.placedAt))
+            }
             return .legalHoldSet(LegalHoldSet(roomID: room, hold: hold))
         case 5: return retentionFact(in: room)
         case 1: return .roomPublished(RoomPublished(roomID: room, isPublic: below(2) == 0))

@@ -98,7 +98,7 @@ struct ReplayTests {
         let replayed = (1...4).flatMap { RandomFacts.entries(Self.count, seed: $0) }
         let kinds = Set(replayed.flatMap { $0.facts.map { type(of: $0.payload).kind } })
         // Kinds 64, 65 and 133 are never applied directly.
-        #expect(kinds.count == 97)
+        #expect(kinds.count == 98)
         let store = makeStore()
         try apply(entries[...], into: store) { 1 }
         // No fact writes these tables. An outbox floor comes from an accepted data loss, the

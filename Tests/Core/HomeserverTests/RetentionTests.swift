@@ -192,6 +192,27 @@ struct RetentionTests {
         #expect(try plan(Self.short, leader).isEmpty)
     }
 
+    @Test("Originals outlast the grace period only under a new hold", arguments: [true, false])
+    func gracePeriod(isHeldAgain: Bool) throws {
+        var leader = try leader()
+        leader.featureLevel = .integrations
+        let place = Command.Action.setLegalHold(SetLegalHold(roomID: Self.room, isHeld: true))
+        _ = try leader.run(place)
+        let message = try send(event(), &leader)
+        let content = #"{"redacts":"\#(message.raw)"}"#
+        try send(event("m.room.redaction", content, redacts: message), &leader)
+        _ = try leader.run(.setHoldGrace(SetHoldGrace(roomID: Self.room, starts: true)))
+        #expect(try leader.reader.legalHold(on: Self.room) == nil)
+        let end = try #require(try leader.reader.holdGraceCommands(at: .distantFuture).first)
+        _ = try leader.run(.setHoldGrace(end))
+        #expect(try rowCount(.heldOriginal, leader) == 1)
+        if isHeldAgain { _ = try leader.run(place) }
+        leader.advanceClock(byMilliseconds: SetHoldGrace.periodMilliseconds)
+        _ = try leader.run(.setHoldGrace(end))
+        #expect(try rowCount(.heldOriginal, leader) == (isHeldAgain ? 1 : 0))
+        #expect(try rowCount(.holdGrace, leader) == 0)
+    }
+
     @Test("No relation rows remain after a thread has expired one event at a time")
     func relations() throws {
         var leader = try leader()

@@ -9,8 +9,9 @@ from harness.admin_api import AdminAPI
 from harness.cluster import Cluster
 from harness.matrix import Client, Refused
 from harness.remote_cli import PASSWORD, RemoteUser
+from harness.wire import Transport
 
-from .test_legal_holds import DEFERRED, _post_file, _redact
+from .test_legal_holds import DEFERRED, _exported, _post_file, _redact
 from .test_retention import SETTINGS, _bodies, _short_lived_room, _wait_for_expiry
 from .test_roles import _assert_refused, _json, _wait_for_audit_entry
 
@@ -208,6 +209,22 @@ def test_one_approval_lifts_the_holds_that_upgrades_inherited(context):
     _run_with_approval(api, "hold.lift", room_id=first, with_replacements=True)
     assert [hold["room_id"] for hold in api.ok("hold.list")["holds"]] == [impostor]
     _wait_for_audit_entry(node, action="hold.lift", subject=last)
+
+
+@pytest.mark.timeout(300)
+def test_new_hold_recovers_the_originals_after_an_approved_lift(context, tmp_path):
+    context.transport = Transport.TLS
+    nodes = list(Cluster(context, 3, {**SETTINGS, "limits": None}).nodes.values())
+    adam, api = _administrator(nodes, "adam", "administrator")
+    room = adam.create_room()
+    api.ok("hold.place", room_id=room)
+    event = adam.send(room, "1", "evidence")
+    _redact(adam, room, event)
+    _run_with_approval(api, "hold.lift", room_id=room)
+    assert not api.ok("hold.list")["holds"]
+    api.ok("hold.place", room_id=room)
+    nodes[1].cli("hold", "export", room, str(tmp_path / "held"))
+    assert _exported(tmp_path / "held")[event]["content"]["body"] == "evidence"
 
 
 def test_maximum_for_rooms_alone_permits_no_shorter_lifetime(context):

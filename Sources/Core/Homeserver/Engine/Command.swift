@@ -100,6 +100,7 @@ package struct Command: Hashable, Sendable {
         case fireDelayedEvent(FireDelayedEvent)
         // Legal holds
         case setLegalHold(SetLegalHold)
+        case setHoldGrace(SetHoldGrace)
         case fenceDeletions(FenceDeletions)
         case deferMediaPurge(DeferMediaPurge)
         // Room directory
@@ -228,6 +229,7 @@ extension Command.Action {
         case .finishDelayedEvent(let command): command
         case .fireDelayedEvent(let command): command
         case .setLegalHold(let command): command
+        case .setHoldGrace(let command): command
         case .fenceDeletions(let command): command
         case .deferMediaPurge(let command): command
         case .reserveAlias(let command): command
@@ -361,6 +363,7 @@ extension Command.Action {
         case FireDelayedEvent.kind:
             self = .fireDelayedEvent(try .read(version, from: &reader))
         case SetLegalHold.kind: self = .setLegalHold(try .read(version, from: &reader))
+        case SetHoldGrace.kind: self = .setHoldGrace(try .read(version, from: &reader))
         case FenceDeletions.kind: self = .fenceDeletions(try .read(version, from: &reader))
         case DeferMediaPurge.kind: self = .deferMediaPurge(try .read(version, from: &reader))
         case ReserveAlias.kind: self = .reserveAlias(try .read(version, from: &reader))

@@ -15,6 +15,7 @@ package enum Fact: Sendable, Hashable {
     case detectionsChanged(DetectionsChanged)
     case baselineSet(BaselineSet)
     case legalHoldSet(LegalHoldSet)
+    case holdGraceSet(HoldGraceSet)
     // Accounts
     case accountCreated(AccountCreated)
     case credentialsChanged(CredentialsChanged)
@@ -137,6 +138,7 @@ package enum Fact: Sendable, Hashable {
         case .detectionsChanged(let fact): fact
         case .baselineSet(let fact): fact
         case .legalHoldSet(let fact): fact
+        case .holdGraceSet(let fact): fact
         case .mediaPurgeDeferred(let fact): fact
         case .accountCreated(let fact): fact
         case .credentialsChanged(let fact): fact
@@ -269,6 +271,7 @@ package enum Fact: Sendable, Hashable {
         case DetectionsChanged.kind: self = .detectionsChanged(try read(version, &reader))
         case BaselineSet.kind: self = .baselineSet(try read(version, &reader))
         case LegalHoldSet.kind: self = .legalHoldSet(try read(version, &reader))
+        case HoldGraceSet.kind: self = .holdGraceSet(try read(version, &reader))
         case MediaPurgeDeferred.kind: self = .mediaPurgeDeferred(try read(version, &reader))
         case AccountCreated.kind: self = .accountCreated(try read(version, &reader))
         case CredentialsChanged.kind: self = .credentialsChanged(try read(version, &reader))

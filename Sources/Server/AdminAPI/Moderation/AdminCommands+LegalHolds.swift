@@ -34,11 +34,17 @@ extension AdminCommands {
         return Self.response(roomID, hold)
     }
 
-    func liftHold(_ request: HoldLiftRequest) throws(AdminFailure) -> LegalHoldResponse {
+    func liftHold(
+        _ request: HoldLiftRequest,
+        by caller: AdminCaller
+    ) throws(AdminFailure) -> LegalHoldResponse {
         let roomID = try RoomRequest(roomID: request.roomID).room()
+        let isRemote = caller.remoteUser != nil
         try waiting { [gateway] in
-            if request.withReplacements { try await gateway.liftLegalHolds(inheritedFrom: roomID) }
-            try await gateway.liftLegalHold(on: roomID)
+            if request.withReplacements {
+                try await gateway.liftLegalHolds(inheritedFrom: roomID, withGrace: isRemote)
+            }
+            try await gateway.liftLegalHold(on: roomID, withGrace: isRemote)
         }
         return Self.response(roomID, nil)
     }

@@ -297,6 +297,8 @@ struct RestoredLogs {
                 case .approvalSet(let one):
                     roles.undo(fact)
                     laterErasures[ByteString(one.id)] = one.row?.isErasing == true ? fact : nil
+                case .holdGraceSet(let one):
+                    if one.endsAt != nil { laterHolds[partition]?[one.roomID] = nil }
                 case .legalHoldSet(let one):
                     laterHolds[partition, default: [:]][one.roomID] = one.hold == nil ? nil : fact
                 default: sessions[partition, default: RestoredSessions()].noteLater(fact)

@@ -61,6 +61,7 @@ package final class ExpiryService: @unchecked Sendable {
         guard !led.isEmpty else { return }
         attempt { try expireMessages(in: led) }
         for partition in led { attempt { try sweep(partition) } }
+        for partition in led { attempt { try endGracePeriods(in: partition) } }
     }
 
     /// Runs one step. A failure, such as a change of leader, is left to the next pass.
@@ -121,6 +122,17 @@ package final class ExpiryService: @unchecked Sendable {
             }
         }
         return commands.map(\.roomID)
+    }
+
+    /// Deletes the originals that lifted legal holds have left, unless expiry is paused.
+    private func endGracePeriods(in partition: PartitionID) throws {
+        let now = clock.time(wall: gateway.time, monotonic: .now)
+        for command in try node.view().reader(partition).holdGraceCommands(at: now) {
+            guard try planner() != nil else { return }
+            try gateway.waiting { [gateway] in
+                _ = try await gateway.perform(.setHoldGrace(command), in: partition)
+            }
+        }
     }
 
     /// Returns a planner for the latest policy, or nil if expiry is paused.

@@ -57,7 +57,8 @@ struct HoldLift: ParsableCommand {
         discussion: """
             The command permanently deletes the originals of the room's redacted messages. The \
             server then expires old messages and completes the erasures that waited for the hold. \
-            After `warbler login`, the command needs two-person approval.
+            After `warbler login`, the command needs two-person approval, and the originals stay \
+            for seven days. A new hold within that time recovers them.
             """
     )
 

@@ -210,6 +210,12 @@ extension SetLegalHold {
     }
 }
 
+extension SetHoldGrace {
+    package func auditDetails(in decider: Decider) throws -> [AuditDetail] {
+        AuditDetail.change(from: "held", to: "not held")
+    }
+}
+
 extension QuarantineMedia {
     package func auditDetails(in decider: Decider) throws -> [AuditDetail] {
         [AuditDetail("after", isQuarantined ? "quarantined" : "released")]

@@ -39,7 +39,7 @@ extension StateReader {
         try named(keys.legalHolds)
     }
 
-    /// Returns an event as it was before its redaction, if it was redacted under the current hold.
+    /// Returns an event as it was before its redaction, if a hold has preserved the original.
     package func heldOriginal(at position: StreamPosition, in room: RoomRow) throws -> StoredEvent?
     {
         try self[keys.heldOriginal(room.number, position)]?.event
