@@ -197,6 +197,20 @@ def test_ban_or_invitation_in_a_held_room_defers_no_erasure(context):
 
 
 @pytest.mark.timeout(300)
+def test_file_of_a_non_member_defers_the_erasure_only_if_posted_before_the_hold(context):
+    node = context.node(settings=SETTINGS).start()
+    anna, early, late = (Client.register(node.port, name) for name in ("anna", "early", "late"))
+    room = anna.create_room()
+    anna.send(room, "1", "mxc://" + media.upload(early, b"evidence"))
+    node.cli("hold", "place", room)
+    anna.set_state(room, "m.room.topic", {"topic": "mxc://" + media.upload(late, b"face")})
+    anna.post(anna.room_path(room, "upgrade"), {"new_version": "11"})
+    for user in (early, late):
+        erasure = _json(node, "user", "deactivate", user.user, "--erase", "--yes")["erasure"]
+        assert (erasure == DEFERRED) == (user is early), user.user
+
+
+@pytest.mark.timeout(300)
 def test_one_approval_lifts_the_holds_that_upgrades_inherited(context):
     node = context.node(settings=SETTINGS).start()
     adam, api = _administrator([node], "adam", "administrator")

@@ -40,13 +40,16 @@ package struct LegalHoldView: Sendable {
     }
 
     /// Returns a held room whose content needs the key of a user, or nil if there is none.
+    ///
+    /// A non-member's file counts only if it was posted before the hold. Otherwise, any member could
+    /// defer the erasure of any user by posting the URI of that user's avatar.
     package func room(needingKeyOf user: UserID) throws(MatrixError) -> RoomID? {
         guard !holds.isEmpty else { return nil }
         if let room = try view.mappingErrors({ try room(withMember: user) }) { return room }
         let files = try view.mappingErrors {
             try view.home(of: user).mediaIDs(of: user, limit: .max)
         }
-        return try rooms(preserving: files, of: user).values.first
+        return try rooms(preserving: files, of: user, postedBeforeHold: true).values.first
     }
 
     /// Returns the files among `ids` that a hold preserves, each with one of its held rooms.
@@ -55,7 +58,8 @@ package struct LegalHoldView: Sendable {
     /// files of the room's past and present members. For other users, this reads the held rooms.
     package func rooms(
         preserving ids: [String],
-        of user: UserID
+        of user: UserID,
+        postedBeforeHold: Bool = false
     ) throws(MatrixError) -> [ByteString: RoomID] {
         guard !ids.isEmpty else { return [:] }
         return try view.mappingErrors {
@@ -64,8 +68,9 @@ package struct LegalHoldView: Sendable {
                 return Dictionary(uniqueKeysWithValues: wanted.map { ($0, room) })
             }
             var found: [ByteString: RoomID] = [:]
-            for (roomID, _) in holds {
+            for (roomID, hold) in holds {
                 try view.heldEvents(in: roomID, from: .zero, to: .end) { event, _ in
+                    if postedBeforeHold, event.timestamp >= hold.placedAt { return false }
                     // An invitation or a ban can contain a copy of the user's avatar URI.
                     if event.type == "m.room.member", event.stateKey == ByteString(user) {
                         return true
