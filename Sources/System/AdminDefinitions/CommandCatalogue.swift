@@ -343,7 +343,8 @@ package struct CommandCatalogue: Sendable {
         "cluster.finalize", .manageCluster, .write, effect: .nonDestructive,
         audited: ["without_backup"])
     package let clusterRemove = AdminCommand<NodeRemoveRequest, Approvable<NodeChangeResponse>>(
-        "cluster.remove", .manageCluster, .write, effect: .sensitive(.nodeRemoval),
+        "cluster.remove", .manageCluster, .write,
+        effect: .destroysContentIfForced(otherwise: .nodeRemoval),
         about: [.node("name")], audited: ["force", "compromised"])
     package let clusterAdd = AdminCommand<NodeAddRequest, JoinTokenResponse>(
         "cluster.add", .exportData, .write, effect: .disclosesContent(), about: [.node("name")],

@@ -49,6 +49,8 @@ package struct CommandRule: Sendable {
         case disclosesContent(when: @Sendable (AdminRequest) -> Bool = { _ in true })
         /// A matching request irreversibly destroys content, and always needs approval.
         case destroysContent(when: @Sendable (AdminRequest) -> Bool = { _ in true })
+        /// Like `destroysContent` if the argument `force` is true, and otherwise like `sensitive`.
+        case destroysContentIfForced(otherwise: Configuration.Approvals.Action)
         /// The command destroys a key. Its permission requires approval, and the approver runs it.
         case erasure
     }
@@ -113,7 +115,10 @@ package struct CommandRule: Sendable {
 
     /// Whether the setting `approvals.required_for` determines the need for approval.
     package var hasConfigurableApproval: Bool {
-        if case .sensitive = effect { true } else { false }
+        switch effect {
+        case .sensitive, .destroysContentIfForced: true
+        default: false
+        }
     }
 
     /// Returns whether a remote caller needs two-person approval for a request, apart from the
@@ -126,6 +131,8 @@ package struct CommandRule: Sendable {
         case .readOnly, .nonDestructive: false
         case .erasure: !action.isErasure
         case .disclosesContent(let applies), .destroysContent(let applies): applies(request)
+        case .destroysContentIfForced(let action):
+            request.flag("force") || settings.requiredFor.contains(action)
         case .sensitive(let action, let flag):
             settings.requiredFor.contains(action) && (flag.map(request.flag) ?? true)
         }

@@ -81,6 +81,14 @@ struct CommandDefinitionTests {
         }
     }
 
+    @Test("Removing a node needs approval by default only if files may be lost")
+    func forcedRemoval() throws {
+        let (removal, settings) = (try rule("cluster.remove"), Configuration().approvals)
+        let forced = AdminRequest(command: removal.name, arguments: ["force": true])
+        #expect(removal.needsApproval(forced, under: settings))
+        #expect(!removal.needsApproval(AdminRequest(command: removal.name), under: settings))
+    }
+
     @Test("An audit entry contains the listed arguments and no secret")
     func auditedArguments() {
         let request = UserCreateRequest(name: "alice", admin: true, password: "secret")
