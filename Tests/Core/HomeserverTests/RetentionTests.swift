@@ -182,6 +182,18 @@ struct RetentionTests {
         }
     }
 
+    @Test("The completion of a room upgrade sets no lifetime")
+    func upgrade() throws {
+        var leader = try leader()
+        let types: [ByteString] = ["m.room.retention", "m.room.topic"]
+        let events = types.map { EventIntent(type: $0, stateKey: "", content: Array("{}".utf8)) }
+        let step = UpgradeRoom.Step.complete(by: RandomRoom.member(Self.owner), events: events)
+        _ = try leader.run(.upgradeRoom(UpgradeRoom(roomID: Self.room, step: step)))
+        let room = try #require(try leader.reader.room(Self.room))
+        #expect(try leader.reader.state("m.room.topic", in: room) != nil)
+        #expect(try leader.reader.state("m.room.retention", in: room) == nil)
+    }
+
     @Test("A legal hold stops a planned expiry")
     func hold() throws {
         var leader = try leader()

@@ -172,7 +172,8 @@ package struct UpgradeRoom: CommandPayload {
         _ context: DecisionContext
     ) throws -> Decision {
         var facts: [Fact] = []
-        for (ordinal, draft) in events.enumerated() {
+        // The first entry has copied the lifetime. A retry must not set one without its checks.
+        for (ordinal, draft) in events.filter({ !$0.setsRetention }).enumerated() {
             switch try decider.append(draft, by: author, to: &head, ordinal: ordinal, context) {
             case .failure(let refusal): return refusal.decision(in: head)
             case .success(let more): facts += more
