@@ -30,6 +30,8 @@ package struct DoctorSnapshot: Sendable {
     package var accounts: Collected<Accounts>
     package var cluster: Collected<Cluster>
     package var backups: Collected<[Backup]>
+    /// The number of integrations that are failing or have events that are set aside.
+    package var failingIntegrations: Collected<Int>
 
     struct DataDirectory: Sendable {
         /// The absolute path without symbolic links.

@@ -464,7 +464,7 @@ def test_every_check_is_seeded_and_documented(context):
     report = _doctor(context.node())
     titles = {one["id"]: one["title"] for section in SECTIONS for one in report[section]}
     assert titles == {check: title for check, (_, title) in DOCUMENTED.items()}
-    assert sorted([*NODE_SEEDS, *CLUSTER_SEEDS, "upgrade-finalized", "file-authentication"]) == sorted(titles)
+    assert sorted([*NODE_SEEDS, *CLUSTER_SEEDS, "upgrade-finalized", "file-authentication", "integration-delivery"]) == sorted(titles)
 
 
 @pytest.mark.ci

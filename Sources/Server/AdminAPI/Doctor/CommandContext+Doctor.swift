@@ -31,6 +31,13 @@ extension CommandContext {
             snapshot.awaitsConversion = .success(ready.files.keyRings.awaitsConversion)
             snapshot.accounts = collect("the accounts") { try ready.administratorCounts(for: role) }
             snapshot.backups = collect("the backup targets") { try ready.backupSummaries() }
+            snapshot.failingIntegrations = collect("the integrations") {
+                guard let all = ready.gateway.integrations.readable else {
+                    throw NotRun.skipped("The integrations are unreadable.")
+                }
+                let local = ready.gateway.reading.localView()
+                return try all.filter { try local.hasDeliveryProblem($0.row.account) }.count
+            }
             snapshot.servedCertificate = ready.nodeStatus.server.certificateDates.map {
                 DoctorSnapshot.Validity(beginSeconds: $0.begin, endSeconds: $0.end)
             }

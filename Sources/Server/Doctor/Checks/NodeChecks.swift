@@ -66,5 +66,18 @@ extension DoctorCheck {
             guard alerts.webhookURL == nil, alerts.roomMembers.isEmpty else { return nil }
             return "No destination is set, so the built-in alerts send no notifications."
         },
+        DoctorCheck(
+            "integration-delivery",
+            .warning,
+            "Integrations accept their events",
+            fix: """
+                Run `warbler integration list` and `warbler integration show NAME`. Repair the \
+                receiver, then resend or discard the events that are set aside.
+                """
+        ) { snapshot in
+            let count = try snapshot.failingIntegrations.get()
+            guard count > 0 else { return nil }
+            return "Integrations that are failing or have events set aside: \(count)."
+        },
     ]
 }

@@ -33,7 +33,8 @@ extension DoctorSnapshot {
             servedCertificate: nil,
             accounts: .failure(missing),
             cluster: .failure(missing),
-            backups: .failure(missing)
+            backups: .failure(missing),
+            failingIntegrations: .failure(missing)
         )
     }
 

@@ -125,16 +125,31 @@ extension ReadView {
         return row
     }
 
+    /// Returns the ID and sender of an event, or nil if this node does not have the event.
+    package func identity(
+        of location: DeliveryCursor.PendingEvent
+    ) throws -> (eventID: EventID, sender: UserID)? {
+        guard !store.withheld.contains(store.map.partition(of: location.roomID)),
+            let rows = try rows(of: location.roomID),
+            let event = try rows.reader.event(at: location.position, in: rows.room)?.event
+        else { return nil }
+        return (event.eventID, event.sender)
+    }
+
+    /// Returns whether the delivery to a bot is failing or has events that are set aside.
+    package func hasDeliveryProblem(_ bot: UserID) throws -> Bool {
+        guard let cursor = try home(of: bot).deliveryCursor(of: bot) else { return false }
+        return cursor.failure != nil || cursor.pending.contains { $0.failure != nil }
+            || cursor.setAside.count > cursor.resending.count
+    }
+
     /// Returns the status without the events that follow the cursor.
     fileprivate func status(of bot: UserID, _ cursor: DeliveryCursor) throws -> DeliveryStatus {
         func describe(
             _ location: DeliveryCursor.PendingEvent,
             _ failure: DeliveryCursor.Failure
         ) throws -> DeliveryStatus.FailedEvent? {
-            guard !store.withheld.contains(store.map.partition(of: location.roomID)),
-                let rows = try rows(of: location.roomID),
-                let event = try rows.reader.event(at: location.position, in: rows.room)?.event
-            else { return nil }
+            guard let event = try identity(of: location) else { return nil }
             return .init(
                 roomID: location.roomID,
                 eventID: event.eventID,
