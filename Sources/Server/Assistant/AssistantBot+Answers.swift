@@ -20,6 +20,12 @@ extension AssistantBot {
     func reply(to question: Question) async throws -> Bool {
         let (roomID, id) = (question.roomID, commandID("reply", question.eventID))
         guard try await needsReply(question, id) else { return false }
+        if isOverloaded {
+            var notice = Self.notice("Too many questions are waiting. Ask again later.")
+            notice["m.relates_to"] = question.replyRelation
+            try await gateway.send(notice, to: roomID, as: integration, id: id)
+            return false
+        }
         let timeout = UInt64(settings.timeoutSeconds) * 1_000
         let typingEnd = WallTime.now.adding(milliseconds: timeout)
         try gateway.reading.setTyping(userID, in: roomID, until: typingEnd)

@@ -12,6 +12,8 @@ struct AssistantBot: Sendable {
     let client: EgressClient
     let integration: Integration
     let settings: AssistantSettings
+    /// Whether questions are declined, because too many are waiting.
+    let isOverloaded: Bool
 
     var userID: UserID { integration.row.account }
 

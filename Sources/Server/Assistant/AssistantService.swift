@@ -35,7 +35,8 @@ package struct AssistantService: Subscriber {
             gateway: gateway,
             client: client,
             integration: integration,
-            settings: try AssistantSettings(integration.settings)
+            settings: try AssistantSettings(integration.settings),
+            isOverloaded: transaction.isOverflow
         )
         var hasAnswered = false
         for event in transaction.events where try await bot.handle(event) { hasAnswered = true }

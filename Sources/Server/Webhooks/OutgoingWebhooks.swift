@@ -83,7 +83,7 @@ package struct OutgoingWebhooks: Subscriber {
         do throws(EgressFailure) {
             response = try await client.call(request)
         } catch {
-            throw DeliveryFailure(.undelivered, reason: error.description)
+            throw DeliveryFailure(.unavailable, reason: error.description)
         }
         guard (200..<300).contains(response.status) else {
             throw DeliveryFailure(

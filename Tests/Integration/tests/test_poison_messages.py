@@ -13,9 +13,11 @@ from harness.eventually import eventually
 from harness.matrix import Client
 from harness.push_gateway import PushGateway
 from harness.webhooks import Receiver, add_outgoing
+from harness.wire import Transport
 
 from .test_appservice_delivery import _start as _start_bridge
 from .test_delivery import SETTINGS, _status, _wait_for, _wait_until_failing, _wait_until_idle
+from .test_doctor import _doctor, _finding, _ids
 
 ALERTING = SETTINGS | {"testing": {"alert_hold_seconds": 1}}
 
@@ -40,7 +42,7 @@ def _is_alerting(node):
     return any(one["kind"] == "integration_failing" for one in alerts)
 
 
-@pytest.mark.parametrize("status", [pytest.param(400, marks=pytest.mark.ci), 500])
+@pytest.mark.parametrize("status", [pytest.param(400, marks=pytest.mark.ci), 403, 500])
 @pytest.mark.timeout(120)
 def test_refused_event_is_set_aside_and_can_be_sent_again(context, status):
     node = context.node(settings=ALERTING).start()
@@ -60,7 +62,7 @@ def test_refused_event_is_set_aside_and_can_be_sent_again(context, status):
     eventually(lambda: not _is_alerting(node), "the alert resolves")
 
 
-@pytest.mark.parametrize("status", [401, 500])
+@pytest.mark.parametrize("status", [400, 401, 500])
 @pytest.mark.timeout(120)
 def test_outage_raises_an_alert_and_sets_nothing_aside(context, status):
     node = context.node(settings=ALERTING).start()
@@ -74,10 +76,62 @@ def test_outage_raises_an_alert_and_sets_nothing_aside(context, status):
     assert receiver.bodies() == ["poison 0", "poison 1", "poison 2"]
 
 
+@pytest.mark.timeout(120)
+def test_doctor_reports_a_failing_integration(context):
+    node = context.node(settings=SETTINGS).start()
+    anna, (room, _), receiver = _start_webhook(context, node, 503)
+    anna.send(room, "1", "poison")
+    _wait_until_failing(node)
+    assert _finding(_doctor(node), "integration-delivery")["evidence"].endswith(": 1.")
+    receiver.status = 200
+    _wait_until_idle(node)
+    assert "integration-delivery" in _ids(_doctor(node), "passed")
+
+
+@pytest.mark.parametrize("fault", ["firewall", "closed connection"])
+@pytest.mark.timeout(120)
+def test_failing_event_does_not_hold_the_other_rooms_of_its_transaction(context, fault):
+    node, anna, recorder, _, (room, other) = _start_bridge(context, rooms=2)
+
+    def respond(body):
+        if b"poison" in body and fault == "closed connection":
+            raise ConnectionResetError
+        return 403 if b"poison" in body else 200
+
+    recorder.status_for = respond
+    node.cli("integration", "pause", "recorder")
+    poison = anna.send(room, "1", "poison")
+    anna.send(other, "2", "other room")
+    anna.send(room, "3", "same room")
+    node.cli("integration", "resume", "recorder")
+    recorder.wait_for("other room")
+    anna.send(other, "4", "later")
+    recorder.wait_for("same room")
+    assert _set_aside(node, 1) == [(room, poison, anna.user)] and not recorder.reused_ids
+
+
+@pytest.mark.timeout(120)
+def test_hanging_request_delays_no_other_room(context):
+    _, anna, recorder, _, (room, other) = _start_bridge(context, rooms=2)
+    anna.send(other, "0", "before")
+    recorder.wait_for("before")
+    arrived, released = threading.Event(), threading.Event()
+    context.cleanup.callback(released.set)
+    recorder.status_for = lambda body: (b"poison" not in body or arrived.set() or released.wait()) and 200
+    anna.send(room, "1", "poison")
+    assert arrived.wait(30)
+    anna.send(room, "2", "same room")
+    anna.send(other, "3", "other room")
+    recorder.wait_until(lambda: "other room" in recorder.arrivals, 30)
+    released.set()
+    recorder.wait_for("same room")
+    assert recorder.bodies() == ["before", "other room", "poison", "same room"]
+
+
 @pytest.mark.timeout(180)
 def test_administrator_skips_and_discards_a_blocked_event_in_the_console(context):
     console = ConsoleCluster(context, nodes=1)
-    anna, (room, other), receiver = _start_webhook(context, console.node, 403)
+    anna, (room, other), receiver = _start_webhook(context, console.node, 429)
     owner = console.sign_in("owner")
     poison = anna.send(room, "1", "poison")
     anna.send(room, "2", "same room")
@@ -111,6 +165,7 @@ def test_bridge_with_a_body_limit_receives_a_backlog_of_large_messages(context, 
 
 @pytest.mark.timeout(400)
 def test_refused_bans_delay_no_other_room_and_survive_restarts(context):
+    context.transport = Transport.TLS
     cluster = Cluster(context, 3, SETTINGS | {"rate_limits": None, "limits": None})
     node, anna, recorder, ghost, (room,) = _start_bridge(context, cluster.nodes["a"])
     recorder.status_for = lambda body: 400 if b"poison" in body else 200
@@ -145,6 +200,18 @@ def test_slow_questions_of_one_user_delay_no_other_user(context):
     released.set()
     for question in questions:
         assistant.reply(anna, slow, question)
+
+
+@pytest.mark.timeout(180)
+def test_full_assistant_declines_the_questions_of_its_heaviest_user(context):
+    _, model, assistant, anna, ben = start_assistant(context)
+    room = assistant.shared_room(anna, ben)
+    released = threading.Event()
+    context.cleanup.callback(released.set)
+    model.respond = lambda request: (request.question != "slow" or released.wait()) and "Done."
+    questions = [say(anna, room, "slow", **assistant.mention) for _ in range(280)]
+    assert assistant.reply(ben, room, say(ben, room, "quick", **assistant.mention), 60)["body"] == "Done."
+    assert "Too many questions" in assistant.reply(anna, room, questions[-1])["body"]
 
 
 @pytest.mark.timeout(120)

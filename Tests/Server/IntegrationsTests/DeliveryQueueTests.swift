@@ -14,10 +14,18 @@ struct DeliveryQueueTests {
         var now = MonotonicTime.zero
         var accepted: [UInt64] = []
         var setAside: [UInt64] { queue.newlySetAside.map(\.location.position.raw) }
+        var declined: [UInt64] = []
+        var sentIDs: Set<ByteString> = []
+        /// The requests that have no response, with the times at which they time out.
+        var hanging: [ByteString: MonotonicTime] = [:]
+        /// Returns the number of the user who has sent an event.
+        var sender: (UInt64) -> UInt64 = { _ in 0 }
 
-        /// - Parameter rooms: One letter for the room of each event.
-        init(_ rooms: String, batch: Int) {
-            queue = DeliveryQueue(DeliveryCursor(), .sequential(eventsPerTransaction: batch))
+        /// - Parameter rooms: The room of each event.
+        /// - Parameter batch: The events in a transaction, or nil for concurrent delivery.
+        init(_ rooms: some Sequence, batch: Int?) {
+            let order = batch.map { DeliveryOrder.sequential(eventsPerTransaction: $0) }
+            queue = DeliveryQueue(DeliveryCursor(), order ?? .concurrent)
             waiting = rooms.enumerated().map {
                 .init(
                     roomID: RoomID(trusted: "!\($0.element):t"),
@@ -26,41 +34,65 @@ struct DeliveryQueueTests {
             }
         }
 
-        /// Responds with `status` to each transaction that contains a failing event.
+        /// Responds with `status` to each transaction that contains a failing event. Status 0 is a
+        /// timeout after 15 seconds. A probe counts as the event `UInt64.max`.
         mutating func run(seconds: UInt64, status: Int, fails: (UInt64) -> Bool) {
             let end = now.adding(milliseconds: seconds * 1_000)
+            let failure = DeliveryResult.failed(DeliveryFailure(status: status, retryAfter: nil))
             while now < end {
-                let (limit, postponed) = queue.demand(at: now)
-                let events = Array(waiting.filter { !postponed.contains($0.roomID) }.prefix(limit))
-                if let first = events.first {
-                    waiting.removeAll(where: Set(events).contains)
-                    queue.append(.init(id: "\(first.position.raw)", events: events), from: nil)
+                for (id, time) in hanging where time <= now {
+                    hanging[id] = nil
+                    queue.finish(id, failure, at: now, time: .zero)
                 }
-                #expect(queue.cursor.pendingEventCount <= DeliveryCursor.pendingEventsMax)
+                let hasRead = read()
                 guard let next = queue.start(at: now) else {
-                    now = queue.nextRetry(after: now) ?? end
+                    let times = Array(hanging.values) + [queue.nextDeadline(after: now) ?? end]
+                    if !hasRead { now = times.min() ?? end }
                     continue
                 }
                 let numbers = next.events.map(\.position.raw)
-                var result = DeliveryResult.failed(DeliveryFailure(status: status, retryAfter: nil))
-                if !numbers.contains(where: fails) {
-                    (result, accepted) = (.accepted, accepted + numbers)
+                if !numbers.isEmpty { sentIDs.insert(next.id) }
+                if next.id == queue.overflow {
+                    declined += numbers
+                    queue.finish(next.id, .notSent, at: now, time: .zero)
+                } else if !(numbers.isEmpty ? [UInt64.max] : numbers).contains(where: fails) {
+                    accepted += numbers
+                    queue.finish(next.id, .accepted, at: now, time: .zero)
+                } else if status == 0 {
+                    hanging[next.id] = now.adding(milliseconds: 15_000)
+                } else {
+                    queue.finish(next.id, failure, at: now, time: .zero)
                 }
-                queue.finish(next.id, result, at: now, time: .zero)
             }
+        }
+
+        private mutating func read() -> Bool {
+            let (limit, postponed) = queue.demand(at: now)
+            let events = Array(waiting.filter { !postponed.contains($0.roomID) }.prefix(limit))
+            guard let first = events.first else { return false }
+            waiting.removeAll(where: Set(events).contains)
+            queue.cursor.pending.append(.init(id: "\(first.position.raw)", events: events))
+            for event in events {
+                queue.senders[event] = UserID(trusted: "@u\(sender(event.position.raw)):t")
+            }
+            #expect(queue.cursor.pendingEventCount <= DeliveryCursor.pendingEventsMax)
+            return true
         }
     }
 
     @Test(
-        "An outage sets nothing aside and keeps the order of each room",
-        arguments: [301, 401, 403, 404, 429, 500, 502, 503],
+        "Outages set nothing aside, split no transaction and keep the order of each room",
+        arguments: [0, 301, 400, 401, 403, 404, 429, 500, 502, 503],
         [1, 100]
     )
     func outage(status: Int, batch: Int) {
         var loop = Loop(String(repeating: "ab", count: 20), batch: batch)
         loop.run(seconds: 600, status: status) { _ in true }
+        // The receiver accepts one event, and then fails again.
+        loop.run(seconds: 600, status: status) { $0 != 0 }
         loop.run(seconds: 600, status: status) { _ in false }
         #expect(loop.setAside.isEmpty && loop.accepted.count == 40)
+        #expect(loop.sentIDs.count == (batch == 1 ? 40 : 1))
         for room: UInt64 in 0...1 {
             let numbers = loop.accepted.filter { $0 % 2 == room }
             #expect(numbers == numbers.sorted())
@@ -68,8 +100,18 @@ struct DeliveryQueueTests {
     }
 
     @Test(
+        "Errors of a bridge that accepts only probes set nothing aside",
+        arguments: [0, 500, 503]
+    )
+    func databaseOutage(status: Int) {
+        var loop = Loop("abababab", batch: 100)
+        loop.run(seconds: 600, status: status) { $0 != .max }
+        #expect(loop.setAside.isEmpty)
+    }
+
+    @Test(
         "Only the refused events of a room are set aside",
-        arguments: [400, 404, 413, 500],
+        arguments: [400, 403, 404, 413, 500],
         [1, 100]
     )
     func refusal(status: Int, batch: Int) {
@@ -81,6 +123,17 @@ struct DeliveryQueueTests {
     }
 
     @Test(
+        "An event is set aside after any failure that other rooms do not have",
+        arguments: [0, 302, 400, 401, 403, 500, 502, 503],
+        [1, 100]
+    )
+    func isolation(status: Int, batch: Int) {
+        var loop = Loop("aba", batch: batch)
+        loop.run(seconds: 120, status: status) { $0 == 0 }
+        #expect(loop.setAside == [0] && loop.accepted == [1, 2])
+    }
+
+    @Test(
         "A flood of failing events delays no other room",
         arguments: [400, 403, 500, 502],
         [1, 100]
@@ -89,5 +142,20 @@ struct DeliveryQueueTests {
         var loop = Loop(String(repeating: "abc", count: 200) + "d", batch: batch)
         loop.run(seconds: 1, status: status) { $0 < 600 }
         #expect(loop.accepted == [600])
+    }
+
+    @Test("More failing rooms than the cursor holds do not stop a bridge", arguments: [403, 502])
+    func fullQueue(status: Int) {
+        var loop = Loop(0...260, batch: 100)
+        loop.run(seconds: 20, status: status) { $0 < 260 }
+        #expect(loop.accepted == [260])
+    }
+
+    @Test("The slow questions of 20 users delay no other user of their room")
+    func slowQuestions() {
+        var loop = Loop(String(repeating: "a", count: 301), batch: nil)
+        loop.sender = { $0 / 15 }
+        loop.run(seconds: 4, status: 0) { $0 < 300 }
+        #expect(loop.accepted == [300] && loop.declined.count == 45)
     }
 }

@@ -27,7 +27,7 @@ package struct AppServiceSubscriber: Subscriber {
         for integration: Integration
     ) async throws -> Bool {
         guard let service = integration.appService else {
-            throw DeliveryFailure(.unavailable, reason: "the stored registration is invalid")
+            throw DeliveryFailure(.deferred, reason: "the stored registration is invalid")
         }
         var writer = JSONWriter()
         func write(_ key: StaticString, _ events: [[UInt8]]) {
@@ -51,7 +51,7 @@ package struct AppServiceSubscriber: Subscriber {
                 timeoutMilliseconds: Self.timeoutMilliseconds
             )
         } catch {
-            throw DeliveryFailure(.undelivered, reason: error.description)
+            throw DeliveryFailure(.unavailable, reason: error.description)
         }
         guard response.status / 100 == 2 else {
             throw DeliveryFailure(

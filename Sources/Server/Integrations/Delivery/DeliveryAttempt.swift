@@ -33,8 +33,13 @@ struct DeliveryAttempt: Sendable {
     func run(
         _ pending: DeliveryQueue.Pending,
         ephemeral: [[UInt8]],
-        isCurrent: Bool
+        isCurrent: Bool,
+        isOverflow: Bool
     ) async -> Outcome {
+        guard !pending.events.isEmpty else {
+            let id = "probe-" + hexadecimal(gateway.node.random(12))
+            return Outcome(id: pending.id, result: await send(Transaction(id: id, events: [])))
+        }
         var outcome = Outcome(id: pending.id)
         do {
             let batch = try await render(pending.events, isCurrent: isCurrent)
@@ -42,9 +47,13 @@ struct DeliveryAttempt: Sendable {
             if batch.events.count > 1, batch.events.map(\.json.count).reduce(0, +) > Self.bytesMax {
                 outcome.result = .tooLarge
             } else if !batch.events.isEmpty {
-                outcome.result = await send(
-                    Transaction(id: pending.id.raw, events: batch.events, ephemeral: ephemeral)
+                var transaction = Transaction(
+                    id: pending.id.raw,
+                    events: batch.events,
+                    ephemeral: ephemeral
                 )
+                transaction.isOverflow = isOverflow
+                outcome.result = await send(transaction)
             }
         } catch {
             outcome.result = result(of: error)
@@ -102,11 +111,6 @@ struct DeliveryAttempt: Sendable {
         if let failure = error as? DeliveryFailure { return .failed(failure) }
         let error =
             Task.isCancelled ? .integrationInactive : gateway.matrixError(of: error, "delivery")
-        return .failed(
-            DeliveryFailure(
-                error == .integrationInactive ? .unavailable : .undelivered,
-                reason: error.message
-            )
-        )
+        return .failed(DeliveryFailure(.deferred, reason: error.message))
     }
 }

@@ -5,48 +5,62 @@ package import Primitives
 /// The state machine that decides which pending transaction of an integration is sent next, and
 /// which events are set aside. It performs no I/O.
 ///
-/// A failing transaction holds back only its own rooms. Attempts are counted in memory, so a new
-/// leader starts counting again.
+/// A failing transaction holds back only its own rooms. It is split or set aside only if it keeps
+/// failing after the receiver has accepted another transaction, because no status code reliably
+/// separates a bad event from an outage. Attempts are counted in memory, so a new leader starts
+/// counting again.
 package struct DeliveryQueue: Sendable {
     package typealias Pending = DeliveryCursor.PendingTransaction
 
     /// The failed attempts of one transaction.
     private struct Attempts {
+        let firstStartedAt: MonotonicTime
+        var kind = DeliveryFailure.Kind.unavailable
+        /// The number of failures. It restarts at `suspectedAt`.
         var count = 0
-        var kind = DeliveryFailure.Kind.undelivered
-        /// The number of consecutive failures of that kind.
-        var streak = 0
         var dueAt = MonotonicTime.zero
-        /// Whether the receiver has accepted another transaction since this one began to fail.
-        var failsAlone = false
+        /// The time at which the receiver accepted another transaction while this one was failing.
+        var suspectedAt: MonotonicTime?
     }
 
     private static let firstPauseMilliseconds: UInt64 = 250
     private static let pauseMillisecondsMax: UInt64 = 60_000
     private static let retryAfterSecondsMax: UInt16 = 3_600
-    private static let refusalsMax = 3
-    private static let errorsMax = 5
+    /// The time after which other rooms no longer wait for a response.
+    private static let slowMilliseconds: UInt64 = 3_000
+    private static let suspectFailuresMax = 3
+    private static let failuresBeforeOvertaking = 5
+    private static let overtakingErrorsMax = 16
     /// The minimum interval between two stored reasons for the same outage.
     private static let reasonMilliseconds: UInt64 = 600_000
     /// The number of pending events beyond which each room can add only one.
     private static let sharedEventsMax = DeliveryCursor.pendingEventsMax / 2
-    private static let transactionsPerRoomMax = 16
-    private static let concurrentMax = 16
-    private static let concurrentPerSenderMax = 4
+    private static let inFlightMax = 64
+    /// The number of transactions in flight beyond which each sender can have only one.
+    private static let sharedInFlightMax = 16
+    private static let inFlightPerSenderMax = 4
+    /// An empty transaction, which is not stored and tests whether the receiver works.
+    private static let probe = Pending(id: "probe", events: [])
 
     /// The cursor, with the changes that are not stored yet.
     package var cursor: DeliveryCursor
     /// The rows that must be stored with the next revision of the cursor.
     package var newlySetAside: [SetAsideEvent] = []
+    /// The senders of the pending events.
+    package var senders: [DeliveryCursor.PendingEvent: UserID] = [:]
     /// The number of failed attempts since the last success.
     package private(set) var consecutiveFailures = 0
+    /// The transaction in flight that the subscriber must decline, because the queue is full.
+    package private(set) var overflow: ByteString?
     private let order: DeliveryOrder
     private var attempts: [ByteString: Attempts] = [:]
-    private var inFlight: Set<ByteString> = []
-    /// The sender of the first event of each transaction that this node has read.
-    private var senders: [ByteString: UserID] = [:]
-    /// The transaction for whose next attempt all others wait.
-    private var blocker: ByteString?
+    /// The start time of each transaction in flight.
+    private var inFlight: [ByteString: MonotonicTime] = [:]
+    /// The transaction that is sent before any other.
+    private var urgent: ByteString?
+    private var needsProbe = false
+    /// The end of the delay that the receiver has requested.
+    private var pausedUntil = MonotonicTime.zero
     private var failedAt = MonotonicTime.zero
     private var reasonStoredAt = MonotonicTime.zero
 
@@ -62,98 +76,135 @@ package struct DeliveryQueue: Sendable {
 
     // MARK: Scheduling
 
-    /// Whether no transaction is in flight and the receiver is not known to be unavailable.
-    var isIdle: Bool { inFlight.isEmpty && blocker == nil }
+    /// Returns whether no transaction is in flight and the receiver has requested no delay.
+    func isIdle(at now: MonotonicTime) -> Bool { inFlight.isEmpty && now >= pausedUntil }
+
+    /// Whether the events of more than one sender are failing.
+    var failsForSeveralSenders: Bool {
+        Set(cursor.pending.filter { $0.failure != nil }.map { sender(of: $0) }).count > 1
+    }
 
     /// Returns the maximum number of events for a new transaction, which is zero if none is needed,
     /// and the rooms that must not be in it.
     package func demand(at now: MonotonicTime) -> (limit: Int, postponed: Set<RoomID>) {
-        let count = cursor.pendingEventCount
-        guard blocker == nil, count < DeliveryCursor.pendingEventsMax else { return (0, []) }
-        let (ready, rooms) = survey(at: now)
-        var limit = 1
-        if case .sequential(let size) = order {
-            guard inFlight.isEmpty, ready.allSatisfy({ attempts[$0.id] != nil }) else {
-                return (0, [])
-            }
-            if !rooms.values.contains(where: \.isOpen) {
-                limit = max(1, min(size, Self.sharedEventsMax - count))
-            }
+        guard !isFull, maySend(at: now) else { return (0, []) }
+        let failing = cursor.pending.filter { $0.failure != nil }
+        guard case .sequential(let size) = order else {
+            return (1, Set(failing.flatMap(\.events).map(\.roomID)))
         }
-        let share = count < Self.sharedEventsMax ? Self.transactionsPerRoomMax : 1
-        return (limit, Set(rooms.filter { !$0.value.isOpen || $0.value.count >= share }.keys))
-    }
-
-    /// Adds a transaction, which must be stored before it is started.
-    package mutating func append(_ transaction: Pending, from sender: UserID?) {
-        cursor.pending.append(transaction)
-        senders[transaction.id] = sender
+        let (due, isOpen) = survey(at: now)
+        guard withinShares(due).allSatisfy({ attempts[$0.id] != nil }) else { return (0, []) }
+        let free = Self.sharedEventsMax - cursor.pendingEventCount
+        // While events are failing, a batch would tie further rooms to the next such event.
+        let limit = failing.isEmpty ? max(1, min(size, free)) : 1
+        return (limit, Set(isOpen.filter { !$0.value || free <= 0 }.keys))
     }
 
     /// Returns a transaction that must be sent now. It is in flight until `finish` is called.
+    ///
+    /// A transaction without events is a probe, which must be sent under an ID of its own.
     package mutating func start(at now: MonotonicTime) -> Pending? {
-        guard inFlight.count < (order == .concurrent ? Self.concurrentMax : 1) else { return nil }
-        var candidates = survey(at: now).ready
-        if let id = blocker {
-            guard dueTime(id) <= now else { return nil }
-            // A transaction that has overtaken another one must not go first after the outage.
-            if let first = candidates.first(where: { $0.id == id }) {
-                candidates = [first]
-            } else {
-                blocker = nil
-            }
-        }
-        let busy = inFlight.compactMap { senders[$0] }
-        let due = candidates.filter { transaction in
-            let (id, sender) = (transaction.id, senders[transaction.id])
-            return !inFlight.contains(id) && dueTime(id) <= now
-                && busy.count(where: { $0 == sender }) < Self.concurrentPerSenderMax
-        }
-        let first = due.first { attempts[$0.id] == nil }
-        let retry = due.filter { attempts[$0.id] != nil }.min { dueTime($0.id) < dueTime($1.id) }
-        // First attempts and retries take turns, so that neither can starve the other.
-        guard let next = consecutiveFailures > 0 ? first ?? retry : retry ?? first else {
-            return nil
-        }
-        inFlight.insert(next.id)
+        guard maySend(at: now), let next = chooseNext(at: now) else { return nil }
+        inFlight[next.id] = now
         return next
     }
 
-    /// Returns the next time at which a retry becomes due.
-    package func nextRetry(after now: MonotonicTime) -> MonotonicTime? {
-        attempts.values.map(\.dueAt).filter { $0 > now }.min()
+    /// Returns the next time at which `start` or `demand` can change without a new result.
+    package func nextDeadline(after now: MonotonicTime) -> MonotonicTime? {
+        (attempts.values.map(\.dueAt) + slowTimes + [pausedUntil]).filter { $0 > now }.min()
+    }
+
+    private var isFull: Bool { cursor.pendingEventCount >= DeliveryCursor.pendingEventsMax }
+
+    private var slowTimes: [MonotonicTime] {
+        inFlight.values.map { $0.adding(milliseconds: Self.slowMilliseconds) }
+    }
+
+    private func maySend(at now: MonotonicTime) -> Bool {
+        now >= pausedUntil && (order == .concurrent || slowTimes.allSatisfy { $0 <= now })
     }
 
     private func dueTime(_ id: ByteString) -> MonotonicTime { attempts[id]?.dueAt ?? .zero }
 
-    /// Returns the transactions that no earlier one holds back. For each room, it also returns the
-    /// number of transactions and whether a new one may overtake them.
+    private func sender(of transaction: Pending) -> UserID? {
+        transaction.events.first.flatMap { senders[$0] }
+    }
+
+    private mutating func chooseNext(at now: MonotonicTime) -> Pending? {
+        let due = survey(at: now).due
+        let allowed = withinShares(due)
+        if let id = exchange(&urgent, with: nil), let next = allowed.first(where: { $0.id == id }) {
+            return next
+        }
+        if exchange(&needsProbe, with: false), inFlight[Self.probe.id] == nil { return Self.probe }
+        let first = allowed.first { attempts[$0.id] == nil }
+        let retries = allowed.filter { attempts[$0.id] != nil }
+        let retry = retries.min { dueTime($0.id) < dueTime($1.id) }
+        // First attempts and retries take turns, so that neither can starve the other.
+        if let next = consecutiveFailures > 0 ? first ?? retry : retry ?? first { return next }
+        guard order == .concurrent, isFull, overflow == nil,
+            slowTimes.contains(where: { $0 <= now })
+        else { return nil }
+        // The sender with the most waiting events gives up a place.
+        let bySender = Dictionary(grouping: due) { sender(of: $0) }
+        let excess = bySender.values.max { $0.count < $1.count }?.last
+        overflow = excess?.id
+        return excess
+    }
+
+    /// Returns the transactions whose senders may have another one in flight.
+    private func withinShares(_ transactions: [Pending]) -> [Pending] {
+        guard inFlight.count < Self.inFlightMax else { return [] }
+        let share = inFlight.count < Self.sharedInFlightMax ? Self.inFlightPerSenderMax : 1
+        var busy: [UserID?: Int] = [:]
+        for transaction in cursor.pending where inFlight[transaction.id] != nil {
+            busy[sender(of: transaction), default: 0] += 1
+        }
+        return transactions.filter { busy[sender(of: $0), default: 0] < share }
+    }
+
+    /// Returns the transactions that are due and that no earlier one holds back. For each room, it
+    /// also returns whether a new transaction may overtake the pending ones.
     ///
-    /// Only the success of another event shows that repeated errors are not an outage, and an
+    /// Only the success of another event shows that repeated failures are not an outage, and an
     /// integration may have a single room. Each later event of the room is therefore tried once,
     /// directly after a failure, when an outage has most likely not ended.
-    private func survey(
-        at now: MonotonicTime
-    ) -> (ready: [Pending], rooms: [RoomID: (count: Int, isOpen: Bool)]) {
+    private func survey(at now: MonotonicTime) -> (due: [Pending], isOpen: [RoomID: Bool]) {
         let hasJustFailed =
             consecutiveFailures > 0
             && now < failedAt.adding(milliseconds: Self.firstPauseMilliseconds)
         var rooms: [RoomID: (count: Int, isOpen: Bool)] = [:]
-        let ready = cursor.pending.filter { transaction in
-            let tried = attempts[transaction.id]
-            let isUnexplained = hasJustFailed && tried?.kind == .error && tried?.failsAlone == false
+        let due = cursor.pending.filter { transaction in
+            let (tried, isWaiting) = (attempts[transaction.id], inFlight[transaction.id] == nil)
             var isReady = true
-            for room in Set(transaction.events.map(\.roomID)) {
+            for room in Set(transaction.events.map(\.roomID)) where order != .concurrent {
                 let earlier = rooms[room]
                 if let earlier, !earlier.isOpen || tried != nil { isReady = false }
-                let isOpen = earlier?.isOpen ?? ((tried?.streak ?? 0) >= Self.errorsMax)
-                rooms[room] = (
-                    (earlier?.count ?? 0) + 1, order == .concurrent || isOpen && isUnexplained
-                )
+                let count = (earlier?.count ?? 0) + 1
+                let isOpen =
+                    hasJustFailed && isWaiting && earlier?.isOpen != false
+                    && mayOvertake(transaction, place: count)
+                rooms[room] = (count, isOpen)
             }
-            return isReady || order == .concurrent
+            return isReady && isWaiting && dueTime(transaction.id) <= now
         }
-        return (ready, rooms)
+        return (due, rooms.mapValues { $0.isOpen })
+    }
+
+    /// Returns whether to risk the order of a room, in which the transaction has a place from 1.
+    private func mayOvertake(_ transaction: Pending, place: Int) -> Bool {
+        guard let tried = attempts[transaction.id], tried.suspectedAt == nil,
+            place > 1 || tried.count >= Self.failuresBeforeOvertaking,
+            tried.kind == .refused || tried.kind == .error && place < Self.overtakingErrorsMax
+        else { return false }
+        return !trustsProbe(for: transaction, tried.kind)
+    }
+
+    /// Returns whether an accepted probe counts as another transaction. A receiver whose database
+    /// is down can accept probes, so after its errors they only split a batch or free a full queue.
+    private func trustsProbe(for transaction: Pending, _ kind: DeliveryFailure.Kind) -> Bool {
+        guard case .sequential(let size) = order, size > 1, kind != .deferred else { return false }
+        return kind == .refused || transaction.events.count > 1 || isFull
     }
 
     // MARK: Results
@@ -167,21 +218,23 @@ package struct DeliveryQueue: Sendable {
         at now: MonotonicTime,
         time: WallTime
     ) {
-        inFlight.remove(id)
-        if blocker == id { blocker = nil }
-        guard let index = cursor.pending.firstIndex(where: { $0.id == id }) else { return }
+        guard let startedAt = inFlight.removeValue(forKey: id) else { return }
+        if overflow == id { overflow = nil }
+        if case .failed(let failure) = result, let seconds = failure.retryAfterSeconds {
+            let delay = UInt64(min(seconds, Self.retryAfterSecondsMax)) * 1_000
+            pausedUntil = max(pausedUntil, now.adding(milliseconds: delay))
+        }
+        guard let index = cursor.pending.firstIndex(where: { $0.id == id }) else {
+            if case .accepted = result { suspect(before: startedAt, afterProbe: true, now: now) }
+            return
+        }
         switch result {
         case .accepted:
-            if attempts[id] != nil {
-                // A retry has succeeded, so the other failures may have been the same outage.
-                (attempts, blocker) = ([:], nil)
-            }
-            for (other, tried) in attempts
-            where !tried.failsAlone && tried.kind != .refused && other != blocker {
-                attempts[other] = Attempts(count: 1, failsAlone: true)
-            }
+            // If a retry has succeeded, the other failures may have been the same outage.
+            if attempts[id] != nil, cursor.pending[index].failure != nil { attempts = [:] }
             (cursor.failure, consecutiveFailures) = (nil, 0)
             remove(at: index)
+            if order != .concurrent { suspect(before: startedAt, afterProbe: false, now: now) }
         case .notSent:
             if remove(at: index).failure != nil, cursor.pending.allSatisfy({ $0.failure == nil }) {
                 cursor.failure = nil
@@ -197,43 +250,72 @@ package struct DeliveryQueue: Sendable {
                 cursor.failure = .init(since: cursor.failure?.since ?? time, reason: cause.reason)
                 reasonStoredAt = now
             }
-            handle(failure, at: index, now: now)
+            handle(failure, at: index, startedAt: startedAt, now: now)
         }
     }
 
-    private mutating func handle(_ failure: DeliveryFailure, at index: Int, now: MonotonicTime) {
-        let (id, isBatch) = (cursor.pending[index].id, cursor.pending[index].events.count > 1)
-        var tried = attempts[id] ?? Attempts()
-        let requested = UInt64(min(failure.retryAfterSeconds ?? 0, Self.retryAfterSecondsMax))
-        tried.dueAt = now.adding(
-            milliseconds: max(Self.pause(after: tried.count), requested * 1_000)
-        )
-        tried.streak = tried.kind == failure.kind ? tried.streak + 1 : 1
+    /// Marks the transactions that were failing or hanging when an accepted one was started, and
+    /// restarts their backoff.
+    private mutating func suspect(before start: MonotonicTime, afterProbe: Bool, now: MonotonicTime)
+    {
+        var hasUnavailable = false
+        for transaction in cursor.pending {
+            let id = transaction.id
+            guard var tried = attempts[id] ?? inFlight[id].map({ Attempts(firstStartedAt: $0) }),
+                tried.suspectedAt == nil, tried.firstStartedAt <= start, tried.kind != .deferred,
+                !afterProbe || trustsProbe(for: transaction, tried.kind)
+            else { continue }
+            if tried.kind == .unavailable {
+                // One event can crash the receiver, so only the very next request proves anything.
+                if hasUnavailable { continue }
+                (hasUnavailable, urgent) = (true, id)
+            }
+            (tried.suspectedAt, tried.count, tried.dueAt) = (now, 0, now)
+            attempts[id] = tried
+        }
+    }
+
+    private mutating func handle(
+        _ failure: DeliveryFailure,
+        at index: Int,
+        startedAt: MonotonicTime,
+        now: MonotonicTime
+    ) {
+        guard failure.kind != .reported else {
+            remove(at: index)
+            return
+        }
+        var transaction = cursor.pending[index]
+        var tried = attempts[transaction.id] ?? Attempts(firstStartedAt: startedAt)
+        // Another kind of failure can be the beginning of an outage.
+        if tried.kind != failure.kind { tried.suspectedAt = nil }
+        tried.dueAt = now.adding(milliseconds: Self.pause(after: tried.count))
         (tried.kind, tried.count) = (failure.kind, tried.count + 1)
-        attempts[id] = tried
-        switch failure.kind {
-        case .reported: remove(at: index)
-        case .unavailable:
-            for other in attempts.keys { attempts[other]?.failsAlone = false }
-            blocker = id
-        // The response may have been lost, and some receivers remember only the last ID.
-        case .undelivered where tried.count == 1 && order != .concurrent: blocker = id
-        case .refused where isBatch,
-            .error where isBatch && tried.streak >= Self.refusalsMax,
-            .undelivered where isBatch && tried.failsAlone && tried.streak >= Self.refusalsMax:
-            split(at: index)
-        case .refused where tried.streak >= Self.refusalsMax,
-            .error where tried.failsAlone && tried.streak >= Self.errorsMax:
-            var transaction = remove(at: index)
+        if tried.kind == .unavailable, tried.count == 1, tried.suspectedAt == nil {
+            // The response may have been lost, and some receivers remember only the last ID.
+            (tried.dueAt, urgent) = (now, transaction.id)
+        }
+        attempts[transaction.id] = tried
+        if tried.suspectedAt == nil || isFull, trustsProbe(for: transaction, tried.kind) {
+            needsProbe = true
+        }
+        guard let suspectedAt = tried.suspectedAt, suspectedAt <= startedAt else { return }
+        let isRepeated = tried.count >= Self.suspectFailuresMax
+        let isLasting = now >= suspectedAt.adding(milliseconds: tried.kind.graceMilliseconds)
+        if transaction.events.count > 1 {
+            // A working receiver that had processed the batch would have acknowledged its ID.
+            if isRepeated || isLasting { split(at: index) }
+        } else if isRepeated, isLasting {
+            remove(at: index)
             transaction.failure?.reason = failure.reason
             newlySetAside += cursor.setAside(transaction)
-        case .refused, .error, .undelivered: break
         }
     }
 
     /// Replaces a transaction with one for each event. An ID never names two different batches.
     private mutating func split(at index: Int) {
-        let batch = remove(at: index)
+        let batch = cursor.pending.remove(at: index)
+        attempts[batch.id] = nil
         let parts = batch.events.enumerated().map {
             Pending(id: "\(batch.id)-\($0.offset)", events: [$0.element])
         }
@@ -243,7 +325,8 @@ package struct DeliveryQueue: Sendable {
     @discardableResult
     private mutating func remove(at index: Int) -> Pending {
         let transaction = cursor.pending.remove(at: index)
-        (attempts[transaction.id], senders[transaction.id]) = (nil, nil)
+        attempts[transaction.id] = nil
+        for event in transaction.events { senders[event] = nil }
         return transaction
     }
 }

@@ -97,6 +97,7 @@ struct DeliveryWorker {
                         progress: progress,
                         queue: DeliveryQueue(progress.cursor, subscriber.order)
                     )
+                    worker.loadSenders(of: progress.cursor.pending.flatMap(\.events))
                     try await withThrowingDiscardingTaskGroup { group in
                         defer { group.cancelAll() }
                         while try await worker.step(&group) {}
@@ -141,29 +142,34 @@ struct DeliveryWorker {
         while let pending = queue.start(at: now) {
             guard try await confirmIntegration() else { return false }
             // A retry has no ephemeral events, because they could be the cause of a refusal.
-            let isNew = pending.id == newID
+            let (isNew, isOverflow) = (pending.id == newID, pending.id == queue.overflow)
             let ephemeral =
                 isNew ? try progress.scan.takeEphemeralEvents(in: gateway.reading.localView()) : []
             group.addTask { [attempt, inbox, signals] in
-                let outcome = await attempt.run(pending, ephemeral: ephemeral, isCurrent: isNew)
+                let outcome = await attempt.run(
+                    pending,
+                    ephemeral: ephemeral,
+                    isCurrent: isNew,
+                    isOverflow: isOverflow
+                )
                 inbox.outcomes.withLock { $0.append(outcome) }
                 signals.wake()
             }
         }
-        if queue.isIdle, try await !deliverEphemeralEvents() { return false }
+        if queue.isIdle(at: now), try await !deliverEphemeralEvents() { return false }
         await waitForWork(since: now)
         return true
     }
 
     private func waitForWork(since now: MonotonicTime) async {
         if progress.scan.hasWork && queue.demand(at: now).limit > 0
-            || progress.scan.hasEphemeralWork && queue.isIdle
+            || progress.scan.hasEphemeralWork && queue.isIdle(at: now)
         {
             return await Task.yield()
         }
         // A timer detects the timeout of a typing notification.
         let typing = progress.scan.awaitsTypingTimeout ? now.adding(milliseconds: 1_000) : nil
-        let time = [typing, checkpointAt, queue.nextRetry(after: now)].compactMap { $0 }.min()
+        let time = [typing, checkpointAt, queue.nextDeadline(after: now)].compactMap { $0 }.min()
         let cancelTimer = time.map {
             gateway.timers.schedule(at: $0) { [signals] in signals.wake() }
         }
@@ -185,7 +191,10 @@ struct DeliveryWorker {
             let event = try gateway.reading.localView().setAsideEvent(number, of: bot)?.location
             if event.map({ postponed.contains($0.roomID) }) != true {
                 queue.cursor.setAside.removeFirst()
-                if let event { queue.append(.init(id: id, events: [event]), from: nil) }
+                if let event {
+                    queue.cursor.pending.append(.init(id: id, events: [event]))
+                    loadSenders(of: [event])
+                }
                 signals.wake()
                 return nil
             }
@@ -203,9 +212,16 @@ struct DeliveryWorker {
             try await attempt.awaitKeys(after: readRetries)
             readRetries += 1
         }
-        guard let first = batch.events.first else { return nil }
-        queue.append(.init(id: id, events: batch.events.map(\.location)), from: first.sender)
+        guard !batch.events.isEmpty else { return nil }
+        queue.cursor.pending.append(.init(id: id, events: batch.events.map(\.location)))
+        for event in batch.events { queue.senders[event.location] = event.sender }
         return id
+    }
+
+    /// Looks up the senders of stored events. Unreadable events share the limits of one sender.
+    private mutating func loadSenders(of events: [DeliveryCursor.PendingEvent]) {
+        let view = gateway.reading.localView()
+        for event in events { queue.senders[event] = try? view.identity(of: event)?.sender }
     }
 
     // MARK: Delivering
@@ -227,7 +243,7 @@ struct DeliveryWorker {
             if outcome.hasGap { try await reportGap() }
             let known = queue.cursor.failure
             queue.finish(outcome.id, outcome.result, at: .now, time: gateway.time)
-            if case .accepted = outcome.result, known != nil {
+            if case .accepted = outcome.result, known != nil, queue.cursor.failure == nil {
                 context.logger.log(.notice, "delivery to an integration recovered", [.name: name])
             }
             guard case .failed(let failure) = outcome.result else { continue }
@@ -238,8 +254,9 @@ struct DeliveryWorker {
                     [.name: name, .reason: LogValue(current.reason)]
                 )
             }
-            // An error for a single event does not show that the receiver is broken.
-            guard failure.kind != .error || queue.cursor.pending.count > 1,
+            // One user's bad events must not pause an integration that has no other traffic.
+            guard
+                failure.kind != .error && failure.kind != .refused || queue.failsForSeveralSenders,
                 queue.consecutiveFailures >= Self.attemptsBeforePause
             else { continue }
             if try await pauseIfDue() { return false }

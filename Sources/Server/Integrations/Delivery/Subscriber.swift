@@ -24,7 +24,8 @@ package protocol Subscriber: Sendable {
 
 /// The way in which a subscriber receives transactions.
 package enum DeliveryOrder: Sendable, Equatable {
-    /// One transaction at a time, in the order of each room.
+    /// In the order of each room, and one transaction at a time unless a response is slow. A
+    /// subscriber that takes several events must also deliver a transaction without events.
     case sequential(eventsPerTransaction: Int)
     /// Several transactions at a time, with one event each.
     case concurrent
@@ -39,6 +40,8 @@ package struct Transaction: Sendable {
     /// Typing notifications and receipts for an application service, as JSON objects. They are not
     /// repeated after a failure.
     package let ephemeral: [[UInt8]]
+    /// Whether a concurrent subscriber must decline slow work, because its queue is full.
+    package var isOverflow = false
 
     package init(id: String, events: [DeliveredEvent], ephemeral: [[UInt8]] = []) {
         self.ephemeral = ephemeral
@@ -51,17 +54,26 @@ package struct Transaction: Sendable {
 package struct DeliveryFailure: Error {
     /// What a failure shows about the events of the transaction.
     package enum Kind: Sendable {
-        /// The receiver accepts nothing at the moment. All rooms wait.
+        /// The receiver has requested a delay, or the cause is in this server. The failure never
+        /// counts against the events.
+        case deferred
+        /// The failure is typical of an outage or of wrong credentials, but an event can cause it.
         case unavailable
-        /// The request has probably not reached the receiver's application. Other rooms continue,
-        /// but no event is set aside.
-        case undelivered
         /// The receiver has failed, either because of an event or because of an outage.
         case error
-        /// The receiver has declared the content unacceptable.
+        /// The receiver has declared the request unacceptable.
         case refused
         /// The subscriber has reported the failure to the sender. The transaction is complete.
         case reported
+
+        /// The time for which an event must keep failing after the receiver has accepted another.
+        var graceMilliseconds: UInt64 {
+            switch self {
+            case .refused: 0
+            case .error: 3_000
+            case .unavailable, .deferred, .reported: 15_000
+            }
+        }
     }
 
     package let kind: Kind
@@ -79,18 +91,17 @@ package struct DeliveryFailure: Error {
     ///
     /// - Parameter retryAfter: The value of the header `Retry-After`.
     package init(status: Int, retryAfter: String?) {
-        let seconds = retryAfter.flatMap { UInt16($0) }
+        let seconds = retryAfter.flatMap { UInt16($0) } ?? (status == 429 ? 1 : nil)
         let kind: Kind =
             switch status {
             case 400, 413, 422: .refused
-            case 401, 407, 429, 503: .unavailable
-            case _ where seconds != nil: .unavailable
-            // A web application firewall also responds with 403, because of the text of one event.
-            case 403, 408, 425: .undelivered
-            case 402...500: .error
-            default: .undelivered
+            case _ where seconds != nil: .deferred
+            case 401, 407, 408, 425: .unavailable
+            case 402...499: .refused
+            case 500: .error
+            default: .unavailable
             }
         self.init(kind, reason: "the receiver responded with HTTP status \(status)")
-        retryAfterSeconds = kind == .unavailable ? seconds : nil
+        retryAfterSeconds = kind == .deferred ? seconds : nil
     }
 }
