@@ -3,6 +3,7 @@
 import hmac
 import json
 import re
+import secrets
 
 import pytest
 
@@ -326,10 +327,13 @@ def test_waiting_sync_receives_no_message_after_a_compromise(context):
     assert response.status == 401 and response.json()["soft_logout"]
 
 
-def _lose_first_writes(node):
-    """Kills the node, accepts the loss of the first log entries since its start, and starts it."""
+def _lose_newest_keys(node):
+    """Kills the node, accepts the loss of the key partition's entries since its start, and starts it."""
     node.kill()
-    _flip(write_ahead.largest(node)[0], file_encryption.HEADER_BYTES + 100)
+    wal, _ = write_ahead.largest(node)
+    writes = [write for write in write_ahead.writes(node, wal) if "keys" in dict(write.records)]
+    for write in writes:
+        _flip(wal, write.end - 1)
     loss_ids = [row["loss_id"] for row in _verify(node, status=2)["corrupt"]]
     assert any(word.startswith("keys:") for word in loss_ids), loss_ids
     _log(node, "accept-loss", "--confirm-loss", *loss_ids, status=0)
@@ -351,8 +355,8 @@ def test_compromise_outlives_the_loss_of_its_log_entry(context):
     seal = seal[:-36] + (2).to_bytes(4, "big")
     for name in ("seal", "keys/SEAL"):
         (node.data / name).write_bytes(seal + hmac.digest(key, b"seal\0" + seal, "sha256"))
-    Client.register(node.start().port, "ben")
-    _lose_first_writes(node)
+    Client.login(node.start().port, "anna")
+    _lose_newest_keys(node)
     assert node.log_text().count("lost server keys replaced") == 2
     assert _request(node, "v3/account/whoami", token=anna.token).status == 401
     Client.login(node.port, "anna").create_room()
@@ -364,10 +368,11 @@ def test_password_alone_does_not_sign_in_after_the_loss_of_the_second_factors_ke
     room = anna.create_room()
     node.stop()
     node.start().cli("keys", "rotate", "--cluster")
+    # The factors must not be in a corrupt block of the file.
     for number in range(10):
-        anna.send(room, str(number), "padding " * 2_000)
+        anna.send(room, str(number), secrets.token_hex(8_000))
     _add_authenticator(_enter_password([node.port], "anna"))
-    _lose_first_writes(node)
+    _lose_newest_keys(node)
     assert _json(node, "keys", "status")["server_key_generation"] == 0
     with pytest.raises(Refused, match="M_FORBIDDEN"):
         Client.login(node.port, "anna")
