@@ -83,7 +83,7 @@ struct BackupDrillCommand: ParsableCommand {
             )
         }
         let server: DrillServer
-        do { server = try DrillServer(in: parent) } catch {
+        do { server = try DrillServer(in: fullPath(parent)) } catch {
             throw Outcome.fail(Self.message(error), Outcome.refused)
         }
         defer { server.remove() }
