@@ -28,8 +28,8 @@ extension AdminCommands {
                 return RootKeyRotationResponse(
                     rotation: "complete",
                     fingerprint: key.fingerprint.description,
-                    nextStep: "Keep a copy of the new root key on another machine. Destroy the "
-                        + "old key once no other node uses it. An attacker who has the old key and "
+                    nextStep: "Keep a copy of the current root key on another machine. Destroy a "
+                        + "replaced key once no node uses it. An attacker who has that key and "
                         + "an earlier copy of the data directory can still act as this node. In "
                         + "that case, follow Specs/HowTo/RespondToStolenNode.md."
                 )

@@ -272,7 +272,8 @@ extension CompromiseAdvice {
         ],
         youMustReplace: [
             "The recovery file: use the reissued file. Keep the old one only for old snapshots.",
-            "The storage credentials of each backup target. Then run `warbler backup start TARGET`.",
+            "The storage credentials of each backup target. Then run "
+                + "`warbler backup start TARGET --recovery-file FILE`.",
             "The join secret, if you use seeds: `warbler keys rotate --join-secret`.",
             "The root key of each node that shares the stolen one: `warbler keys rotate --root`.",
             "The administrators' passwords and authenticator apps, now: `warbler user recover NAME`.",
