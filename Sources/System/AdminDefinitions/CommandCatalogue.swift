@@ -256,7 +256,8 @@ package struct CommandCatalogue: Sendable {
         ServerKeyRotationRequest, ServerKeyRotationResponse
     >(
         "keys.rotate-cluster", .manageCluster, .write, effect: .nonDestructive,
-        audited: ["compromised"])
+        audited: ["compromised"],
+        variant: .init(flag: "compromised", action: .exportData, audit: .write))
     package let keysShredRoom = AdminCommand<RoomRequest, Approvable<ShredRoomResponse>>(
         "keys.shred-room", .eraseRooms, .write, effect: .erasure, about: [.argument("room_id")])
 
@@ -345,7 +346,8 @@ package struct CommandCatalogue: Sendable {
     package let clusterRemove = AdminCommand<NodeRemoveRequest, Approvable<NodeChangeResponse>>(
         "cluster.remove", .manageCluster, .write,
         effect: .destroysContentIfForced(otherwise: .nodeRemoval),
-        about: [.node("name")], audited: ["force", "compromised"])
+        about: [.node("name")], audited: ["force", "compromised"],
+        variant: .init(flag: "compromised", action: .exportData, audit: .write))
     package let clusterAdd = AdminCommand<NodeAddRequest, JoinTokenResponse>(
         "cluster.add", .exportData, .write, effect: .disclosesContent(), about: [.node("name")],
         audited: ["address"])

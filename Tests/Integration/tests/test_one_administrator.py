@@ -54,6 +54,17 @@ def test_commands_that_destroy_content_need_approval_by_default(context, count):
     assert not api.ok("hold.list")["holds"] and not api.ok("media.list", name="anna")["files"]
 
 
+def test_only_root_can_mark_the_server_keys_as_compromised(context):
+    node = context.node(settings=SETTINGS).start()
+    for name, role in [("otis", "operator"), ("olga", "owner")]:
+        _, api = _administrator([node], name, role)
+        assert api.status("keys.rotate-cluster", compromised=True) == 403
+        status, refusal = api.post("cluster.remove", {"name": "stolen", "compromised": True})
+        assert (status, refusal["errcode"]) == (403, "E-ACCESS-DENIED")
+        api.ok("keys.rotate-cluster", compromised=False)
+    assert _json(node, "keys", "status")["compromised_generations"] == 0
+
+
 @pytest.mark.timeout(300)
 def test_every_read_of_an_export_is_audited(context):
     node = context.node(settings=SETTINGS).start()
