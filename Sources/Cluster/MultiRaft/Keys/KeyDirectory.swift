@@ -24,8 +24,9 @@ package final class KeyDirectory<Store: KeyValueReader>: KeyReader, Sendable {
 
     private let store: Store
     private let state: Mutex<State>
-    /// The lock that keeps an older list of generations from replacing a newer one.
-    private let reloading = Mutex(())
+    /// The secret of each generation that was ever readable, by key ID. The lock also keeps an
+    /// older list of generations from replacing a newer one.
+    private let generationSecrets = Mutex<[UInt64: SecretKey]>([:])
     private static var cacheSizeMax: Int { 65_536 }
 
     package init(store: Store, ring: ClusterKeyRing) {
@@ -71,20 +72,18 @@ package final class KeyDirectory<Store: KeyValueReader>: KeyReader, Sendable {
     ///
     /// Generations are only ever added, so a failed read or a replay forgets none.
     func reloadGenerations() {
-        reloading.withLock { _ in
+        generationSecrets.withLock { secrets in
             let (known, before) = state.withLock { ($0.generations, $0.generationRows) }
             let stored = (try? rows.serverKeyGenerations()) ?? []
             let all = Set(before + stored).sorted { $0.keyID < $1.keyID }
             guard known.count <= all.count else { return }
+            for id in [ServerSecret.tokenMAC.rawValue] + all.map(\.keyID) {
+                if case .found(let secret) = key(id) { secrets[id] = secret }
+            }
             // Two timelines can use the same number, but key IDs increase across restores.
-            let firstTrusted = all.firstTrusted?.keyID ?? 0
+            let (readable, firstTrusted) = (secrets, all.firstTrusted?.keyID ?? 0)
             func generation(_ number: UInt32, keyID: UInt64) -> ServerKeyGeneration? {
-                let secret: SecretKey? =
-                    switch key(keyID) {
-                    case .found(let secret): secret
-                    default: known.first { $0.number == number }?.secret
-                    }
-                guard let secret else { return nil }
+                guard let secret = readable[keyID] else { return nil }
                 return ServerKeyGeneration(
                     number: number,
                     secret: secret,
