@@ -2,6 +2,7 @@
 
 import base64
 import re
+from concurrent.futures import ThreadPoolExecutor
 
 import pytest
 
@@ -67,3 +68,17 @@ def test_expired_session_receives_no_push_notifications(context):
         event = ben.send(room, str(number), "hello")
         gateway.wait_until(lambda received: any(item.get("event_id") == event for item in received))
     assert {item["devices"][0]["pushkey"] for item in gateway.notifications if "event_id" in item} == {"current"}
+
+
+def test_sync_that_is_waiting_when_its_session_expires_returns_no_message(context):
+    node = context.node(settings={"server": {"max_session_age_seconds": 10}}).start()
+    anna = Client.register(node.port, "anna")
+    room = anna.create_room()
+    since = anna.connection.request("GET", f"{API}/sync?set_presence=offline").json()["next_batch"]
+    with anna.clone() as poller, ThreadPoolExecutor(1) as pool:
+        path = f"{API}/sync?since={since}&timeout=25000&set_presence=offline"
+        waiting = pool.submit(poller.connection.request, "GET", path)
+        eventually(lambda: whoami(anna) == 401, "the session expires")
+        assert not waiting.done()
+        Client.login(node.port, "anna").send(room, "late", "after the expiry")
+        assert waiting.result().status == 401

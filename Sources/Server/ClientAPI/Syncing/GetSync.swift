@@ -53,10 +53,10 @@ extension Call {
             case .success where !gateway.admits(address, as: gateway.role(of: user), at: .client):
                 responder.respond(gateway.response(to: .addressNotAllowed))
             // The waiter learns of a logout only when this node applies it.
-            // It never learns that an application service was paused or removed, or that the server
-            // keys were compromised.
+            // It never learns that an application service was paused or removed, that the session
+            // expired, or that the server keys were compromised.
             case .success(let body)
-            where authenticated?.mac.service != nil
+            where authenticated?.mac.service != nil || session.recheckAt <= gateway.time
                 || authenticated.map({ gateway.hasObsoleteKey($0.mac) }) == true
                 || gateway.tokenFreshness.mayLackRevocation(partition):
                 run(responder) {
