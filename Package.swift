@@ -451,7 +451,7 @@ let package = Package(
             "AdminAPI",
             in: "Server",
             [
-                "AlertService", "Alerting",
+                "AlertService", "Alerting", logging,
                 "Integrations", "Webhooks", "Assistant", "MatrixRules", "Egress",
                 "Primitives", "Accounts", "AdminProtocol", "AuditLog", "AuditTrail", "Blobs",
                 "BackupService", "Backups", "Configuration", "Doctor", "Encryption", "GatewayCore",

@@ -355,7 +355,7 @@ enum ModuleTable {
             "Server/AdminAPI",
             .effectful,
             [
-                "AlertService", "Alerting",
+                "AlertService", "Logging", "Alerting",
                 "Integrations", "Webhooks", "Assistant", "MatrixRules", "Egress",
                 "Primitives", "Accounts", "AdminProtocol", "AuditLog", "AuditTrail", "Blobs",
                 "BackupService", "Backups", "Configuration", "Doctor", "Encryption", "GatewayCore",
