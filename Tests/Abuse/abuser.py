@@ -7,6 +7,7 @@ import struct
 import threading
 import time
 from collections import Counter
+from contextlib import nullcontext
 
 from harness import http2
 from harness.wire import Connection, Transport
@@ -28,6 +29,8 @@ class Worker:
         self.is_over = is_over
         self.client = world.abuser.clone(world.ports[0])
         self.user = self.client.user
+        #: Held while a request that can write is in flight.
+        self.writing = threading.Lock()
 
     def rounds(self):
         """Yields numbers that are unique across workers until the case ends."""
@@ -37,7 +40,8 @@ class Worker:
     def request(self, method, path, body=None, token=None, api=API):
         """Sends a request and counts its status or connection error."""
         try:
-            response = self.client.connection.request(method, api + path, body, token=token)
+            with nullcontext() if method == "GET" else self.writing:
+                response = self.client.connection.request(method, api + path, body, token=token)
             self.counts[response.status] += 1
         except OSError:
             self.counts["broken"] += 1
@@ -105,11 +109,13 @@ class Abuser:
     def _run(self):
         Connection.source = "127.0.0.66"
         counts, counter = Counter(), itertools.count()
-        failures = []
+        failures, writes = [], []
 
         def work(number):
             try:
-                self.kind.body(Worker(number, self.world, counts, counter, self.is_over))
+                worker = Worker(number, self.world, counts, counter, self.is_over)
+                writes.append(worker.writing)
+                self.kind.body(worker)
             except Exception as error:  # noqa: BLE001 - reported by `end`
                 failures.append(repr(error))
 
@@ -121,4 +127,7 @@ class Abuser:
         deadline = time.monotonic() + 1
         for worker in workers:
             worker.join(max(deadline - time.monotonic(), 0))
+        # An unfinished write would count towards the log growth of the next case.
+        for writing in writes:
+            writing.acquire()
         self.result_sender.send(failures[0] if failures else Counter(counts))
