@@ -10,8 +10,12 @@ from .eventually import eventually
 from .matrix import Client
 from .wire import Connection
 
-#: Settings with which password guessing is detected and only raises an alert.
-DETECTING = {"detection": {"password_guessing": "alert"}}
+#: Settings with which password guessing is detected and only raises an alert. A rate-limited attempt is no evidence, so
+#: detection would take minutes with the default limits.
+DETECTING = {
+    "detection": {"password_guessing": "alert"},
+    "rate_limits": {"failed_login_burst": 25, "unknown_network_login_burst": 25},
+}
 
 
 class ConsoleData:
