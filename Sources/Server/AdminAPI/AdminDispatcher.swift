@@ -88,7 +88,7 @@ package struct AdminDispatcher: Sendable {
             if !permit.needsApproval, request.remoteUser != nil,
                 rule.needsApproval(request, under: ready.configuration.approvals)
             {
-                let wanted = CommandApproval(request, rule, auditEvent)
+                let wanted = CommandApproval(request, rule, auditEvent, node: ready.node)
                 if try !ready.useApproval(wanted, of: request, in: &auditEvent) { command = wanted }
             }
             let isRequest = permit.needsApproval || command != nil

@@ -119,13 +119,13 @@ package struct CommandCatalogue: Sendable {
     package let appServiceAdd = AdminCommand<AppServiceAddRequest, Approvable<AppServiceResponse>>(
         "appservice.add", .manageIntegrations, .atomicWrite,
         effect: .disclosesContent { $0.flag("broad") }, about: [.argument("name")],
-        audited: ["broad", "reach"])
+        audited: ["broad", "reach"], concealed: ["registration"])
     // The caller chooses the new tokens, and can therefore act as the service.
     package let appServiceRotate = AdminCommand<
         AppServiceRotateRequest, Approvable<IntegrationStateResponse>
     >(
         "appservice.rotate", .manageIntegrations, .atomicWrite, effect: .disclosesContent(),
-        about: [.argument("name")])
+        about: [.argument("name")], concealed: ["registration"])
     package let appServicePing = AdminCommand<NameRequest, AppServicePingResponse>(
         "appservice.ping", .readIntegrations, .unaudited, effect: .readOnly,
         about: [.argument("name")])

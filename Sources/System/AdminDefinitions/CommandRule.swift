@@ -71,7 +71,8 @@ package struct CommandRule: Sendable {
     package internal(set) var audit: Audit
     /// The arguments that the audit entry stores as `arg_NAME`. Never list a secret.
     package let auditedArguments: [String]
-    /// The arguments of which the audit entry and an approval request state only the presence.
+    /// The arguments of which the audit entry states only the presence. An approval request
+    /// contains their fingerprints.
     let concealedArguments: [String]
     /// The possible subjects. The first one that a request identifies applies.
     let subjects: [Subject]

@@ -83,6 +83,8 @@ def test_remote_caller_needs_approval_for_exactly_one_broad_registration(context
     status, reply = second.ask("approval.approve", {"id": pending["id"], "target": "puppet"})
     assert reply["ok"], reply
     assert add(puppet | {"url": "https://attacker.example.org"})[0] == 202
+    assert add(puppet | {"url": "https://bridge.example.org/attacker"})[0] == 202
+    assert add(puppet | {"as_token": puppet["as_token"] + "0"})[0] == 202
     assert _names(node) == ["irc"]
     assert add(puppet)[0] == 200
     assert audit_log.line(node, "appservice.add", outcome="succeeded", subject="puppet")["approver"] == second.user

@@ -121,6 +121,8 @@ def test_remote_caller_needs_approval_to_add_or_redirect_an_assistant(context):
     assert arguments["key"] not in json.dumps([second.json("approval", "list"), audit_log.audit(node, "list")])
     assert second.ask("approval.approve", {"id": pending["id"], "target": "helper"})[1]["ok"]
     assert first.ask("assistant.add", arguments | {"url": "https://other.example.org"})[1]["result"]["state"] == "pending"
+    assert first.ask("assistant.add", arguments | {"key": "another-key"})[1]["result"]["state"] == "pending"
+    assert second.ask("assistant.add", arguments)[1]["result"]["action"] != pending["action"], "a guess was confirmed"
     assert _listed(node, "state") == {}
     first.ask("assistant.add", arguments)
     assert _listed(node, "state") == {"helper": "active"}
@@ -129,6 +131,7 @@ def test_remote_caller_needs_approval_to_add_or_redirect_an_assistant(context):
     for name in ("key", "instructions", "model"):
         pending = first.ask("assistant.set", {"name": "helper", name: "other"})[1]["result"]
         assert pending["state"] == "pending" and ("other" in pending["action"]) == (name == "model"), pending
+        assert first.ask("assistant.set", {"name": "helper", name: "third"})[1]["result"]["id"] != pending["id"]
     assert second.ask("approval.approve", {"id": pending["id"], "target": "helper"})[1]["ok"]
     # The approval of a new model does not cover a new key.
     change = {"name": "helper", "model": "other"}

@@ -5,17 +5,18 @@ import AuditLog
 import Encryption
 import Homeserver
 import MatrixModel
+import MultiRaft
 import NodeRuntime
 import Platform
 import Primitives
 
 /// The form in which an approval request identifies a command. It consists of the command's audited
-/// arguments, so it contains no secret.
+/// arguments and keyed fingerprints of its concealed arguments, so it contains no secret.
 struct CommandApproval: Sendable {
     let subject: ByteString
     let purpose: ApprovalRow.Purpose
 
-    init(_ request: AdminRequest, _ rule: CommandRule, _ event: AuditEvent) {
+    init(_ request: AdminRequest, _ rule: CommandRule, _ event: AuditEvent, node: RocksNode) {
         let named = rule.subject(of: request)
         subject = event.subject ?? ByteString(named?.name ?? "")
         // JSON quoting keeps one argument from imitating another.
@@ -25,7 +26,14 @@ struct CommandApproval: Sendable {
             }
             return "\(name)=\(value.json())"
         }
-        arguments += rule.concealedArguments(of: request).map { "\($0)=(concealed)" }
+        let key = Cipher.derive(from: node.serverSecret(.pepper), for: .auditFingerprint, number: 1)
+        let requester = request.remoteUser?.raw ?? ""
+        for name in rule.concealedArguments(of: request) {
+            // The requester is included, so that other users cannot test guesses with requests.
+            let value = request.arguments[name]?.json() ?? ""
+            let mac = Cipher.hmacSHA256(key: key, Array("\(requester) \(name)=\(value)".utf8))
+            arguments.append("\(name)=(concealed:\(hexadecimal(mac.prefix(16))))")
+        }
         if let named {
             switch named.kind {
             // The subject omits the options of a backup target, because they may contain secrets.
