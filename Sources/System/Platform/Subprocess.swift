@@ -3,9 +3,9 @@ package import Primitives
 
 /// A child process with a blocking interface. Its owner reaps it with `wait()` or `hasExited()`.
 ///
-/// The child inherits only its three standard streams, so it cannot keep the parent's sockets or
-/// locks open. It stays in the parent's process group, and starts with an empty signal mask and
-/// default signal dispositions.
+/// The child inherits only its three standard streams and the files passed to it, so it cannot keep
+/// the parent's sockets or locks open. It stays in the parent's process group, and starts with an
+/// empty signal mask and default signal dispositions.
 package struct Subprocess: Sendable {
     /// The source or destination of one of the child's standard streams.
     package enum Stream: Sendable {
@@ -59,6 +59,7 @@ package struct Subprocess: Sendable {
     ///   - arguments: The program and its arguments. A name without a slash is looked up in the
     ///     parent's `PATH`.
     ///   - environment: Entries of the form `NAME=value`, or nil for the parent's environment.
+    ///   - files: Descriptors that the child receives as 3, 4 and so on. The caller still owns them.
     ///   - preservedSignals: Signals that the child ignores if the parent ignores them.
     ///   - diesWithThread: Whether the kernel kills the child when the calling thread ends. This
     ///     runs the program through `setpriv`, so a missing program causes a nonzero exit status
@@ -69,6 +70,7 @@ package struct Subprocess: Sendable {
         input: Stream = .inherited,
         output: Stream = .inherited,
         error: Stream = .inherited,
+        files: [Int32] = [],
         preservedSignals: [Int32] = [],
         diesWithThread: Bool = false
     ) throws(Failure) {
@@ -86,7 +88,14 @@ package struct Subprocess: Sendable {
         try check(Self.redirect(STDIN_FILENO, to: input, in: &actions))
         try check(Self.redirect(STDOUT_FILENO, to: output, in: &actions))
         try check(Self.redirect(STDERR_FILENO, to: error, in: &actions))
-        try check(Self.addCloseFrom?(&actions, STDERR_FILENO + 1) ?? ENOSYS)
+        let targets: Range<Int32> = 3..<(3 + Int32(files.count))
+        // The sources must lie above the targets, or one redirection could overwrite the next file.
+        let sources: [Int32] = files.map { fcntl($0, F_DUPFD_CLOEXEC, targets.upperBound) }
+        defer { for source in sources { close(source) } }
+        for (target, source) in zip(targets, sources) {
+            try check(Self.redirect(target, to: .descriptor(source), in: &actions))
+        }
+        try check(Self.addCloseFrom?(&actions, targets.upperBound) ?? ENOSYS)
 
         var attributes = posix_spawnattr_t()
         posix_spawnattr_init(&attributes)

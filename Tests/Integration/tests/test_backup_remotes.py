@@ -5,6 +5,7 @@ import os
 import pwd
 import re
 import shutil
+import signal
 import subprocess
 import sys
 
@@ -217,6 +218,18 @@ def test_restore_by_root_uses_the_files_of_root_and_gives_rclone_no_capability(c
         (context.scratch / "rclone.conf").chmod(mode)
         assert (result := restore_for_service_account(f"new-{mode:o}")).returncode == 0, result.stderr
     assert set(capabilities.read_text().split()) == {"CapEff:", "0" * 16}
+
+    # The restore is killed when rclone has received the key.
+    temporary = context.scratch / "temporary"
+    temporary.mkdir()
+    shutil.chown(temporary, "nobody")
+    monkeypatch.setenv("TMPDIR", str(temporary))
+    (context.scratch / "rclone.conf").chmod(0o600)
+    spy.write_text('#!/bin/sh\ngrep -q "PRIVATE KEY" "$RCLONE_CONFIG_TARGET_KEY_FILE" && kill -KILL $PPID\n')
+    assert restore_for_service_account("killed").returncode == -signal.SIGKILL
+    leftovers = [path.read_bytes() for path in temporary.rglob("*") if path.is_file()]
+    assert leftovers and not any(b"PRIVATE KEY" in content for content in leftovers)
+
     # The service account could name any file of root as the key file.
     shutil.chown(key, "nobody")
     assert "another user" in restore_for_service_account("refusing").stderr

@@ -151,19 +151,22 @@ package final class Rclone: Sendable {
         }
         variables += EgressPolicy.childEnvironment
         variables += ["GOMAXPROCS=4", "GOMEMLIMIT=\(ListingLimits.rcloneBytesMax / 2)"]
-        variables += try settings.environment(spool: spool)
+        var files: [Int32] = []
+        defer { for file in files { close(file) } }
+        variables += try settings.environment(spool: spool, files: &files)
         let spawned = Mutex<Subprocess?>(nil)
         let didSpawn = Semaphore()
         let exitReport = Mutex<String?>(nil)
         let errors = try Subprocess.makePipe()
         // rclone is killed when the thread that started it ends, so that thread waits for rclone.
-        let thread = DedicatedThread { [variables] in
+        let thread = DedicatedThread { [variables, files] in
             // A SIGHUP that reloads the node's configuration must not abort a transfer.
             let child = try? Subprocess(
                 commandLine,
                 environment: variables,
                 input: .descriptor(key.reader),
                 error: .descriptor(errors.writer),
+                files: files,
                 preservedSignals: [SIGHUP],
                 diesWithThread: true
             )

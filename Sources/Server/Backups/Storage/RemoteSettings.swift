@@ -37,14 +37,16 @@ package struct RemoteSettings: Sendable {
     }
 
     /// Returns the environment variables that define the remote `target`. Files that rclone could
-    /// not read, such as a `key_file` of root, are copied to `spool`.
-    func environment(spool: Spool) throws -> [String] {
+    /// not read, such as a `key_file` of root, are copied to unnamed files.
+    ///
+    /// - Parameter files: Receives the copies, which the caller must pass to rclone and close.
+    func environment(spool: Spool, files: inout [Int32]) throws -> [String] {
         var variables: [String] = []
         for (key, value) in settings {
             var value = value
             if key.hasSuffix("_file"), let bytes = try Self.privilegedFile(value) {
-                value = "\(spool.path)/setting-\(variables.count)"
-                try replaceFile(bytes, at: value)
+                value = "/proc/self/fd/\(3 + files.count)"
+                files.append(try spool.makeUnnamedFile(bytes))
             }
             variables.append("RCLONE_CONFIG_TARGET_\(key.uppercased())=\(value)")
         }
