@@ -129,10 +129,14 @@ final class DrillServer {
 
     // MARK: Processes
 
+    /// The last error of `warblerd`, which starts with its code and can have several lines. Without
+    /// such an error, the value is the last line.
     private var lastMessage: String {
         let text = String(decoding: (try? readSmallFile(messages)) ?? [], as: UTF8.self)
-        return text.split(separator: "\n").last.map(String.init)
-            ?? "warblerd exited without an error message"
+        let lines: [Substring] = text.split(separator: "\n")
+        guard !lines.isEmpty else { return "warblerd exited without an error message" }
+        let start = lines.lastIndex(where: { $0.hasPrefix("E-") }) ?? lines.count - 1
+        return lines[start...].joined(separator: " ")
     }
 
     private func wait(for child: Subprocess) -> Subprocess.ExitStatus {

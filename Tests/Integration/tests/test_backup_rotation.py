@@ -192,6 +192,9 @@ def test_thief_can_neither_read_nor_forge_later_backups(context):
     for place in (target, stopped):
         assert (result := _verify(key, place)).returncode == 0, result.stderr
 
+    drill = a.cli("backup", "drill", str(target), "--recovery-file", str(old_key), check=False)
+    assert "E-SNAPSHOT-READ" in drill.stderr and "signature" in drill.stderr, drill.stderr
+
     # The pins cover the objects, because an unchanged manifest would accept a forged one.
     forged = shutil.copytree(stopped, context.scratch / "forged-object")
     thief.forge_object(next(forged.glob("base/*")), (forged / "manifest-copy").read_bytes())

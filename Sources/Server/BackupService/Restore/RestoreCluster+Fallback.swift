@@ -150,7 +150,7 @@ extension RestoreCluster {
         let lines =
             ["Nothing was restored from \(name), because the backup is damaged."]
             + reader.loss.paragraphs + [
-                "To restore the remaining data, repeat the command with --accept-loss. To restore "
+                "To restore the remaining data, run the restore with --accept-loss. To restore "
                     + "a time before lost log entries, use --to.\(Self.hint(outdated))"
             ]
         throw StartFailure("E-SNAPSHOT-READ", lines.joined(separator: "\n"), exitStatus: 78)
