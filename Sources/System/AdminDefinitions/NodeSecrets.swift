@@ -5,7 +5,7 @@ package struct RootKeyRotationRequest: Codable, Sendable {
 }
 
 /// The result of `keys.rotate-root`. `rotation` is `pending` while the node accepts both root keys,
-/// and then `complete`. `fingerprint` identifies the new key.
+/// and then `complete` or `cancelled`. `fingerprint` identifies the key in the request.
 package struct RootKeyRotationResponse: Codable, Sendable {
     package let rotation, fingerprint, nextStep: String
     package init(rotation: String, fingerprint: String, nextStep: String) {

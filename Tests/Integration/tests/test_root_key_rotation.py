@@ -23,7 +23,7 @@ def _rotate(node, *more, **options):
     words = ["keys", "rotate", "--root", "--json", "--config", str(node.config), *more]
     output = node.cli(*words, **options).stdout
     rotation = json.loads(output)["rotation"]
-    assert rotation == "pending" or "RespondToStolenNode" in output
+    assert rotation in ("pending", "cancelled") or "RespondToStolenNode" in output
     return rotation
 
 
@@ -64,6 +64,8 @@ def test_rotation_completes_when_the_provider_supplies_the_new_key(context, prov
     old, new = secrets.token_hex(32), secrets.token_hex(32)
     install(old)
     node.start()
+    assert _rotate(node, "--new-key", "-", input=new) == "pending"
+    assert _rotate(node, "--new-key", "-", input=old) == "cancelled"
     assert _rotate(node, "--new-key", "-", input=new) == "pending"
     node.kill()
     node.start()

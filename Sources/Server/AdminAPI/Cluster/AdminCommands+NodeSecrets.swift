@@ -20,7 +20,15 @@ extension AdminCommands {
             // The provider may already supply the key of an earlier rotation, which must be kept.
             try files.completeRootRotation(configuration)
             try RecoveredDirectory.destroyOldKeyRings(in: files.directory)
+            let wasPending = files.keyRings.isRotatingRoot
             try files.keyRings.beginRootRotation(to: key)
+            if wasPending, !files.keyRings.isRotatingRoot {
+                return RootKeyRotationResponse(
+                    rotation: "cancelled",
+                    fingerprint: key.fingerprint.description,
+                    nextStep: "The node accepts only its existing root key. Keep that key."
+                )
+            }
             try files.completeRootRotation(configuration)
             guard files.keyRings.isRotatingRoot else {
                 // The old root key and an old copy of the key ring reveal the current data key.
