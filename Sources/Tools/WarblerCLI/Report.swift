@@ -175,3 +175,8 @@ enum Report {
         text + String(repeating: " ", count: max(0, width - text.count))
     }
 }
+
+/// Returns a count with a noun in the singular or the regular plural, such as "2 nodes".
+func counted(_ count: some BinaryInteger, _ noun: String) -> String {
+    "\(count) \(noun)\(count == 1 ? "" : "s")"
+}

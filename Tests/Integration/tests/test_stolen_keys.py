@@ -255,6 +255,7 @@ def test_exposed_accounts_are_listed_until_their_passwords_are_replaced(context)
     assert exposed() == ["anna", "ben"]
     browser.post("account", do="changePassword", new="four other unrelated words")
     assert exposed() == ["ben"]
+    assert "of 1 account?" in node.cli("user", "recover", "--exposed", input="no\n", check=False).stderr
     assert node.cli("user", "recover", "--exposed", "--yes").stdout.count("link?token=") == 1
     assert exposed() == []
     with pytest.raises(Refused, match="M_FORBIDDEN"):

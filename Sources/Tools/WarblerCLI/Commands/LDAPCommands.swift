@@ -42,7 +42,7 @@ struct LDAPConfirmCommand: ParsableCommand {
         if !yes {
             let missing = try node.call(\.ldapCheck).missing.count
             try Terminal.confirm(
-                "Lock \(missing) accounts that are missing from LDAP?",
+                "Lock \(counted(missing, "account")) missing from LDAP?",
                 cancelled: "Cancelled. No changes were made."
             )
         }

@@ -176,8 +176,4 @@ struct StatusSummary {
             + "registration: \(policy.registration); "
             + counted(Int64(policy.warnings.count), "warning")
     }
-
-    private func counted(_ count: Int64, _ noun: String) -> String {
-        "\(count) \(noun)\(count == 1 ? "" : "s")"
-    }
 }

@@ -288,7 +288,8 @@ struct UserRecover: ParsableCommand {
         guard !users.isEmpty else { return Terminal.note("No account is exposed.\n") }
         if !yes {
             try Terminal.confirm(
-                "Remove the passwords, second factors and devices of \(users.count) accounts?",
+                "Remove the passwords, second factors and devices of "
+                    + "\(counted(users.count, "account"))?",
                 cancelled: "Cancelled. No account was changed."
             )
         }
