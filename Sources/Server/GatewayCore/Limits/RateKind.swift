@@ -28,7 +28,37 @@ package enum RateKind: String, Sendable, CaseIterable {
 
     /// The position in `allCases`. Every request looks up its limits, and the default
     /// implementations of `==` and `hash` would process the name each time.
-    fileprivate var index: Int { Int(unsafeBitCast(self, to: UInt8.self)) }
+    fileprivate var index: Int {
+        switch self {
+        case .message: 0
+        case .join: 1
+        case .invite: 2
+        case .profile: 3
+        case .report: 4
+        case .registration: 5
+        case .typing: 6
+        case .upload: 7
+        case .download: 8
+        case .other: 9
+        case .search: 10
+        case .createRoom: 11
+        case .deviceKeys: 12
+        case .keyClaim: 13
+        case .urlPreview: 14
+        case .loginPerAddress: 15
+        case .loginPerAccount: 16
+        case .failedLogin: 17
+        case .unknownNetworkLogin: 18
+        case .unknownToken: 19
+        case .roomsPerDay: 20
+        case .invitesPerDay: 21
+        case .unknownNetworkLoginsPerDay: 22
+        case .bytesPerDay: 23
+        case .refused: 24
+        case .throttledGuess: 25
+        case .throttledRequest: 26
+        }
+    }
 
     package static func == (left: Self, right: Self) -> Bool { left.index == right.index }
     package func hash(into hasher: inout Hasher) { hasher.combine(index) }
@@ -79,6 +109,10 @@ extension GatewaySettings {
         private var rates: [Rate]
 
         package init(_ rate: (RateKind) -> Rate) {
+            precondition(
+                RateKind.allCases.enumerated().allSatisfy { $0.offset == $0.element.index },
+                "RateKind.index must follow the order of the cases"
+            )
             rates = RateKind.allCases.map(rate)
         }
 
