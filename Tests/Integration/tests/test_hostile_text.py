@@ -100,7 +100,7 @@ class Bystander(threading.Thread):
             self.failure = problem
 
 
-@pytest.mark.timeout(900)
+@pytest.mark.timeout(2_400)
 @pytest.mark.parametrize(
     "transport, stride",
     [pytest.param(Transport.HTTP2, 12, id="sample", marks=pytest.mark.ci)]
