@@ -18,7 +18,8 @@ package enum BackupReaderTarget {
     private static let objectsMax: UInt64 = 64
     /// The number of items after which a reader stops. A gap can be filled without end.
     private static let itemsMax = 16
-    private static let credentials = ArchiveCredentials(.servers([secret]), signer: nil)
+    /// A stored value would be reported as a leak, because the enum keeps its tag in the pointer.
+    private static var credentials: ArchiveCredentials { .init(.servers([secret]), signer: nil) }
     private static let partsMagic = Array("PART".utf8)
     private static let recipient = Result { try RecoveryKey().recipient }
 
