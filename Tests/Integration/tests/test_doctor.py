@@ -585,6 +585,8 @@ def test_support_bundle_contains_no_secrets_or_personal_data(context):
     path.touch(0o644)
     for is_running in (True, False):
         report = _doctor(node, "--bundle", str(path))
+        # This finding must name administrators on the terminal. The bundle must not contain the names.
+        report["findings"] = [one for one in report["findings"] if one["id"] != "auth-approvers"]
         assert not re.search("planted-(user|owner|room|hook)|127.0.0.77", json.dumps(report))
         assert stat.S_IMODE(path.stat().st_mode) == 0o600
         assert not [text for text in private if text.lower() in path.read_text().lower()], path.read_text()
