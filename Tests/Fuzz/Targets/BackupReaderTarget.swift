@@ -21,7 +21,7 @@ package enum BackupReaderTarget {
     /// A stored value would be reported as a leak, because the enum keeps its tag in the pointer.
     private static var credentials: ArchiveCredentials { .init(.servers([secret]), signer: nil) }
     private static let partsMagic = Array("PART".utf8)
-    private static let recipient = Result { try RecoveryKey().recipient }
+    private static let recipient = Result { try RecoveryKey().recipient.bytes }
 
     static func check(_ input: [UInt8]) throws {
         let target = BackupTarget(try storage(for: input))
@@ -111,7 +111,7 @@ package enum BackupReaderTarget {
         var file = try temporaryFile { descriptor in
             var archive = try ArchiveWriter(
                 FileDraft(writingTo: descriptor, name: "object"),
-                for: recipient.get(),
+                for: RecoveryRecipient(recipient.get()),
                 and: secret,
                 signedBy: BackupSigner(secret)
             )
