@@ -10,6 +10,7 @@ import pytest
 from harness import audit_log, clock
 from harness.alerts import SECRET_PATH, Webhook, alert_list, firing, room_messages
 from harness.cluster import Cluster
+from harness.console_data import DETECTING
 from harness.eventually import eventually
 from harness.faults import FaultCluster
 from harness.matrix import Client, Refused
@@ -262,7 +263,7 @@ def test_expiring_certificate_and_failed_drill_fire_and_resolve(context):
 @pytest.mark.timeout(300)
 def test_detection_alert_names_no_user_and_is_hidden_from_operators(context):
     webhook = Webhook(context)
-    node = context.node("only", settings=_settings(webhook, 2, detection=None, server=PUBLIC)).start()
+    node = context.node("only", settings=_settings(webhook, 2, server=PUBLIC, **DETECTING)).start()
     node.create_account("victim", "a long password")
     operator, auditor = (RemoteUser(context, node, role).create_with_role(role).log_in() for role in ("operator", "auditor"))
     for _ in range(25):

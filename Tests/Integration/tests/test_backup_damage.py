@@ -11,10 +11,10 @@ from harness.cluster import Cluster
 from harness.eventually import eventually
 from harness.matrix import Client, Refused
 from harness.media import content, download, upload
-from harness.prerequisites import program
 from harness.raft_snapshots import await_snapshots
 
 from .test_backup_faults import _verify
+from .test_backup_remotes import _serve
 from .test_backups import _leader, _shipped, _status
 from .test_snapshots import read_messages, restore
 
@@ -147,11 +147,8 @@ def test_backup_repairs_a_corrupt_and_a_deleted_object_of_every_kind(context):
 
 
 @pytest.mark.timeout(240)
-def test_backup_on_an_rclone_remote_repairs_itself(context, monkeypatch):
-    program("rclone")
-    configuration = context.scratch / "rclone.conf"
-    configuration.write_text(f"[away]\ntype = alias\nremote = {context.scratch}\n")
-    monkeypatch.setenv("RCLONE_CONFIG", str(configuration))
+def test_backup_on_an_rclone_remote_repairs_itself(context):
+    _serve(context, context.scratch)
     server = Server(context, context.node(settings=_settings(backup_check_seconds=1)).start(), "away:target")
     for kind, damage in (("log", _corrupt), ("media", _corrupt), ("base", Path.unlink), ("keys", Path.unlink)):
         messages = server.send()

@@ -82,11 +82,13 @@ def test_status_reports_a_failed_node_and_a_lost_quorum(context):
 
 def test_hung_backup_targets_do_not_hide_the_state_of_another_target(context):
     node = context.node(settings=SETTINGS).start()
-    server = _serve(context, context.scratch / "remote")
+    _serve(context, context.scratch / "responsive")
+    configuration = context.scratch / "rclone.conf"
     # The targets are listed by name, so the responsive one is checked last.
-    with open(context.scratch / "rclone.conf", "a") as file:
-        file.write("[near]\ntype = local\n")
-    for target in ("away:a", "away:b", f"near:{context.scratch}/c"):
+    near = configuration.read_text().replace("[away]", "[near]")
+    server = _serve(context, context.scratch / "remote")
+    configuration.write_text(configuration.read_text() + near)
+    for target in ("away:a", "away:b", "near:c"):
         node.cli("backup", "start", target, "--recovery-file", str(context.scratch / "recovery"))
     eventually(lambda: node.status()["backup"]["healthy"], "all backups are healthy")
     server.send_signal(signal.SIGSTOP)
