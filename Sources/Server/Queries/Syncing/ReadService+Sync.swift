@@ -28,6 +28,9 @@ struct PreparedSync: Sendable {
     let timeout: UInt64
     /// The arrival time of the request (`ReplicaFreshness.now`).
     let began: MonotonicTime
+    /// The number of read barriers that the request may still run for missing keys. Events with new
+    /// keys can arrive during a barrier, but a key can also stay unavailable.
+    var keyBarriersLeft = 3
 
     /// Whether the request waits until there is something to send.
     var mayWait: Bool { since != nil && !fullState && timeout > 0 }
@@ -346,7 +349,9 @@ extension ReadService {
                     applied: fetch.applied
                 )
                 // With the latest keys, the deferred rooms can be sent.
-                if lacksKey, staleness.mayLackKeys { stalePartitions.insert(.keys) }
+                if lacksKey, staleness.mayLackKeys, sync.keyBarriersLeft > 0 {
+                    stalePartitions.insert(.keys)
+                }
                 return .completed(
                     SyncPass(
                         body: response.body,

@@ -62,12 +62,10 @@ struct StalenessCheck: Sendable {
         unreachable = freshness.unreachable()
     }
 
-    /// Whether a read barrier on the key partition may yield a key that this node lacks. Local
-    /// reads do not relax this check, because one missing key defers a whole partition.
-    var mayLackKeys: Bool {
-        guard let requirement, !unreachable.contains(.keys) else { return false }
-        return fresh[.keys] ?? .zero < requirement.arrival
-    }
+    /// Whether a read barrier on the key partition may yield a key that this node lacks. One
+    /// missing key defers a whole partition, even if the key is newer than the request. The
+    /// freshness of the key partition is therefore irrelevant.
+    var mayLackKeys: Bool { requirement != nil && !unreachable.contains(.keys) }
 
     /// Returns the partitions that need a read barrier.
     ///

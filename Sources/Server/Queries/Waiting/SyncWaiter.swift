@@ -339,6 +339,8 @@ package final class SyncWaiter: Sendable {
             }
             let hasUpdates = !syncPass.isEmpty || !sync.mayWait
             guard !hasUpdates || isLast || syncPass.possiblyStale.isEmpty else {
+                var sync = sync
+                if syncPass.possiblyStale.contains(.keys) { sync.keyBarriersLeft -= 1 }
                 return confirm(poll, sync, syncPass.possiblyStale)
             }
             switch poll.update({ $0.passFinished(syncPass.body, hasUpdates: hasUpdates) }) {
