@@ -1,55 +1,14 @@
 """Short runs of the benchmarks. These tests check that each benchmark works, not how fast Warbler is."""
 
-import fcntl
-import os
-import shutil
-import signal
-import subprocess
 import sys
 from contextlib import contextmanager
-from pathlib import Path
 
 import pytest
 
+from harness.load_generators import BENCHMARKS, go, run
 from harness.node import binary, free_port
 
-HERE = Path(__file__).resolve().parent
-CACHE = HERE.parents[1] / ".build-cache"
-
 pytestmark = pytest.mark.timeout(300)
-
-
-def run(*command, cwd=None, **environment):
-    """Runs a command, asserts that it succeeds, and returns its standard output and standard error."""
-    environment = os.environ | {name: str(value) for name, value in environment.items()}
-    with subprocess.Popen(
-        command, cwd=cwd, env=environment, stdout=subprocess.PIPE, stderr=subprocess.STDOUT, text=True
-    ) as process:
-        try:
-            output, _ = process.communicate()
-        finally:
-            # After a timeout, SIGINT lets a benchmark stop its nodes. SIGKILL would leave them running.
-            process.send_signal(signal.SIGINT)
-    print(output)
-    assert process.returncode == 0, f"{Path(command[0]).name} exited with status {process.returncode}"
-    return output.strip()
-
-
-def go(*arguments):
-    if shutil.which("go") is None:
-        pytest.skip("Go is not installed: run `apt-get install golang-go`")
-    run("go", *arguments, cwd=HERE / "load", GOCACHE=CACHE / "go", GOFLAGS="-buildvcs=false")
-
-
-@pytest.fixture(scope="module")
-def load_generators():
-    """The directory that contains mxload and logload. Go rebuilds them only when their sources change."""
-    directory = CACHE / "benchmarks"
-    directory.mkdir(parents=True, exist_ok=True)
-    with open(directory / ".lock", "w") as lock:
-        fcntl.flock(lock, fcntl.LOCK_EX)
-        go("build", "-o", directory, "./mxload", "./logload")
-    return directory
 
 
 @pytest.fixture
@@ -64,7 +23,7 @@ def running_peer(name, directory):
     """Starts the system of `peers/NAME.sh`, and yields a function that runs a command of that script."""
 
     def control(command, **settings):
-        return run(HERE / "peers" / f"{name}.sh", command, directory, **settings)
+        return run(BENCHMARKS / "peers" / f"{name}.sh", command, directory, **settings)
 
     control("setup", PORT=free_port(3), PEER_PORT=free_port(3))
     try:
@@ -119,7 +78,7 @@ def test_logload_appends_to_three_nodes(server_programs, load_generators, contex
 )
 def test_small_benchmark_succeeds(server_programs, load_generators, command):
     script, *parts = command.split()
-    run(sys.executable, HERE / script, "--small", *parts, MXLOAD=load_generators / "mxload")
+    run(sys.executable, BENCHMARKS / script, "--small", *parts, MXLOAD=load_generators / "mxload")
 
 
 @pytest.mark.parametrize("part", [pytest.param("json", marks=pytest.mark.ci), "raft", "append", "audit"])

@@ -13,11 +13,10 @@ import pytest
 
 from harness.cluster import Cluster
 from harness.eventually import eventually
+from harness.load_generators import run
 from harness.node import binary
 from harness.raft_snapshots import data_partitions
 from harness.working_day import SETTINGS, WorkingDay
-
-from test_smoke import load_generators, run  # noqa: F401
 
 HOUR = 3_600
 MIB = 1 << 20
@@ -31,7 +30,7 @@ def snapshot_progress(node):
 
 @pytest.mark.timeout(300)
 @pytest.mark.long_timeout(2 * HOUR)
-def test_working_day_soak_loses_nothing(context, load_generators):  # noqa: F811
+def test_working_day_soak_loses_nothing(context, load_generators):
     seconds = int(os.environ.get("WARBLER_SOAK_SECONDS", context.pick(24, HOUR)))
     users = int(os.environ.get("WARBLER_SOAK_USERS", context.pick(30, 2_000)))
     seed = random.randrange(1 << 32)

@@ -3,14 +3,15 @@
 import json
 
 import pytest
+
 from harness.debian import package
 from harness.eventually import eventually
+from harness.helm import CLIENT_PORT, HelmRelease, diagnostics
 from harness.kubernetes import Kubernetes
 from harness.matrix import Refused
 from harness.node import DETECTION_KINDS, UNLIMITED
 from harness.raft_snapshots import SHORT_SNAPSHOTS
 from harness.traffic import Traffic
-from test_kubernetes import CLIENT_PORT, Release, diagnostics
 
 _MARKER = "/_warbler/test/v1/marker"
 
@@ -61,7 +62,7 @@ def test_helm_halts_a_broken_release_then_upgrades_rolls_back_and_finalizes_unde
     current = image.name.rpartition(":")[2]
     with Kubernetes(context.scratch / "kubernetes", all_images) as kubernetes, diagnostics(kubernetes):
         kubernetes.add_volumes(3)
-        release = Release(kubernetes, chart)
+        release = HelmRelease(kubernetes, chart)
         del release.values["backup"]
         release.values["upgrade"] = {"observeSeconds": 5}
         release.values["config"] |= {

@@ -9,6 +9,7 @@ from http.server import BaseHTTPRequestHandler, ThreadingHTTPServer
 from urllib.parse import urlsplit
 
 from .browser import Browser
+from .history import page_to_start
 from .lazy import LazyModule
 from .node import free_port
 from .wire import Connection
@@ -20,6 +21,7 @@ ENDPOINT = "/_warbler/mcp"
 ACCOUNT_PAGE = "/_matrix/client/unstable/warbler/account"
 #: The password that `Client.register` sets.
 PASSWORD = "a long password"
+READ_TOOLS = {"list_rooms", "read_messages", "read_thread", "search_messages", "find_users"}
 
 
 def mcp_settings(port, **server):
@@ -132,3 +134,13 @@ class Agent:
         result = self.call("send_message", room_id=room, text=text, **arguments)
         assert result["status"] == "awaiting_approval", result
         return result["approval_url"]
+
+
+def agent_messages(client, room):
+    """Returns the events that are marked as messages of an agent, oldest first."""
+    return [event for event in page_to_start(client, room) if "io.warbler.agent" in event["content"]]
+
+
+def sent_texts(client, room):
+    """Returns the bodies of the messages that agents sent."""
+    return [event["content"]["body"] for event in agent_messages(client, room)]

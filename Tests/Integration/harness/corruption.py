@@ -9,3 +9,21 @@ def with_flipped_bit(data, index):
     changed = bytearray(data)
     changed[index] ^= 1
     return bytes(changed)
+
+
+def flip_bit_in_file(path, byte):
+    """Flips the lowest bit at the offset `byte`."""
+    with open(path, "r+b") as file:
+        file.seek(byte)
+        original = file.read(1)[0]
+        file.seek(byte)
+        file.write(bytes([original ^ 1]))
+
+
+def corrupt_snapshot(node):
+    """Flips a bit in the largest table of a truncated log, which holds the snapshot. Returns the table."""
+    table = max((node.data / "log").glob("*.sst"), key=lambda path: path.stat().st_size)
+    content = bytearray(table.read_bytes())
+    content[len(content) // 2] ^= 1
+    table.write_bytes(content)
+    return table

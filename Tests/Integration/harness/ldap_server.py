@@ -15,6 +15,9 @@ SEARCHER = f"cn=warbler,{SUFFIX}"
 SEARCHER_PASSWORD = "look but do not touch"
 _ADMIN = f"cn=admin,{SUFFIX}"
 _ADMIN_PASSWORD = "all of it"
+ADA = {"uid": "ada", "password": "analytical engine", "name": "Ada Lovelace"}
+#: A user whose DN contains the characters that have a special meaning in LDAP.
+BOB = {"uid": "bob", "password": "b", "name": "Bob", "rdn": r'cn=\"Bob\, *(o)\+ \#1\"'}
 
 
 class LDAPServer:

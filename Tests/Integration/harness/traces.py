@@ -1,6 +1,8 @@
 """A search for text in binary data, in any encoding that a program might have used."""
 
 import base64
+import secrets
+import string
 from pathlib import Path
 
 
@@ -47,3 +49,9 @@ def search_files(folders, marks, leave_out=()):
             findings += [f"{path}: {what}" for what in find(data, marks)]
             findings += [f"{path}'s name: {what}" for what in find(str(path).encode(), marks)]
     return findings, size
+
+
+def new_marker(name):
+    """Returns a random marker string that cannot occur by chance."""
+    letters = string.ascii_lowercase + string.digits
+    return f"{name}-" + "".join(secrets.choice(letters) for _ in range(24))

@@ -11,7 +11,9 @@ import shutil
 import pytest
 
 from harness import write_ahead
+from harness.corruption import flip_bit_in_file
 from harness.history import page_to_start
+from harness.log_tools import run_log_command, verify_log
 from harness.matrix import Client
 from harness.node import NotReady
 
@@ -31,17 +33,6 @@ def _assert_start_refused(node, code):
         assert "accept-loss" in text, f"the diagnostic log does not mention accept-loss\n{node.log_tail()}"
         return
     raise AssertionError(f"the node started although its log lost entries\n{node.log_tail()}")
-
-
-def _log(node, *arguments, status):
-    result = node.cli("log", *arguments, "--config", str(node.config), check=False, timeout=120)
-    message = f"{arguments} exited with status {result.returncode}\n{result.stdout}{result.stderr}"
-    assert result.returncode == status, message
-    return result
-
-
-def _verify(node, status):
-    return json.loads(_log(node, "verify", "--json", status=status).stdout)
 
 
 def _send_messages(client, room, name, count):
@@ -102,27 +93,27 @@ def test_truncated_log_is_refused_until_the_operator_accepts_the_loss(context):
 
     _assert_start_refused(node, "E-LOG-TRUNCATED")
     _assert_start_refused(node, "E-LOG-TRUNCATED")  # A second start must fail too.
-    corrupt = _verify(node, status=2)["corrupt"]
+    corrupt = verify_log(node, status=2)["corrupt"]
     loss_ids = [row["loss_id"] for row in corrupt]
     assert loss_ids, corrupt
     assert all(re.fullmatch(r"(\d+|keys):(\d+-\d+|hard-state)", word) for word in loss_ids), loss_ids
 
-    unconfirmed = _log(node, "accept-loss", status=1)
+    unconfirmed = run_log_command(node, "accept-loss", status=1)
     assert all(word in unconfirmed.stderr for word in loss_ids), unconfirmed.stderr
-    _log(node, "accept-loss", "--confirm-loss", "1:1-1", status=1)
+    run_log_command(node, "accept-loss", "--confirm-loss", "1:1-1", status=1)
     result = node.offline("log.accept-loss", {"loss_ids": []})
     assert result.returncode == 1 and "E-LOG-UNCONFIRMED" in result.stdout, result.stdout + result.stderr
     _assert_start_refused(node, "E-LOG-TRUNCATED")
-    assert _verify(node, status=2)["corrupt"] == corrupt, "a refused acceptance changed something"
+    assert verify_log(node, status=2)["corrupt"] == corrupt, "a refused acceptance changed something"
 
-    result = _log(node, "accept-loss", "--confirm-loss", *loss_ids, status=0)
+    result = run_log_command(node, "accept-loss", "--confirm-loss", *loss_ids, status=0)
     assert "log loss accepted" in result.stderr, result.stderr
-    assert _verify(node, status=0)["corrupt"] == []
+    assert verify_log(node, status=0)["corrupt"] == []
     partition = loss_ids[0].split(":")[0]
     kinds = [
         (row["kind"], row.get("lost_indexes"))
         for row in json.loads(
-            _log(node, "inspect", partition, "--count", "1000", "--json", status=0).stdout
+            run_log_command(node, "inspect", partition, "--count", "1000", "--json", status=0).stdout
         )["entries"]
     ]
     assert "lossAccepted" in [kind for kind, _ in kinds], kinds[-5:]
@@ -133,14 +124,6 @@ def test_truncated_log_is_refused_until_the_operator_accepts_the_loss(context):
     assert len(kept) < len(late), "the truncation did not remove any message"
     node.stop()
     context.note(f"{len(loss_ids)} partitions, {len(late) - len(kept)} of {len(late)} sends lost")
-
-
-def _flip(path, byte):
-    with open(path, "r+b") as file:
-        file.seek(byte)
-        original = file.read(1)[0]
-        file.seek(byte)
-        file.write(bytes([original ^ 1]))
 
 
 @pytest.mark.timeout(120)
@@ -154,7 +137,7 @@ def test_bit_flip_loses_only_the_corrupt_entries_and_none_once_repaired(context)
     byte = size * 3 // 10
     records_at_risk = write_ahead.records_at_risk(write_ahead.writes(node, wal), byte)
     assert 0 < len(records_at_risk) < 300, f"{len(records_at_risk)} entries overlap one block"
-    _flip(wal, byte)
+    flip_bit_in_file(wal, byte)
     copy = context.node("left", settings=SETTINGS)
     copy.write_key(node.key.read_text().strip())
     shutil.rmtree(copy.data)
@@ -166,19 +149,19 @@ def test_bit_flip_loses_only_the_corrupt_entries_and_none_once_repaired(context)
         assert f"log/{wal.name} is corrupt at byte" in node.log_text(), node.log_tail()
         after = {path.name: path.read_bytes() for path in wal.parent.iterdir() if path.is_file()}
         assert after == before, "a start that refused the log changed it"
-    _flip(wal, byte)
+    flip_bit_in_file(wal, byte)
     node.start()
     event_ids = {event["event_id"] for event in page_to_start(anna, room)}
     assert set(sent) <= event_ids, f"{len(set(sent) - event_ids)} messages are missing after the repair"
     node.stop()
 
-    corrupt = _verify(copy, status=2)["corrupt"]
+    corrupt = verify_log(copy, status=2)["corrupt"]
     lost = write_ahead.lost(corrupt)
     assert lost and lost <= records_at_risk, f"{sorted(lost - records_at_risk)[:9]} lost but not corrupted"
     loss_ids = [row["loss_id"] for row in corrupt]
-    unconfirmed = _log(copy, "accept-loss", status=1)
+    unconfirmed = run_log_command(copy, "accept-loss", status=1)
     assert all(word in unconfirmed.stderr for word in loss_ids), unconfirmed.stderr
-    _log(copy, "accept-loss", "--confirm-loss", *loss_ids, status=0)
+    run_log_command(copy, "accept-loss", "--confirm-loss", *loss_ids, status=0)
     assert list(copy.data.glob("log-before-loss-*")), "the original log was not preserved"
     copy.start()
     with anna.clone(copy.port) as reader:
@@ -199,8 +182,8 @@ def test_log_without_its_watermark_file_is_refused_until_the_operator_accepts_th
     (node.data / "mark").unlink()
     _assert_start_refused(node, "E-NODE-WATERMARK")
     _assert_start_refused(node, "E-NODE-WATERMARK")
-    assert [row["loss_id"] for row in _verify(node, status=2)["corrupt"]] == ["watermark"]
-    _log(node, "accept-loss", "--confirm-loss", "watermark", status=0)
+    assert [row["loss_id"] for row in verify_log(node, status=2)["corrupt"]] == ["watermark"]
+    run_log_command(node, "accept-loss", "--confirm-loss", "watermark", status=0)
     node.start()
     kept = _check_recovered(node, clients, room, early, late)
     assert kept == late, "messages are missing although the log was complete"
@@ -216,9 +199,9 @@ def test_accept_loss_is_refused_on_a_running_node_or_an_intact_log(context):
     result = node.cli("log", "accept-loss", "--confirm-loss", "1:1-1", check=False)
     assert result.returncode == 1 and "E-NODE-LOCKED" in result.stderr, result.stderr
     node.stop()
-    result = _log(node, "accept-loss", "--confirm-loss", "1:1-1", status=1)
+    result = run_log_command(node, "accept-loss", "--confirm-loss", "1:1-1", status=1)
     assert "E-LOG-INTACT" in result.stderr, result.stderr
-    _log(node, "accept-loss", status=1)
+    run_log_command(node, "accept-loss", status=1)
     node.start()
     node.stop()
     # An unmounted disk has no log either, and the command must not create files there.

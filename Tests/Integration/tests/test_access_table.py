@@ -1,69 +1,25 @@
 """Checks a three-node cluster against hand-written tables of roles, commands and client addresses."""
 
 import itertools
-import json
 import re
-import socket
 from concurrent.futures import ThreadPoolExecutor
-from pathlib import Path
 
 import pytest
 
+from harness.admin_commands import call_as_root
+from harness.checkout import ROOT
 from harness.cluster import Cluster
-from harness.remote_cli import PUBLIC, RemoteUser, ask
 from harness.eventually import eventually
 from harness.matrix import Client
+from harness.permissions import PERMISSIONS
+from harness.remote_cli import PUBLIC, RemoteUser, ask
 from harness.wire import Connection
 
-
-ROOT = Path(__file__).resolve().parents[3]
 NETWORK_DENIED = b"Access is not allowed from this network"
 #: The number of concurrent requests in checks where the server delays its refusal.
 CONCURRENCY = 400
 
 ROLES = "owner administrator operator moderator auditor support".split()
-#: Permission: (access for each of ROLES, commands). "✓" is allowed, "2" needs approval and "-" is denied. The local admin
-#: socket may run every command. Maintain this table by hand: it must stay independent of AccessTable.swift.
-PERMISSIONS = {
-    "access.own":       ("✓ ✓ ✓ ✓ ✓ ✓", "access explain, audit witness"),
-    "tokens.manage":    ("✓ ✓ ✓ ✓ ✓ ✓", "token create, token list, token revoke"),
-    "cluster.read":     ("✓ ✓ ✓ - ✓ -", "status, doctor, keys status, backup status, backup history, backup report, backup signer, cluster status, "
-                                        "alert list, settings show, history show, "
-                                        "cluster show, cluster can-stop, cluster check, cluster token list, cluster placement, retention status"),
-    "cluster.manage":   ("✓ ✓ ✓ - - -", "keys rotate, keys rotate-cluster, log verify, log inspect, log digest, rebuild, backup drill, backup watch, "
-                                        "cluster drain, cluster undrain, cluster transfer-leadership, cluster remove, "
-                                        "cluster address, cluster token revoke, cluster placement set, cluster finalize"),
-    "alerts.manage":    ("✓ ✓ ✓ - - -", "alert silence, alert unsilence, alert test"),
-    "backups.stop":     ("✓ - - - - -", "backup stop, backup preview, backup keep"),
-    "data.export":      ("- - - - - -", "backup start, snapshot export, cluster add, cluster recover, log accept-loss, "
-                                        "keys rotate-root, keys rotate-join-secret, backup note-drill, messages sample"),
-    "users.read":       ("✓ ✓ - - ✓ ✓", "user list, user show, invitation list, ldap check"),
-    "users.support":    ("✓ ✓ - - - ✓", "user unlock, user logout, user reset-password, user recover"),
-    "users.manage":     ("✓ ✓ - - - -", "user create, user invite, user lock, user link, user unlink, user deactivate, "
-                                        "user suspend, user unsuspend, invitation revoke, ldap confirm"),
-    "users.erase":      ("2 2 - - - -", "user deactivate --erase"),
-    "rooms.moderate":   ("✓ ✓ - ✓ - -", "report list, report close, media list, media quarantine, media purge, "
-                                        "room list, room show"),
-    "rooms.erase":      ("2 2 - 2 - -", "keys shred-room"),
-    "retention.manage": ("✓ ✓ - - - -", "retention preview, retention set, retention resume"),
-    "integrations.read":   ("✓ ✓ ✓ - ✓ -", "integration list, integration show, appservice ping"),
-    "integrations.stop":   ("✓ ✓ ✓ - - -", "integration pause, agent stop, agent revoke"),
-    "integrations.manage": ("✓ ✓ - - - -", "integration resume, integration remove, agent resume, "
-                                           "integration skip, integration resend, integration discard, "
-                                           "webhook add, webhook rotate, assistant add, assistant set, appservice preview, appservice add, "
-                                           "appservice rotate"),
-    "holds.read":       ("✓ ✓ - - ✓ -", "hold list"),
-    "holds.manage":     ("✓ ✓ - - - -", "hold place, hold lift, hold read"),
-    "holds.export":     ("2 2 - - - -", "hold export"),
-    "approvals.read":   ("✓ ✓ - ✓ ✓ -", "approval list, approval show"),
-    "approvals.decide": ("✓ ✓ - ✓ - -", "approval approve, approval cancel"),
-    "access.read":      ("✓ ✓ - - ✓ -", "role list, access list"),
-    "roles.assign":     ("✓ ✓ - - - -", "role assign"),
-    "ip_rules.manage":  ("✓ - - - - -", "access change, access confirm"),
-    "security.read":    ("✓ ✓ - - ✓ -", "detection list"),
-    "security.manage":  ("✓ ✓ - - - -", "detection dismiss"),
-    "audit.read":       ("✓ - - - ✓ -", "audit list, audit show, audit export, audit status"),
-}  # fmt: skip
 
 ADDRESSES = {"office": "127.0.0.1", "home": "127.0.0.9", "abroad": "127.0.0.66"}
 IP_RULES = [
@@ -136,15 +92,8 @@ def _routes():
         yield f"{method} {path}", method, itertools.cycle([one + re.sub("{.*?}", "x", path) for one in prefixes])
 
 
-def _as_root(node, command, arguments=None):
-    with socket.socket(socket.AF_UNIX) as connection:
-        connection.connect(node.socket)
-        connection.sendall(json.dumps({"command": command, "arguments": arguments or {}}).encode() + b"\n")
-        return next(response for response in map(json.loads, connection.makefile()) if "ok" in response)
-
-
 def _digest(node):
-    return _as_root(node, "log.digest")["result"]["digest"]
+    return call_as_root(node, "log.digest")["result"]["digest"]
 
 
 def _request_outcome(node, token, source, method, path):
@@ -181,7 +130,7 @@ class AccessFixture:
         anna = Client.register(node.port, "anna")
         self.room = anna.create_room()
         anna.post(anna.room_path(self.room, "report"), {"reason": "spam"})
-        (report,) = _as_root(node, "report.list")["result"]["reports"]
+        (report,) = call_as_root(node, "report.list")["result"]["reports"]
         node.cli("webhook", "add", "hook", "--room", self.room)
         for rule in IP_RULES:
             node.cli("access", *rule.split())
@@ -274,18 +223,20 @@ def _check_explanations(fixture):
     for permission, (_, commands) in PERMISSIONS.items():
         for command in commands.split(", "):
             name = permission if "--" in command else command.replace(" ", ".")
-            response = _as_root(next(fixture.node_cycle), "access.explain", {"user": "owner", "permission": name})
+            response = call_as_root(next(fixture.node_cycle), "access.explain", {"user": "owner", "permission": name})
             assert response["result"]["permission"] == permission, (command, response)
     for role, source, granted in fixture.cells():
         for action, word in [("chat", "chat"), ("access.own", "commands")]:
-            response = _as_root(next(fixture.node_cycle), "access.explain", {"user": role, "permission": action, "from": source})
+            response = call_as_root(
+                next(fixture.node_cycle), "access.explain", {"user": role, "permission": action, "from": source}
+            )
             assert (response["result"]["allowed"] == "yes") == (word in granted), (source, response)
 
 
 def _check_allowed_commands(fixture):
     """Runs the allowed commands. Most only report missing arguments, so the cluster stays intact."""
     for command, marks in fixture.table.items():
-        responses = [_as_root(next(fixture.node_cycle), *_request(command, {}))]
+        responses = [call_as_root(next(fixture.node_cycle), *_request(command, {}))]
         for role, source, granted in fixture.cells():
             if "commands" in granted and marks[role]:
                 arguments = fixture.harmful if marks[role] == "2" else {}

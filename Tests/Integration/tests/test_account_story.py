@@ -8,13 +8,11 @@ from base64 import b32decode
 import pytest
 
 from harness.browser import redirect_parameters
+from harness.defaults import PASSWORD
+from harness.login_pages import ACCOUNT_PAGE, allow, log_in, press
 from harness.matrix import Refused
-from harness.web import SERVER, Web
-
-from .test_login_page import allow, log_in
-from .test_oauth import PASSWORD, App, device_of
-
-ACCOUNT = f"{SERVER}/_matrix/client/unstable/warbler/account"
+from harness.oauth import App, device_of
+from harness.web import Web
 
 
 class AuthenticatorApp:
@@ -30,11 +28,6 @@ class AuthenticatorApp:
         digest = hmac.digest(self.key, self.last.to_bytes(8, "big"), "sha1")
         start = digest[-1] & 15
         return f"{(int.from_bytes(digest[start:start + 4], 'big') & 0x7FFF_FFFF) % 1_000_000:06}"
-
-
-def press(window, label):
-    with window.arriving():
-        window.choose(label)
 
 
 @pytest.mark.ci
@@ -80,7 +73,7 @@ def test_invited_user_enrols_totp_and_a_passkey_and_recovers_from_a_lost_phone(c
             assert device_of(port, token) == device
             # Otherwise, the app's page could load late and be mistaken for the next page.
             anna.wait("Page.frameNavigated", lambda event: event["frame"]["url"].startswith(app.redirect))
-            anna.open(ACCOUNT)
+            anna.open(ACCOUNT_PAGE)
             press(anna, "Sign out of this page")
             return token
 
@@ -91,7 +84,7 @@ def test_invited_user_enrols_totp_and_a_passkey_and_recovers_from_a_lost_phone(c
 
         # The user has lost both the phone and the security key.
         borrowed = web.window(width=340, dark=True)
-        borrowed.open(ACCOUNT)
+        borrowed.open(ACCOUNT_PAGE)
         log_in(borrowed, "anna", PASSWORD)
         borrowed.choose("Use a recovery code")
         borrowed.click("#recovery")
@@ -107,7 +100,7 @@ def test_invited_user_enrols_totp_and_a_passkey_and_recovers_from_a_lost_phone(c
             else:
                 raise AssertionError("a device is still logged in")
         for window in (anna, borrowed):
-            window.open(ACCOUNT)
+            window.open(ACCOUNT_PAGE)
             assert "Sign out" not in window.text, window.text
         log_in(borrowed, "anna", PASSWORD)
         borrowed.choose("Use a recovery code")

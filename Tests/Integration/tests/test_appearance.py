@@ -8,12 +8,10 @@ import zlib
 
 import pytest
 
+from harness.defaults import PASSWORD
+from harness.login_pages import ACCOUNT_PAGE, log_in, press
 from harness.node import binary
 from harness.web import SERVER, Web
-
-from .test_account_story import ACCOUNT, press
-from .test_login_page import log_in
-from .test_oauth import PASSWORD
 
 NAME = 'Northwind <b>"Clinic"</b> & Co'
 #: A logo whose script would leave a trace if the browser ran it.
@@ -60,7 +58,12 @@ def test_public_pages_show_the_name_and_logo_and_the_logo_cannot_run_scripts(con
             window.click("button[value=register]")
         assert brand(window) == [NAME, 48]
         look_everywhere(web, window, "registration")
-        for name, address in (("landing", SERVER), ("invitation", invitation), ("error", f"{invitation}x"), ("login", ACCOUNT)):
+        for name, address in (
+            ("landing", SERVER),
+            ("invitation", invitation),
+            ("error", f"{invitation}x"),
+            ("login", ACCOUNT_PAGE),
+        ):
             window.open(address)
             assert brand(window) == [NAME, 48], name
             look_everywhere(web, window, name)

@@ -6,13 +6,14 @@ from concurrent.futures import ThreadPoolExecutor
 import pytest
 
 from harness import clock
+from harness.admin_commands import assert_command_refused, call_as_root, cli_json, wait_for_audit_entry
 from harness.browser import Browser
+from harness.defaults import REMOTE_ADMIN_SETTINGS
 from harness.eventually import eventually
+from harness.login_pages import open_my_account
 from harness.matrix import Client
+from harness.messages import wait_for_notice
 from harness.remote_cli import PASSWORD, PUBLIC, RemoteUser
-
-from .test_access_table import _as_root
-from .test_roles import SETTINGS, _assert_refused, _json, _my_account, _wait_for_audit_entry, _wait_for_notice
 
 
 def _ask_for_erasure(client, name):
@@ -26,14 +27,14 @@ def test_configured_actions_run_once_after_approval(context):
         "required_for": ["password_reset", "role_change", "deactivation", "media_purge", "backup_stop", "node_removal"],
         "protected_users": ["Carl"],
     }
-    node = context.node(settings={**SETTINGS, "approvals": approvals}).start()
+    node = context.node(settings={**REMOTE_ADMIN_SETTINGS, "approvals": approvals}).start()
     anna = Client.register(node.port, "anna")
     Client.register(node.port, "carl")
     olga, otto, sam = (
         RemoteUser(context, node, name).create_with_role(role).log_in()
         for name, role in [("olga", "owner"), ("otto", "owner"), ("sam", "support")]
     )
-    _assert_refused(sam, "user", "recover", "carl", message="approvals.protected_users")
+    assert_command_refused(sam, "user", "recover", "carl", message="approvals.protected_users")
     reset = ("user", "reset-password", "anna", "--generate-password")
     request = sam.json(*reset)
     assert request["approvers"] == [olga.user, otto.user] and sam.json(*reset)["id"] == request["id"], request
@@ -42,7 +43,7 @@ def test_configured_actions_run_once_after_approval(context):
     assert sam.json("user", "recover", "anna")["state"] == "pending", "the approval covered another command"
     Client.login(node.port, "anna", sam.json(*reset)["password"])
     assert sam.json(*reset)["state"] == "pending", "the approval was used twice"
-    _wait_for_audit_entry(node, action="user.reset-password", actor=sam.user, approver=olga.user)
+    wait_for_audit_entry(node, action="user.reset-password", actor=sam.user, approver=olga.user)
 
     otto.cli("approval", "approve", olga.json("role", "assign", "anna", "bot")["id"], anna.user)
     for command, arguments in [
@@ -63,25 +64,25 @@ def test_configured_actions_run_once_after_approval(context):
 
 @pytest.mark.timeout(180)
 def test_erasure_request_of_a_user_never_expires_and_administrators_are_reminded(context):
-    node = context.node(settings={**SETTINGS, "server": {**PUBLIC, "notices": True}}).start()
+    node = context.node(settings={**REMOTE_ADMIN_SETTINGS, "server": {**PUBLIC, "notices": True}}).start()
     olga = Client.register(node.port, "olga")
     node.cli("role", "assign", "olga", "owner")
     user = node.create_account("anna", PASSWORD)
-    assert b"only if an administrator approves" in _my_account(node, "anna", PASSWORD).page.body
+    assert b"only if an administrator approves" in open_my_account(node, "anna", PASSWORD).page.body
     assert _ask_for_erasure(Client.login(node.port, "anna", PASSWORD), "anna").status == 200
-    (request,) = _json(node, "approval", "list")["approvals"]
-    assert request["expires_at"] is None and _json(node, "user", "show", "anna")["deactivated"]
-    _wait_for_notice(olga, f"approval show {request['id']}")
+    (request,) = cli_json(node, "approval", "list")["approvals"]
+    assert request["expires_at"] is None and cli_json(node, "user", "show", "anna")["deactivated"]
+    wait_for_notice(olga, f"approval show {request['id']}")
     node.stop()
     node.wrapper = clock.ahead(context, 9 * 24 * 3600)
     node.start()
     eventually(lambda: json.dumps(olga.clone().sync()).count(f"approval show {request['id']}") == 2, "a reminder arrives", 60)
-    assert _json(node, "approval", "approve", request["id"], user)["erasure"] == "unrecoverable"
+    assert cli_json(node, "approval", "approve", request["id"], user)["erasure"] == "unrecoverable"
 
 
 @pytest.mark.timeout(240)
 def test_erasure_that_a_crash_interrupts_is_completed(context):
-    node = context.node(settings=SETTINGS).start()
+    node = context.node(settings=REMOTE_ADMIN_SETTINGS).start()
     reader = Client.register(node.port, "reader")
     room = reader.create_room(preset="public_chat")
     events = {}
@@ -97,30 +98,30 @@ def test_erasure_that_a_crash_interrupts_is_completed(context):
     since = reader.sync()["next_batch"]
     with ThreadPoolExecutor(len(events)) as pool:
         for name in events:
-            pool.submit(_as_root, node, "user.deactivate", {"name": name, "erase": True})
+            pool.submit(call_as_root, node, "user.deactivate", {"name": name, "erase": True})
         reader.sync(since, timeout=30000)
         node.kill()
     node.start()
 
     def deactivated():
-        return [one["user_id"] for one in _json(node, "user", "list")["users"] if one["deactivated"]]
+        return [one["user_id"] for one in cli_json(node, "user", "list")["users"] if one["deactivated"]]
 
     assert deactivated()
     eventually(lambda: not any(map(has_content, deactivated())), "every deactivated user is erased", 40)
-    eventually(lambda: _json(node, "approval", "list")["approvals"] == [], "no erasure is in progress", 40)
+    eventually(lambda: cli_json(node, "approval", "list")["approvals"] == [], "no erasure is in progress", 40)
 
 
 @pytest.mark.timeout(120)
 def test_invitation_link_stops_working_when_it_is_replaced_or_revoked(context):
-    node = context.node(settings=SETTINGS).start()
+    node = context.node(settings=REMOTE_ADMIN_SETTINGS).start()
 
     def status(link):
         return Browser([node.port]).open(link).status
 
-    first, second = (_json(node, "user", "invite", "olga", *flags)["link"] for flags in (["--admin"], []))
+    first, second = (cli_json(node, "user", "invite", "olga", *flags)["link"] for flags in (["--admin"], []))
     assert (status(first), status(second)) == (400, 200), "the misdirected link still makes an owner"
-    (listed,) = _json(node, "invitation", "list")["invitations"]
+    (listed,) = cli_json(node, "invitation", "list")["invitations"]
     assert listed["user_id"].startswith("@olga:") and listed["role"] == "user", listed
     node.cli("invitation", "revoke", "olga")
-    assert status(second) == 400 and _json(node, "invitation", "list")["invitations"] == []
-    _wait_for_audit_entry(node, action="invitation.revoke", outcome="succeeded", subject=listed["user_id"])
+    assert status(second) == 400 and cli_json(node, "invitation", "list")["invitations"] == []
+    wait_for_audit_entry(node, action="invitation.revoke", outcome="succeeded", subject=listed["user_id"])

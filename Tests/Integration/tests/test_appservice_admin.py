@@ -11,12 +11,11 @@ from harness import audit_log
 from harness.admin_api import AdminAPI
 from harness.appservices import add_file, add_service, as_user, registration, rotate_tokens, write_registration
 from harness.cluster import Cluster
+from harness.defaults import FEW
 from harness.eventually import eventually
 from harness.matrix import Client
+from harness.refusals import refusal
 from harness.remote_cli import PUBLIC, RemoteUser
-
-from .test_console_people import refusal
-from .test_snapshots import FEW
 
 V3 = "/_matrix/client/v3"
 EVERYONE = {"users": [{"regex": "@.*", "exclusive": False}]}

@@ -1,134 +1,39 @@
 """What an application service receives: transactions, ephemeral events, pings, queries and lookups."""
 
-import contextlib
-import json
-import socket
 import threading
 import time
 from concurrent.futures import ThreadPoolExecutor
-from http.server import BaseHTTPRequestHandler, ThreadingHTTPServer
-from urllib.parse import quote, unquote
+from urllib.parse import quote
 
 import pytest
 
+from harness.appservice_recorder import Recorder, start_recorder
 from harness.appservices import add_service, as_user, registration, rotate_tokens
+from harness.backups import export_snapshot, restore
 from harness.cluster import Cluster
+from harness.delivery import (
+    ATTEMPTS_METRIC,
+    DELIVERY_SETTINGS,
+    integration_status,
+    send_numbered,
+    wait_until_failing,
+    wait_until_idle,
+)
 from harness.eventually import eventually
 from harness.matrix import Client, Refused
-from harness.node import SERVER_NAME, free_port
-
-from .test_delivery import ATTEMPTS, SETTINGS, _send_numbered, _status, _wait_until_failing, _wait_until_idle
-from .test_snapshots import _export, restore
+from harness.node import SERVER_NAME
 
 V3 = "/_matrix/client/v3"
 
 
-class Recorder:
-    """An application service that records each transaction before it responds."""
-
-    def __init__(self, context, **fields):
-        #: The first copy of each transaction by ID, the IDs whose copies differed, and the other requests.
-        self.transactions, self.reused_ids, self.requests = {}, [], []
-        self.repeats = 0
-        #: The arrival time of each message, by its text.
-        self.arrivals = {}
-        self.status = 200
-        #: Returns the HTTP status for the body of a request.
-        self.status_for = lambda _: self.status
-        #: Called after a new transaction is recorded, and to answer the path of any other request.
-        self.on_transaction, self.answer = lambda: None, lambda _: {}
-        self.changed = threading.Condition()
-        port = free_port()
-        self.registration = registration("recorder", f"http://127.0.0.1:{port}/", **fields)
-        recorder = self
-
-        class Handler(BaseHTTPRequestHandler):
-            protocol_version = "HTTP/1.1"
-            disable_nagle_algorithm = True
-
-            def respond(self):
-                length = int(self.headers["Content-Length"] or 0)
-                if len(body := self.rfile.read(length)) < length:
-                    raise ConnectionResetError
-                is_authorized = self.headers["Authorization"] == f"Bearer {recorder.registration['hs_token']}"
-                status, reply = recorder.status_for(body) if is_authorized else 403, {}
-                if status == 200:
-                    reply = recorder.receive(self.path.removeprefix("/_matrix/app/v1"), json.loads(body or "{}"))
-                text = json.dumps(reply or {}).encode()
-                self.send_response(404 if reply is None else status)
-                self.send_header("Content-Length", str(len(text)))
-                self.end_headers()
-                self.wfile.write(text)
-
-            do_GET = do_PUT = do_POST = respond
-
-            def handle(self):
-                # A node that is killed resets its connections.
-                with contextlib.suppress(OSError):
-                    super().handle()
-                    self.connection.shutdown(socket.SHUT_RDWR)
-
-            def log_message(self, *_):
-                pass
-
-        server = ThreadingHTTPServer(("127.0.0.1", port), Handler)
-        threading.Thread(target=server.serve_forever, args=(0.05,), daemon=True).start()
-        context.cleanup.callback(server.server_close)
-        context.cleanup.callback(server.shutdown)
-
-    def receive(self, path, body):
-        if not path.startswith("/transactions/"):
-            self.requests.append((unquote(path), body))
-            return self.answer(unquote(path))
-        with self.changed:
-            if first := self.transactions.get(path):
-                self.repeats += 1
-                if [one["event_id"] for one in first["events"]] != [one["event_id"] for one in body["events"]]:
-                    self.reused_ids.append(path)
-                return {}
-            self.transactions[path] = body
-            for event in body["events"]:
-                self.arrivals[event["content"].get("body")] = time.monotonic()
-            self.changed.notify_all()
-        self.on_transaction()
-        return {}
-
-    def events(self, key="events"):
-        with self.changed:
-            return [event for one in self.transactions.values() for event in one.get(key, ())]
-
-    def bodies(self):
-        return [event["content"]["body"] for event in self.events() if "body" in event["content"]]
-
-    def wait_until(self, holds, seconds=60):
-        with self.changed:
-            assert self.changed.wait_for(holds, seconds), f"last transactions: {list(self.transactions.items())[-3:]}"
-
-    def wait_for(self, body):
-        self.wait_until(lambda: body in self.arrivals)
-
-
-def _start(context, node=None, rooms=1, **fields):
-    """Adds a recording service, and creates rooms that one of its users has joined."""
-    node = node or context.node(settings=SETTINGS).start()
-    anna = Client.register(node.port, "anna")
-    recorder = Recorder(context, **fields)
-    add_service(context, node, recorder.registration)
-    ghost = as_user(node, recorder.registration).register_user("recorder_ghost")
-    created = [anna.create_room(invite=[ghost.user]) for _ in range(rooms)]
-    for room in created:
-        ghost.join(room)
-    return node, anna, recorder, ghost, created
-
-
 @pytest.mark.ci
 def test_service_receives_its_backlog_with_the_new_token_after_a_rotation(context):
-    node, anna, recorder, _, (room,) = _start(context)
+    node, anna, recorder, _, (room,) = start_recorder(context)
     anna.send(room, "1", "before")
     recorder.wait_for("before")
     recorder.registration = registration("recorder", recorder.registration["url"])
     anna.send(room, "2", "refused at first")
-    _wait_until_failing(node)
+    wait_until_failing(node)
     rotate_tokens(context, node, recorder.registration)
     recorder.wait_for("refused at first")
     assert recorder.bodies() == ["before", "refused at first"]
@@ -136,7 +41,7 @@ def test_service_receives_its_backlog_with_the_new_token_after_a_rotation(contex
 
 @pytest.mark.ci
 def test_service_receives_only_its_namespaces_even_after_an_outage(context):
-    node, anna, recorder, ghost, (room,) = _start(context, receive_ephemeral=True)
+    node, anna, recorder, ghost, (room,) = start_recorder(context, receive_ephemeral=True)
     private, aliased = anna.create_room(), anna.create_room()
     event = anna.send(room, "1", "joined")
     hidden = anna.send(private, "1", "private")
@@ -153,7 +58,7 @@ def test_service_receives_only_its_namespaces_even_after_an_outage(context):
 
     recorder.status = 503
     secret = anna.send(room, "2", "secret")
-    _wait_until_failing(node)
+    wait_until_failing(node)
     anna.put(anna.room_path(room, f"redact/{secret}/1"), {})
     anna.send(room, "3", "before leaving")
     ghost.post(ghost.room_path(room, "leave"), {})
@@ -162,8 +67,8 @@ def test_service_receives_only_its_namespaces_even_after_an_outage(context):
     anna.send(room, "5", "while invited")
     ghost.join(room)
     anna.send(room, "6", "joined again")
-    attempts = node.metric(ATTEMPTS)
-    eventually(lambda: node.metric(ATTEMPTS) > attempts, "the pending transaction is rendered again")
+    attempts = node.metric(ATTEMPTS_METRIC)
+    eventually(lambda: node.metric(ATTEMPTS_METRIC) > attempts, "the pending transaction is rendered again")
     recorder.status = 200
     recorder.wait_for("joined again")
     assert recorder.bodies() == ["joined", "before leaving", "joined again"]
@@ -190,8 +95,8 @@ def test_service_receives_only_its_namespaces_even_after_an_outage(context):
 
 
 def test_queries_create_users_and_rooms_and_lookups_are_forwarded(context):
-    node = context.node(settings={**SETTINGS, "network": {"token_in_query": True}}).start()
-    _, anna, recorder, _, (room,) = _start(context, node, protocols=["irc"])
+    node = context.node(settings={**DELIVERY_SETTINGS, "network": {"token_in_query": True}}).start()
+    _, anna, recorder, _, (room,) = start_recorder(context, node, protocols=["irc"])
 
     def answer(path):
         with as_user(node, recorder.registration) as sender:
@@ -226,7 +131,7 @@ def test_queries_create_users_and_rooms_and_lookups_are_forwarded(context):
 
 
 def test_only_a_service_can_backdate_and_dates_are_still_found(context):
-    _, anna, _, ghost, (room,) = _start(context)
+    _, anna, _, ghost, (room,) = start_recorder(context)
 
     def send(client, name, time_ms):
         event = client.put(client.room_path(room, f"send/m.room.message/{name}?ts={time_ms}"), {"msgtype": "m.text", "body": name})
@@ -243,16 +148,16 @@ def test_only_a_service_can_backdate_and_dates_are_still_found(context):
 
 @pytest.mark.timeout(120)
 def test_restores_reuse_no_transaction_id_of_a_service(context):
-    node, anna, recorder, _, (room,) = _start(context)
+    node, anna, recorder, _, (room,) = start_recorder(context)
     anna.send(room, "first", "first")
     recorder.wait_for("first")
-    _wait_until_idle(node)
+    wait_until_idle(node)
     key, file = context.scratch / "recovery", context.scratch / "snapshot"
-    _export(node, file, key)
+    export_snapshot(node, file, key)
     expected = ["first"]
     for name in ("original", "first-restore", "second-restore"):
         if name != "original":
-            node = context.node(name, settings=SETTINGS)
+            node = context.node(name, settings=DELIVERY_SETTINGS)
             restored = restore(node, key, file)
             assert restored.returncode == 0, restored.stderr
             node.start()
@@ -268,9 +173,9 @@ def test_restores_reuse_no_transaction_id_of_a_service(context):
 @pytest.mark.timeout(600)
 def test_service_sees_each_message_once_despite_leader_kills_and_an_outage(context):
     kills, per_kill = 10, 200
-    cluster = Cluster(context, 3, SETTINGS)
+    cluster = Cluster(context, 3, DELIVERY_SETTINGS)
     nodes = list(cluster.nodes.values())
-    _, anna, recorder, _, rooms = _start(context, nodes[0], rooms=20)
+    _, anna, recorder, _, rooms = start_recorder(context, nodes[0], rooms=20)
     latencies = []
     for number in range(200):
         anna.send(rooms[0], f"ping{number}", f"ping{number}")
@@ -294,10 +199,10 @@ def test_service_sees_each_message_once_despite_leader_kills_and_an_outage(conte
             recorder.on_transaction = hold
             held.clear()
             killed.clear()
-            attempts = {node: node.metric(ATTEMPTS) for node in nodes}
-            sending = pool.submit(_send_numbered, anna, [node.port for node in nodes], rooms, numbers)
+            attempts = {node: node.metric(ATTEMPTS_METRIC) for node in nodes}
+            sending = pool.submit(send_numbered, anna, [node.port for node in nodes], rooms, numbers)
             assert held.wait(60), "delivery has stopped"
-            leader = max(nodes, key=lambda node, before=attempts: node.metric(ATTEMPTS) - before[node])
+            leader = max(nodes, key=lambda node, before=attempts: node.metric(ATTEMPTS_METRIC) - before[node])
             has_outage = round_number == kills // 2
             recorder.status = 503 if has_outage else 200
             repeats, began = recorder.repeats + len(recorder.transactions), time.monotonic()
@@ -305,7 +210,7 @@ def test_service_sees_each_message_once_despite_leader_kills_and_an_outage(conte
             killed.set()
             if has_outage:
                 sending.result(120)
-                assert _wait_until_failing(cluster.running()[0])["backlog"] > 0
+                assert wait_until_failing(cluster.running()[0])["backlog"] > 0
                 recorder.status = 200
             else:
                 eventually(
@@ -318,8 +223,8 @@ def test_service_sees_each_message_once_despite_leader_kills_and_an_outage(conte
             cluster.revive(leader)
             cluster.wait_until(lambda status: status["failure_tolerance"] == 1)
 
-    _wait_until_idle(nodes[0])
-    assert "missed_at" not in _status(nodes[0])
+    wait_until_idle(nodes[0])
+    assert "missed_at" not in integration_status(nodes[0])
     assert recorder.repeats and not recorder.reused_ids
     events = recorder.events()
     assert len({event["event_id"] for event in events}) == len(events)
@@ -331,7 +236,7 @@ def test_service_sees_each_message_once_despite_leader_kills_and_an_outage(conte
 
 
 def test_non_exclusive_alias_namespace_delivers_a_room_without_members_of_the_service(context):
-    node = context.node(settings=SETTINGS).start()
+    node = context.node(settings=DELIVERY_SETTINGS).start()
     anna = Client.register(node.port, "anna")
     recorder = Recorder(context, namespaces={"aliases": [{"regex": "#logged_", "exclusive": False}]})
     add_service(context, node, recorder.registration)

@@ -12,12 +12,11 @@ from harness.assistant import Assistant, in_thread, private_file, question_of, s
 from harness.audit_log import audit, lines
 from harness.cluster import Cluster
 from harness.cluster_chat import TIMEOUT_SECONDS
+from harness.devices import RoamingClient
 from harness.eventually import eventually
 from harness.history import page_to_start
 from harness.language_model import ModelRequest, llama_server, tool_calls
 from harness.matrix import Client
-
-from .test_relations import RoamingClient
 
 TOO_SLOW = "The language model did not answer in time. Try again later."
 UNAVAILABLE = "The language model is not available. Try again later."

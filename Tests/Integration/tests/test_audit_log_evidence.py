@@ -7,14 +7,13 @@ import subprocess
 from harness.audit_log import audit, line, lines
 from harness.browser import Browser, redirect_parameters
 from harness.clock import ahead
+from harness.defaults import FEW
 from harness.eventually import eventually
 from harness.lemonldap import Lemonldap
 from harness.matrix import Client
 from harness.node import binary, free_port
+from harness.providers import PAGES, provider_settings
 from harness.remote_cli import PASSWORD, PUBLIC
-
-from .test_providers import PAGES, _company
-from .test_snapshots import FEW
 
 DAY = 86_400
 SIGN_IN = "/_matrix/client/v3/login/sso/redirect?redirectUrl=https://app.example.org/"
@@ -73,7 +72,9 @@ def test_login_that_a_provider_refuses_is_counted(context):
     callback = f"{base}{PAGES}/callback/company"
     provider = Lemonldap(context.scratch / "provider", free_port(), callback)
     with provider:
-        node = context.node(settings={**FEW, "server": {"public_base_url": base}, **_company(provider.issuer)}).start()
+        node = context.node(
+            settings={**FEW, "server": {"public_base_url": base}, **provider_settings(provider.issuer)}
+        ).start()
         browser = _login_page(node, base)
         state = redirect_parameters(browser.follow("provider/company").headers["location"])["state"]
         browser.open(f"{callback}?error=access_denied&state={state}&iss={provider.issuer}")

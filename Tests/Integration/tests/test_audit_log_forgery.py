@@ -9,13 +9,12 @@ import subprocess
 
 import pytest
 
+from harness.admin_commands import audit_entries
+from harness.backups import restore, wait_for_backup
 from harness.cluster import Cluster
-from harness.remote_cli import PUBLIC, RemoteUser
+from harness.defaults import FEW, PASSWORD
 from harness.node import SERVER_NAME, binary
-
-from .test_backups import _shipped
-from .test_audit_log_restore import PASSWORD, lines
-from .test_snapshots import FEW, restore
+from harness.remote_cli import PUBLIC, RemoteUser
 
 FORGED_ENTRY = 3
 #: How a witness reports each forgery. After a cut, the next server start appends other entries.
@@ -45,7 +44,7 @@ def test_audit_log_forged_on_one_node_is_detected_by_its_peers(context):
     a, b, c = cluster.nodes.values()
     for name in ("anna", "ben", "cleo"):
         a.create_account(name, PASSWORD)
-    original_entries = lines(c)
+    original_entries = audit_entries(c)
     _wait_until_identical(cluster)
     assert not any("E-AUDIT-DIVERGED" in node.log_text() for node in (a, b, c))
 
@@ -67,7 +66,7 @@ def test_audit_log_forged_on_one_node_is_detected_by_its_peers(context):
         c.stop()
         c.start()
         _wait_until_identical(cluster)
-        assert lines(c)[: len(original_entries)] == original_entries
+        assert audit_entries(c)[: len(original_entries)] == original_entries
     assert all("E-AUDIT-DIVERGED" in node.log_text() for node in (a, b))
 
     # If all nodes have the same forgery, only an earlier checkpoint reveals it.
@@ -114,16 +113,16 @@ def test_fully_forged_audit_log_is_detected_by_a_checkpoint_a_witness_or_a_backu
     # match.
     key, target = context.scratch / "recovery", context.scratch / "target"
     node.start().cli("backup", "start", str(target), "--recovery-file", str(key))
-    _shipped(node)
+    wait_for_backup(node)
     node.stop()
     node.start().create_account("anna", PASSWORD)
-    _shipped(node)
+    wait_for_backup(node)
     node.stop()
     assert (honest / "checkpoint").read_bytes().split(b"\n")[0] in max((target / "manifests").iterdir()).read_bytes()
     assert _offline("backup", "verify", "--recovery-file", key).returncode == 0
     forge(node, "change")
     node.start().cli("audit", "export", str(context.scratch / "signed"))
-    _shipped(node)
+    wait_for_backup(node)
     node.stop()
     result = _offline("backup", "verify", "--recovery-file", key)
     assert result.returncode == 2 and "does not match its last signed checkpoint" in result.stderr, result

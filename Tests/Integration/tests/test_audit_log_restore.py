@@ -6,19 +6,14 @@ import time
 
 import pytest
 
+from harness.admin_commands import audit_entries
+from harness.backups import restore, wait_for_backup
 from harness.browser import Browser
+from harness.defaults import FEW, PASSWORD
 from harness.eventually import eventually
-
-from .test_backups import _shipped
-from .test_oauth import PASSWORD, totp_code
-from .test_snapshots import FEW, restore
+from harness.remote_cli import totp_code
 
 BASE = "https://chat.example.org"
-
-
-def lines(node, action=None):
-    only = ["--action", action] if action else []
-    return json.loads(node.cli("audit", "list", "--count", "10000", *only, "--json").stdout)["entries"]
 
 
 def _restore_point():
@@ -52,7 +47,7 @@ def test_audit_log_keeps_its_newest_entry_across_repeated_restores(context):
         locks += 1
         # The response can precede the audit entry.
         done = eventually(
-            lambda: [one for one in lines(node, "user.lock") if one["outcome"] == "succeeded"],
+            lambda: [one for one in audit_entries(node, "user.lock") if one["outcome"] == "succeeded"],
             "the lock is logged", 30, until=lambda done: len(done) >= locks,
         )  # fmt: skip
         assert len(done) == locks, done
@@ -64,16 +59,18 @@ def test_audit_log_keeps_its_newest_entry_across_repeated_restores(context):
     # Restore to a time before the previous restore point, to an abandoned timeline, and to the end.
     for number, moment in enumerate((middle, early, late, None), 1):
         node.cli("backup", "start", str(target), "--recovery-file", str(key))
-        before = lines(node)
-        _shipped(node)
+        before = audit_entries(node)
+        wait_for_backup(node)
         node.stop()
         node = _restored(context, f"restored{number}", FEW, key, moment)
-        assert lines(node)[: len(before)] == before, f"restore {number} has a different audit log"
-        restore_entries = [(one["outcome"], one["timeline"]) for one in lines(node, "cluster.restore") if "timeline" in one]
+        assert audit_entries(node)[: len(before)] == before, f"restore {number} has a different audit log"
+        restore_entries = [
+            (one["outcome"], one["timeline"]) for one in audit_entries(node, "cluster.restore") if "timeline" in one
+        ]
         assert restore_entries == [(outcome, str(n + 2)) for n in range(number) for outcome in ("started", "succeeded")], restore_entries
         assert ("cleo" in node.cli("user", "list").stdout) == (moment in (late, None))
         add_audit_entries(f"new{number}")
-    assert any("@new2:" in one.get("subject", "") for one in lines(node)), "the keys of a timeline are missing"
+    assert any("@new2:" in one.get("subject", "") for one in audit_entries(node)), "the keys of a timeline are missing"
     node.cli("rebuild")
 
 
@@ -106,7 +103,7 @@ def test_restore_keeps_the_latest_mfa_factors_app_passwords_links_and_locks(cont
     node.cli("user", "lock", "anna")
     node.create_account("ben", PASSWORD)
     assert not any(access_methods(node)), access_methods(node)
-    _shipped(node)
+    wait_for_backup(node)
     node.stop()
     node = _restored(context, "new", settings, key, moment)
     assert "@ben" not in node.cli("user", "list").stdout

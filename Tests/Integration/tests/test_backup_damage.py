@@ -7,16 +7,14 @@ from pathlib import Path
 
 import pytest
 
+from harness.backups import backup_status, control_leader, restore, verify_backup, wait_for_backup
 from harness.cluster import Cluster
 from harness.eventually import eventually
 from harness.matrix import Client, Refused
 from harness.media import content, download, upload
+from harness.messages import read_messages
 from harness.raft_snapshots import await_snapshots
-
-from .test_backup_faults import _verify
-from .test_backup_remotes import _serve
-from .test_backups import _leader, _shipped, _status
-from .test_snapshots import read_messages, restore
+from harness.rclone import serve_webdav
 
 
 def _settings(**testing):
@@ -66,7 +64,7 @@ class Server:
 
     def await_backup(self):
         eventually(
-            lambda: _status(self.node), "all backups are complete", 60,
+            lambda: backup_status(self.node), "all backups are complete", 60,
             until=lambda status: status["healthy"] and not any(one["pending_entries"] for one in status["targets"]),
         )  # fmt: skip
 
@@ -78,11 +76,11 @@ class Server:
         return read_messages(self.anna, self.room)
 
     def check(self):
-        return _status(self.node)["checks"][0]
+        return backup_status(self.node)["checks"][0]
 
     def await_repair(self, found, what):
         eventually(lambda: self.check()["damaged_files_found"] > found, f"the check finds {what}", 60)
-        eventually(lambda: _verify(self.key), f"{what} is repaired", 60, until=lambda done: done.returncode == 0)
+        eventually(lambda: verify_backup(self.key), f"{what} is repaired", 60, until=lambda done: done.returncode == 0)
 
     def attempt(self, **options):
         self.count += 1
@@ -124,7 +122,7 @@ def test_backup_repairs_a_corrupt_and_a_deleted_object_of_every_kind(context):
         (directory / "@eaDir").mkdir()
     server.send()
     # A new leader merges the small objects.
-    other = next(number for number, node in enumerate(cluster.nodes.values(), 1) if node is not _leader(cluster))
+    other = next(number for number, node in enumerate(cluster.nodes.values(), 1) if node is not control_leader(cluster))
     server.node.cli("cluster", "transfer-leadership", str(other))
     eventually(lambda: list(target.glob("merged/0*")), "the small objects are merged", 60)
     for kind in ("merged", "log", "base", "keys", "media", "manifests", "backup-id", "erased-keys"):
@@ -139,7 +137,7 @@ def test_backup_repairs_a_corrupt_and_a_deleted_object_of_every_kind(context):
             else:
                 server.await_repair(found, f"{kind}/{file.name}")
     messages = server.send()
-    assert _leader(cluster).metric("warbler_backup_damaged_files_total") >= 15
+    assert control_leader(cluster).metric("warbler_backup_damaged_files_total") >= 15
     for node in cluster.running():
         node.kill()
     done = server.check_restore(messages)
@@ -148,7 +146,7 @@ def test_backup_repairs_a_corrupt_and_a_deleted_object_of_every_kind(context):
 
 @pytest.mark.timeout(240)
 def test_backup_on_an_rclone_remote_repairs_itself(context):
-    _serve(context, context.scratch)
+    serve_webdav(context, context.scratch)
     server = Server(context, context.node(settings=_settings(backup_check_seconds=1)).start(), "away:target")
     for kind, damage in (("log", _corrupt), ("media", _corrupt), ("base", Path.unlink), ("keys", Path.unlink)):
         messages = server.send()
@@ -178,7 +176,7 @@ def test_base_backup_supersedes_a_lost_object_and_a_restore_falls_back_to_an_old
     first.write_bytes(good)
     newest = _newest(server.target, "base")
     _corrupt(newest)
-    assert newest.name in _verify(server.key).stderr
+    assert newest.name in verify_backup(server.key).stderr
     assert newest.name in server.check_restore(messages).stderr
 
 
@@ -200,11 +198,11 @@ def test_restore_falls_back_to_a_second_target_and_reports_missing_files(context
             file.write_bytes(data)
 
     _corrupt(_newest(server.target, "media"))
-    done = _verify(server.key)
+    done = verify_backup(server.key)
     assert done.returncode == 2 and "1 are corrupt" in done.stderr, done
     for target in (server.target, second):
         shutil.rmtree(target / "media")
-    done = _verify(server.key)
+    done = verify_backup(server.key)
     assert done.returncode == 2 and "1 are missing" in done.stderr, done
     _, done = server.attempt()
     assert json.loads(done.stdout)["result"]["missing_files"] == 1 and "1 missing" in done.stderr, done
@@ -278,9 +276,9 @@ def test_purged_file_stays_in_the_target_for_seven_days_and_can_be_restored(cont
     moment = _next_second()
     server.node.cli("media", "purge", f"mxc://{server.file}", input="yes\n")
     await_snapshots(server.node)
-    _shipped(server.node)
+    wait_for_backup(server.node)
     server.node.stop()
-    assert _verify(server.key).returncode == 0
+    assert verify_backup(server.key).returncode == 0
     for options in ({}, {"moment": moment}):
         node, done = server.restored(**options)
         assert json.loads(done.stdout)["result"]["missing_files"] == 0

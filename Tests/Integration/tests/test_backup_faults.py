@@ -8,25 +8,19 @@ import time
 
 import pytest
 
-from harness import clock
+from harness import clock, write_ahead
+from harness.backups import FAST_RETRY, backup_status, restore, verify_backup, wait_for_backup
 from harness.cluster import Cluster
 from harness.compiler import compile_c
 from harness.corruption import with_flipped_bit
+from harness.defaults import FEW
 from harness.eventually import eventually
 from harness.load import Load
 from harness.loop_disk import require
 from harness.matrix import Client
-from harness import write_ahead
+from harness.messages import read_messages
 from harness.node import binary
 from harness.prerequisites import needs_root
-
-from .test_backups import FAST_RETRY, _shipped, _status
-from .test_snapshots import FEW, restore, read_messages
-
-
-def _verify(key):
-    command = [binary("warbler"), "backup", "verify", "--recovery-file", str(key)]
-    return subprocess.run(command, capture_output=True, text=True, timeout=120)
 
 
 def _await_write(target):
@@ -45,7 +39,7 @@ def test_kills_during_backup_or_restore_lose_nothing(context):
     load = Load(node, seed=seed)
     key, target = context.scratch / "recovery", context.scratch / "target"
     node.cli("backup", "start", str(target), "--recovery-file", str(key))
-    _shipped(node)
+    wait_for_backup(node)
     for number in range(context.pick(10, 60)):
         load.begin(f"r{number}")
         # A backup writes the keys first, then the log entries, then the manifest.
@@ -55,11 +49,11 @@ def test_kills_during_backup_or_restore_lose_nothing(context):
         node.kill()
         load.end()
         if number % 3 == 2:
-            result = _verify(key)
+            result = verify_backup(key)
             assert result.returncode == 0, result.stderr
         node.start()
         load.repeat_unanswered()
-    _shipped(node)
+    wait_for_backup(node)
     node.kill()
     _kill_restores(context, key, load, rng)
     load.close()
@@ -101,7 +95,7 @@ def _kill_restores(context, key, load, rng):
 
 def _await_backup_error(node, error_text):
     eventually(
-        lambda: _status(node)["targets"][0], f"the target reports {error_text!r}", 30,
+        lambda: backup_status(node)["targets"][0], f"the target reports {error_text!r}", 30,
         until=lambda target: error_text in (target["error"] or ""),
     )  # fmt: skip
 
@@ -119,7 +113,7 @@ def test_backup_resumes_after_its_disk_was_full_or_read_only(context):
         raise needs_root("mount a tmpfs")
     try:
         node.cli("backup", "start", str(target), "--recovery-file", str(key))
-        _shipped(node)
+        wait_for_backup(node)
         filler = target / "filler"
         with open(filler, "wb", buffering=0) as file:
             try:
@@ -129,11 +123,11 @@ def test_backup_resumes_after_its_disk_was_full_or_read_only(context):
                 pass
         _send_during_error(anna, room, "full", node, "No space left on device")
         filler.unlink()
-        _shipped(node)
+        wait_for_backup(node)
         subprocess.run(["mount", "-o", "remount,ro", str(target)], check=True)
         _send_during_error(anna, room, "read-only", node, "Read-only file system")
         subprocess.run(["mount", "-o", "remount,rw", str(target)], check=True)
-        _shipped(node)
+        wait_for_backup(node)
         messages = read_messages(anna, room)
         node.stop()
         assert not list(target.glob("*/*.part")), "abandoned partial files remain in the target"
@@ -163,14 +157,14 @@ def test_backup_objects_that_are_swapped_stale_forged_or_from_another_server_are
     anna = Client.register(node.port, "anna")
     rooms = [anna.create_room() for _ in range(4)]
     node.cli("backup", "start", str(target), "--recovery-file", str(key))
-    _shipped(node)
+    wait_for_backup(node)
     node.cli("keys", "shred-room", rooms.pop(), "--yes")
     # A restart rewrites all keys, without the destroyed key.
     node.stop()
     node.start()
     for room in rooms:
         anna.send(room, "t", "a word")
-        _shipped(node)
+        wait_for_backup(node)
     messages = [read_messages(anna, room) for room in rooms]
     node.kill()
     foreign = _create_backup_of_another_server(context, key)
@@ -191,7 +185,7 @@ def test_backup_objects_that_are_swapped_stale_forged_or_from_another_server_are
         for file, content in changes.items():
             file.write_bytes(content)
         new = context.node(name.replace(" ", "-"), settings=FEW)
-        for result, status in ((_verify(key), 2), (restore(new, key), 78)):
+        for result, status in ((verify_backup(key), 2), (restore(new, key), 78)):
             names = [f"{file.parent.name}/{file.name}" for file in changes]
             if result.returncode != status or not any(one in result.stderr for one in names):
                 failures.append(f"{name}: {result.returncode} {result.stderr.strip()}")
@@ -199,7 +193,7 @@ def test_backup_objects_that_are_swapped_stale_forged_or_from_another_server_are
         assert not left, f"{name}: {left} were restored"
         for file, content in good.items():
             file.write_bytes(content)
-    result = _verify(key)
+    result = verify_backup(key)
     assert result.returncode == 0, result.stderr
     # An old manifest that is mistaken for the newest would hide all data backed up since.
     manifests = sorted((target / "manifests").iterdir())
@@ -223,10 +217,10 @@ def _create_backup_of_another_server(context, key):
     target = context.scratch / "foreign"
     with context.node("other", settings=FEW).start() as other:
         other.cli("backup", "start", str(target), "--recovery-file", str(key_file))
-        _shipped(other)
+        wait_for_backup(other)
         # Only the entries after the base backup are stored in log objects.
         Client.register(other.port, "olga").create_room()
-        _shipped(other)
+        wait_for_backup(other)
     return target
 
 
@@ -269,7 +263,7 @@ def test_backup_is_complete_after_the_clock_was_an_hour_ahead(context):
     for now in ("ahead", "right"):
         for number in range(20):
             anna.send(room, f"{now}-{number}", f"{now} {number}")
-        _shipped(node)
+        wait_for_backup(node)
         node.stop()
         node.wrapper = []
         node.start()
@@ -308,7 +302,7 @@ def test_backup_resumes_at_once_after_all_clocks_were_two_hours_ahead(context):
     anna = anna.clone(nodes[0].port)
     for number in range(20):
         anna.send(room, f"right-{number}", f"right {number}")
-    _shipped(nodes[0])
+    wait_for_backup(nodes[0])
     snapshot = context.scratch / "snapshot"
     nodes[0].cli("snapshot", "export", str(snapshot), "--recovery-file", str(key))
     messages = read_messages(anna, room)
@@ -334,7 +328,7 @@ def test_every_node_reports_why_a_backup_is_stalled(context):
     room = anna.create_room()
     key, target = context.scratch / "recovery", context.scratch / "target"
     a.cli("backup", "start", str(target), "--recovery-file", str(key))
-    _shipped(a)
+    wait_for_backup(a)
     b.kill()
     a.stop()
     a.start()
@@ -344,15 +338,15 @@ def test_every_node_reports_why_a_backup_is_stalled(context):
     anna.send(room, "away", "while it is away")
     for node in (a, c):
         _await_backup_error(node, "Is a directory")
-        assert not _status(node)["healthy"]
+        assert not backup_status(node)["healthy"]
     obstacle.rmdir()
     for node in (a, c):
-        _shipped(node)
+        wait_for_backup(node)
     # One node out of three leads no partition, so no node runs the backup.
     c.kill()
     _await_backup_error(a, "no node is running the backup")
     b.start()
-    _shipped(a)
+    wait_for_backup(a)
 
 
 def _replace_data(copy, node):
@@ -391,7 +385,7 @@ def test_backup_keeps_and_reports_records_that_the_server_lost(context):
     def send_and_back_up(name):
         for number in range(10):
             anna.send(room, f"{name}{number}", f"{name} {number}")
-        _shipped(node)
+        wait_for_backup(node)
         return read_messages(anna, room)
 
     def check_restore(name, messages):
@@ -430,7 +424,7 @@ def test_backup_keeps_and_reports_records_that_the_server_lost(context):
     other = context.scratch / "other"
     node.cli("backup", "stop", str(target))
     node.cli("backup", "start", str(other), "--recovery-file", str(key))
-    _shipped(node)
+    wait_for_backup(node)
     node.kill()
     shutil.move(other, context.scratch / "kept")
     text = "\n".join(line for line in key.read_text().splitlines() if str(other) not in line)
@@ -465,10 +459,10 @@ def test_stalled_backup_resumes_after_the_clock_is_set_back(context):
     node.start()
     key, target = context.scratch / "recovery", context.scratch / "target"
     node.cli("backup", "start", str(target), "--recovery-file", str(key))
-    _shipped(node)
+    wait_for_backup(node)
     moved = target.rename(context.scratch / "away")
     Client.register(node.port, "anna").create_room()
     _await_stall_logged(node)
     is_ahead.unlink()
     moved.rename(target)
-    _shipped(node)
+    wait_for_backup(node)

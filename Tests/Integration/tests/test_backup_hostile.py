@@ -13,14 +13,13 @@ from pathlib import Path
 
 import pytest
 
+from harness.backups import backup_status, restore, wait_for_backup
+from harness.defaults import FEW
 from harness.eventually import eventually
 from harness.matrix import Client
 from harness.node import binary
 from harness.prerequisites import needs_root, program
-
-from .test_backup_remotes import _configure, _serve
-from .test_backups import _shipped, _status
-from .test_snapshots import FEW, restore
+from harness.rclone import configure_remote, serve_webdav
 
 SETTINGS = {**FEW, "testing": {"backup_retry_seconds": 1, "backup_check_seconds": 2}}
 
@@ -35,7 +34,7 @@ def _start(context, place, wrapper=()):
     node = context.node(settings=SETTINGS)
     node.wrapper = list(wrapper)
     node.start().cli("backup", "start", str(place), "--recovery-file", str(context.scratch / "recovery"))
-    _shipped(node)
+    wait_for_backup(node)
     return node
 
 
@@ -53,7 +52,7 @@ def test_links_and_special_files_in_a_target_are_replaced(context):
     (target / "manifest-copy.part").symlink_to(victim)
     os.link(victim, target / "erased-keys.part")
     Client.register(node.start().port, "anna")
-    _shipped(node)
+    wait_for_backup(node)
     assert victim.read_bytes() == b"the key ring"
 
     for name in ("backup-id", "erased-keys"):
@@ -65,7 +64,7 @@ def test_links_and_special_files_in_a_target_are_replaced(context):
 @pytest.mark.timeout(120)
 @pytest.mark.parametrize("prefix, name", [("", "target/log"), ("", "target"), ("away:", "target/log")])
 def test_linked_directory_in_a_target_is_not_entered(context, prefix, name):
-    _configure(context, type="local")
+    configure_remote(context, type="local")
     node = _start(context, f"{prefix}{context.scratch}/target")
     node.stop()
     outside = (context.scratch / name).rename(context.scratch / "outside")
@@ -85,7 +84,7 @@ def test_remote_that_wraps_a_local_directory_is_refused(context):
         {"type": "chunker", "remote": f":local:{path}"},
         {"type": "union", "upstreams": f":memory: {path}:nc"},
     ]:
-        _configure(context, **settings)
+        configure_remote(context, **settings)
         result = node.cli("backup", "start", "away:target", "--recovery-file", str(path / "recovery"), check=False)
         assert "symbolic links" in result.stderr, settings
 
@@ -100,7 +99,7 @@ def memory_directory():
 @pytest.mark.timeout(180)
 @pytest.mark.parametrize("remote", [None, "away:"])
 def test_huge_files_in_a_target_are_repaired(context, memory_directory, remote):
-    _serve(context, memory_directory)
+    serve_webdav(context, memory_directory)
     node = _start(context, remote or memory_directory)
     node.stop()
     for file in [*memory_directory.glob("base/*"), memory_directory / "erased-keys"]:
@@ -112,8 +111,8 @@ def test_huge_files_in_a_target_are_repaired(context, memory_directory, remote):
         return len(list(memory_directory.glob("base/*[0-9]"))) > 1
 
     eventually(is_repaired, "a new base backup is written", 90)
-    _shipped(node)
-    assert _status(node)["checks"][0]["damaged_files_found"] == 1
+    wait_for_backup(node)
+    assert backup_status(node)["checks"][0]["damaged_files_found"] == 1
     # A node rewrites this file when it starts shipping, before the check could count it.
     assert (memory_directory / "erased-keys").stat().st_size < 1 << 20
     result = restore(context.node("new", settings=FEW), context.scratch / "recovery")
@@ -124,7 +123,7 @@ def test_huge_files_in_a_target_are_repaired(context, memory_directory, remote):
 @pytest.mark.timeout(180)
 @pytest.mark.parametrize("remote", [None, "away:"])
 def test_huge_listing_stalls_only_the_backup(context, memory_directory, remote):
-    _serve(context, memory_directory)
+    serve_webdav(context, memory_directory)
     # The node sees a memory limit of 4 MiB, which allows 4,096 entries or a response of 256 KiB.
     limit = f'mount -t tmpfs none /sys/fs/cgroup; echo {4 << 20} > /sys/fs/cgroup/memory.max; exec "$@"'
     node = _start(context, remote or memory_directory, ["unshare", "--mount", "sh", "-ec", limit, "limit"])
@@ -133,11 +132,15 @@ def test_huge_listing_stalls_only_the_backup(context, memory_directory, remote):
     planted = [memory_directory / "manifests" / f"{number:0250}" for number in range(500 if remote else 4_100)]
     for path in planted:
         path.touch()
-    eventually(lambda: _status(node)["targets"], "the listing is refused", until=lambda rows: "too many files" in str(rows))
+    eventually(
+        lambda: backup_status(node)["targets"],
+        "the listing is refused",
+        until=lambda rows: "too many files" in str(rows),
+    )
     Client.register(node.port, "anna")
     for path in planted:
         path.unlink()
-    _shipped(node)
+    wait_for_backup(node)
 
 
 def _rclone_of(node):
@@ -155,7 +158,7 @@ def _port(arguments):
 
 @pytest.mark.timeout(120)
 def test_local_user_cannot_call_rclone(context):
-    _serve(context, context.scratch / "target")
+    serve_webdav(context, context.scratch / "target")
     port = _port((_rclone_of(_start(context, "away:")) / "cmdline").read_text())
     # rclone does not ask for its password in an OPTIONS request.
     plain = http.client.HTTPConnection("127.0.0.1", port)
@@ -170,7 +173,7 @@ def test_local_user_cannot_call_rclone(context):
 @pytest.mark.usefixtures("as_root")
 @pytest.mark.timeout(120)
 def test_rclone_inherits_no_capabilities(context):
-    _serve(context, context.scratch / "target")
+    serve_webdav(context, context.scratch / "target")
     wrapper = ["setpriv", "--inh-caps=+net_bind_service", "--ambient-caps=+net_bind_service"]
     status = (_rclone_of(_start(context, "away:", wrapper)) / "status").read_text()
     assert re.findall(r"Cap(?:Inh|Amb):\t(\w+)", status) == ["0" * 16] * 2
@@ -178,7 +181,7 @@ def test_rclone_inherits_no_capabilities(context):
 
 @pytest.mark.timeout(120)
 def test_local_user_who_takes_the_port_of_rclone_receives_no_request(context):
-    _configure(context, type="memory")
+    configure_remote(context, type="memory")
     # This rclone never listens, so the attacker always wins the race for the port.
     slow, arguments, pem = (context.scratch / name for name in ("rclone", "arguments", "attacker.pem"))
     slow.write_text(f'#!/bin/sh\necho "$@" > {arguments}\nexec sleep 60\n')

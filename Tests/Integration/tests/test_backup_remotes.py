@@ -11,40 +11,17 @@ import sys
 
 import pytest
 
+from harness.backups import restore, wait_for_backup
 from harness.corruption import with_flipped_bit
-from harness.eventually import eventually
+from harness.defaults import FEW
 from harness.lazy import LazyModule
 from harness.matrix import Client
+from harness.messages import read_messages
 from harness.node import binary, free_port
 from harness.prerequisites import needs_root, program, unpacked_command, unpacked_file
-from harness.wire import is_listening
-
-from .test_backups import _shipped
-from .test_snapshots import FEW, restore, read_messages
+from harness.rclone import configure_remote, wait_for_port
 
 boto3 = LazyModule("boto3")
-
-
-def _configure(context, **settings):
-    """Writes an rclone configuration with one remote, for the commands that the test runs."""
-    program("rclone")
-    file = context.scratch / "rclone.conf"
-    lines = [f"{name} = {value}" for name, value in settings.items()]
-    file.write_text("\n".join(["[away]", *lines]) + "\n")
-    os.environ["RCLONE_CONFIG"] = str(file)
-
-
-def _serve(context, directory):
-    """Serves a directory over WebDAV as the remote `away`, and returns the server's process."""
-    port = free_port()
-    _configure(context, type="webdav", url=f"http://127.0.0.1:{port}")
-    directory.mkdir(exist_ok=True)
-    # Without any cache, the server reads a directory again for each file that it lists.
-    command = ["rclone", "serve", "webdav", directory, "--addr", f"127.0.0.1:{port}", "--dir-cache-time", "200ms"]
-    server = context.cleanup.enter_context(subprocess.Popen(command, stderr=subprocess.DEVNULL))
-    context.cleanup.callback(server.kill)
-    _await_port(server, port, "the WebDAV server")
-    return server
 
 
 def _check_backup_and_restore(context, path, corrupt_object):
@@ -58,10 +35,10 @@ def _check_backup_and_restore(context, path, corrupt_object):
     key = context.scratch / "recovery"
     node.cli("backup", "start", f"away:{path}", "--recovery-file", str(key))
     # Messages after the first base backup are stored in log objects.
-    _shipped(node)
+    wait_for_backup(node)
     for number in range(50):
         anna.send(room, f"t{number}", f"word {number}")
-    _shipped(node)
+    wait_for_backup(node)
     messages = read_messages(anna, room)
     node.close()
     shutil.rmtree(node.data)
@@ -80,14 +57,6 @@ def _check_backup_and_restore(context, path, corrupt_object):
     assert result.returncode == 2 and "log/" in result.stderr, result.stderr
 
 
-def _await_port(process, port, what):
-    def listens():
-        assert process.poll() is None, f"{what} has exited"
-        return is_listening(port)
-
-    eventually(listens, f"{what} listens", 30)
-
-
 @pytest.mark.ci
 @pytest.mark.timeout(120)
 def test_backup_to_authenticated_s3_restores_the_server(context):
@@ -101,7 +70,7 @@ def test_backup_to_authenticated_s3_restores_the_server(context):
         env=environment, stdout=subprocess.DEVNULL, stderr=subprocess.DEVNULL,
     )  # fmt: skip
     try:
-        _await_port(store, port, "moto")
+        wait_for_port(store, port, "moto")
         dummy_credentials = {"aws_access_key_id": "x", "aws_secret_access_key": "x", "region_name": "us-east-1"}
         iam = boto3.client("iam", endpoint_url=url, **dummy_credentials)
         iam.create_user(UserName="warbler")
@@ -117,12 +86,12 @@ def test_backup_to_authenticated_s3_restores_the_server(context):
             "access_key_id": secret["AccessKeyId"], "secret_access_key": secret["SecretAccessKey"],
         }  # fmt: skip
         # With a wrong access key, the backup does not start.
-        _configure(context, **{**settings, "secret_access_key": "wrong"})
+        configure_remote(context, **{**settings, "secret_access_key": "wrong"})
         node = context.node("stranger", settings=FEW).start()
         arguments = ["backup", "start", "away:backups/x", "--recovery-file", str(context.scratch / "none")]
         result = node.cli(*arguments, check=False)
         assert result.returncode == 1 and "E-BACKUP-TARGET" in result.stderr, result
-        _configure(context, **settings)
+        configure_remote(context, **settings)
         s3 = boto3.client(
             "s3", endpoint_url=url, region_name="us-east-1",
             aws_access_key_id=secret["AccessKeyId"],
@@ -168,7 +137,7 @@ def sftp(context):
         os.makedirs("/run/sshd", exist_ok=True)
     server = subprocess.Popen([*sshd, "-D", "-e", "-f", str(keys / "sshd")], stderr=subprocess.DEVNULL)
     try:
-        _await_port(server, port, "sshd")
+        wait_for_port(server, port, "sshd")
         yield {"type": "sftp", "host": "127.0.0.1", "port": port, "user": getpass.getuser()}
     finally:
         server.kill()
@@ -177,7 +146,7 @@ def sftp(context):
 
 @pytest.mark.timeout(120)
 def test_backup_over_sftp_restores_the_server(context, sftp):
-    _configure(context, **sftp, key_pem=(context.scratch / "keys/user").read_text().replace("\n", "\\n"))
+    configure_remote(context, **sftp, key_pem=(context.scratch / "keys/user").read_text().replace("\n", "\\n"))
     directory = context.scratch / "far" / "away"
 
     def corrupt_object():
@@ -193,10 +162,10 @@ def test_restore_by_root_uses_the_files_of_root_and_gives_rclone_no_capability(c
         raise needs_root("restore for another user")
     context.scratch.chmod(0o755)
     key, spy, capabilities = (context.scratch / name for name in ("recovery", "rclone", "capabilities"))
-    _configure(context, **sftp, key_file=context.scratch / "keys/user")
+    configure_remote(context, **sftp, key_file=context.scratch / "keys/user")
     node = context.node(settings=FEW).start()
     node.cli("backup", "start", f"away:{context.scratch}/target", "--recovery-file", str(key))
-    _shipped(node)
+    wait_for_backup(node)
     node.stop()
     spy.write_text(f'#!/bin/sh\ngrep CapEff /proc/self/status >> {capabilities}\nexec {shutil.which("rclone")} "$@"\n')
     spy.chmod(0o755)

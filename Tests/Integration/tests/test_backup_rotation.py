@@ -8,15 +8,15 @@ import time
 import pytest
 
 from harness import content_encryption, file_encryption
+from harness.backups import FAST_RETRY, backup_status, restore, wait_for_backup
 from harness.cluster import Cluster
+from harness.defaults import FEW
 from harness.eventually import eventually
 from harness.lazy import LazyModule
 from harness.matrix import Client
+from harness.messages import read_messages
 from harness.node import binary
 from harness.wire import Transport
-
-from .test_backups import FAST_RETRY, _shipped, _status
-from .test_snapshots import FEW, read_messages, restore
 
 eddsa = LazyModule("Crypto.Signature.eddsa")
 
@@ -87,10 +87,10 @@ def test_routine_rotation_keeps_the_recovery_file_valid(context):
     node.cli("backup", "start", str(target), "--recovery-file", str(key))
     anna = Client.register(node.port, "anna")
     room = anna.create_room()
-    _shipped(node)
+    wait_for_backup(node)
     node.cli("keys", "rotate", "--cluster")
     anna.send(room, "later", "after the rotation")
-    _shipped(node)
+    wait_for_backup(node)
     assert (target / "manifest-copy").read_bytes().endswith(b"WBLSIGN1"), "the signer is unchanged"
     node.cli("backup", "drill")
     node.cli("snapshot", "export", str(context.scratch / "snapshot"), "--recovery-file", str(key))
@@ -108,7 +108,7 @@ def test_timelines_with_different_generations_share_a_target(context):
     for _ in range(2):
         node.cli("keys", "rotate", "--cluster")
     node.cli("backup", "start", str(target), *option)
-    end = _shipped(node)["restorable_until"] // 1_000
+    end = wait_for_backup(node)["restorable_until"] // 1_000
     node.stop()
     eventually(lambda: time.time() > end + 1, "the second of the restore point has ended")
 
@@ -116,8 +116,10 @@ def test_timelines_with_different_generations_share_a_target(context):
     second = context.node("second", settings={**FEW, "testing": {"backup_check_seconds": 2}})
     assert restore(second, key, snapshot).returncode == 0
     second.start().cli("backup", "start", str(target), *option)
-    _shipped(second)
-    check = eventually(lambda: _status(second)["checks"][0], "the target is checked", until=lambda one: one["last_check_at"])
+    wait_for_backup(second)
+    check = eventually(
+        lambda: backup_status(second)["checks"][0], "the target is checked", until=lambda one: one["last_check_at"]
+    )
     assert (check["damaged_files_found"], check["lost_objects"]) == (0, 0)
 
     # The replacement is generation 1, and must supersede generations 1 and 2 of the first timeline.
@@ -135,14 +137,14 @@ def test_target_that_a_thief_stalls_is_reported_and_not_pinned(context):
     key, target = context.scratch / "recovery", context.scratch / "target"
     option = ["--recovery-file", str(key)]
     node.cli("backup", "start", str(target), *option)
-    _shipped(node)
+    wait_for_backup(node)
     (first_base,) = target.glob("base/*")
     obstacle = first_base.with_name(f"{2:016}{first_base.name[16:]}.part")
     obstacle.mkdir()
     result = node.cli("keys", "rotate", "--cluster", "--compromised", "--yes", *option, check=False, timeout=120)
     assert result.returncode == 2 and "waiting for base backup" in result.stderr, result.stderr
     assert "\npin " not in key.read_text() and _verify(key, target).returncode == 2
-    (status,) = _status(node)["targets"]
+    (status,) = backup_status(node)["targets"]
     assert status["new_base_bytes"] == 0 and not status["healthy"]
     # Alerts ignore the lag of a target that has no restorable time.
     assert "\nwarbler_backup_restorable" in node.metrics_text()
@@ -167,7 +169,7 @@ def test_thief_can_neither_read_nor_forge_later_backups(context):
     a.cli("snapshot", "export", str(snapshot), *option)
     for place in (target, stopped):
         a.cli("backup", "start", str(place), *option)
-    _shipped(a)
+    wait_for_backup(a)
     moment = time.strftime("%Y-%m-%d %H:%M:%S", time.gmtime())
     a.cli("backup", "stop", str(stopped))
     c.kill()
@@ -182,9 +184,9 @@ def test_thief_can_neither_read_nor_forge_later_backups(context):
     anna = Client.login(a.port, anna.user)
     anna.send(room, "later", "after the theft")
     later = read_messages(anna, room)
-    _shipped(a)
+    wait_for_backup(a)
     a.cli("backup", "drill")
-    assert _status(a)["checks"][0]["damaged_files_found"] == 0
+    assert backup_status(a)["checks"][0]["damaged_files_found"] == 0
     assert "reissue" in a.cli("backup", "start", str(target), "--recovery-file", str(old_key), check=False).stderr
     for node in cluster.running():
         node.kill()
@@ -224,6 +226,6 @@ def test_thief_can_neither_read_nor_forge_later_backups(context):
     # A server whose keys the restore has replaced continues the backup that it came from.
     new.start().cli("backup", "reissue", *option)
     new.cli("backup", "start", str(stopped), *option)
-    _shipped(new)
+    wait_for_backup(new)
     for place in (target, stopped):
         assert (result := _verify(key, place)).returncode == 0, result.stderr

@@ -5,15 +5,15 @@ import time
 
 import pytest
 
+from harness.admin_commands import wait_for_audit_entry
+from harness.backups import backup_status, control_leader, restore, wait_for_backup
 from harness.cluster import Cluster
+from harness.defaults import FEW, REMOTE_ADMIN_SETTINGS
 from harness.eventually import eventually
 from harness.matrix import Client, Refused
+from harness.messages import read_messages
 from harness.raft_snapshots import data_partitions
 from harness.remote_cli import RemoteUser
-
-from .test_backups import _leader, _shipped, _status
-from .test_roles import SETTINGS, _wait_for_audit_entry
-from .test_snapshots import FEW, read_messages, restore
 
 
 def _settings(**testing):
@@ -27,7 +27,7 @@ def _utc(seconds):
 def _start(context, node):
     key, target = context.scratch / "recovery", context.scratch / "target"
     node.cli("backup", "start", str(target), "--recovery-file", str(key))
-    _shipped(node)
+    wait_for_backup(node)
     return key, target
 
 
@@ -66,7 +66,7 @@ def test_expired_base_backups_are_deleted_and_the_newest_one_restores(context):
     _send(anna, room, "first", 1)
     _, messages = _send(anna, room, "second")
     eventually(
-        lambda: _status(node)["history_starts_at"] // 1000 > begun and not first & set(target.glob("base/*")),
+        lambda: backup_status(node)["history_starts_at"] // 1000 > begun and not first & set(target.glob("base/*")),
         "the first base backup expires", 30,
     )  # fmt: skip
     node.stop()
@@ -86,17 +86,17 @@ def test_every_time_in_the_window_restores_across_failovers_and_a_takeover(conte
     room = anna.create_room()
     key, target = _start(context, node)
     points = [_send(anna, room, "early")]
-    while _status(node)["history_starts_at"] // 1000 <= points[0][0]:
+    while backup_status(node)["history_starts_at"] // 1000 <= points[0][0]:
         points.append(_send(anna, room, f"round{len(points)}"))
         if len(points) == 8:
-            leader = _leader(cluster)
+            leader = control_leader(cluster)
             leader.kill()
             leader.start()
             anna = anna.clone(node.port)
-    _shipped(node)
+    wait_for_backup(node)
     node.cli("backup", "keep", "1000")
-    _shipped(node)
-    start = _status(node)["history_starts_at"] // 1000
+    wait_for_backup(node)
+    start = backup_status(node)["history_starts_at"] // 1000
     assert start <= time.time() - 15, "the backup does not cover the window"
     for one in cluster.running():
         one.kill()
@@ -134,7 +134,7 @@ def test_target_that_fell_behind_truncation_continues_with_a_new_base_backup(con
     key, target = _start(context, node)
     before, earlier = _send(anna, room, "before", 2)
     _send(anna, room, "shipped", 1)
-    _shipped(node)
+    wait_for_backup(node)
     away = target.rename(context.scratch / "away")
     thief.post("/_matrix/client/v3/logout", {})
     during, _ = _send(anna, room, "during")
@@ -145,7 +145,7 @@ def test_target_that_fell_behind_truncation_continues_with_a_new_base_backup(con
         until=lambda one: one["compacted_index"] > end,
     )  # fmt: skip
     away.rename(target)
-    _shipped(node)
+    wait_for_backup(node)
     node.stop()
     new, _ = _restored(context, "new", key)
     assert read_messages(anna.clone(new.port), room) == messages
@@ -159,10 +159,10 @@ def test_target_that_fell_behind_truncation_continues_with_a_new_base_backup(con
 
 @pytest.mark.timeout(120)
 def test_shortening_the_window_shows_what_it_deletes_and_needs_approval(context):
-    node = context.node(settings={**SETTINGS, "testing": {"backup_day_seconds": 1}}).start()
+    node = context.node(settings={**REMOTE_ADMIN_SETTINGS, "testing": {"backup_day_seconds": 1}}).start()
     olga, otto = (RemoteUser(context, node, name).create_with_role("owner").log_in() for name in ("olga", "otto"))
     _, target = _start(context, node)
-    assert _status(node)["window_days"] == 30
+    assert backup_status(node)["window_days"] == 30
     (first,) = target.glob("base/*")
 
     def preview():
@@ -170,14 +170,14 @@ def test_shortening_the_window_shows_what_it_deletes_and_needs_approval(context)
 
     assert eventually(preview, "a base backup is older than a day", 60, until=lambda one: one["objects"])["size_bytes"]
     assert olga.json("backup", "keep", "4000")["window_days"] == 4000
-    longer = _status(node)["content_removal"]["from_targets_within_seconds"]
+    longer = backup_status(node)["content_removal"]["from_targets_within_seconds"]
     assert "error" in olga.ask("backup.keep", {"days": 1})[1], "the window was shortened without a confirmation"
     assert node.cli("backup", "keep", "0", check=False).returncode != 0
     request = olga.json("backup", "keep", "1", "--yes")
-    assert request["state"] == "pending" and _status(node)["window_days"] == 4000 and first.exists()
+    assert request["state"] == "pending" and backup_status(node)["window_days"] == 4000 and first.exists()
     otto.cli("approval", "approve", request["id"], request["target"])
     assert olga.json("backup", "keep", "2", "--yes")["state"] == "pending", "the approval covered another window"
     assert olga.json("backup", "keep", "1", "--yes")["window_days"] == 1
-    _wait_for_audit_entry(node, action="backup.keep", actor=olga.user, approver=otto.user)
+    wait_for_audit_entry(node, action="backup.keep", actor=olga.user, approver=otto.user)
     eventually(lambda: not first.exists(), "the first base backup is deleted", 30)
-    assert _status(node)["content_removal"]["from_targets_within_seconds"] < longer
+    assert backup_status(node)["content_removal"]["from_targets_within_seconds"] < longer

@@ -10,43 +10,16 @@ from datetime import datetime, timezone
 
 import pytest
 
+from harness.backups import FAST_RETRY, backup_status, control_leader, restore, wait_for_backup
 from harness.cluster import Cluster
 from harness.corruption import with_flipped_bit
+from harness.defaults import FEW, PASSWORD
 from harness.eventually import eventually
 from harness.history import History, check_room, page_to_start
 from harness.matrix import Client, Refused
+from harness.messages import read_messages
+from harness.nio_clients import FailoverClient, expect_ok, nio
 from harness.node import binary
-
-from .test_cluster_clients import ChatUser
-from .test_conversation import PASSWORD, expect_ok, nio
-from .test_snapshots import FEW, restore, read_messages
-
-#: Settings for a node that retries a failed backup target after one second.
-FAST_RETRY = {**FEW, "testing": {"backup_retry_seconds": 1}}
-
-
-def _status(node):
-    return json.loads(node.cli("backup", "status", "--json", check=False).stdout)
-
-
-def _leader(cluster):
-    """Returns the leader of the control partition, which is the node that runs the backup."""
-    (leader,) = (
-        node for node in cluster.running()
-        if any(
-            one["leader"] and one["partition"] == "0"
-            for one in json.loads(node.cli("status", "--json").stdout)["partitions"]
-        )
-    )  # fmt: skip
-    return leader
-
-
-def _shipped(node):
-    """Waits until the backup is healthy and complete, and returns the status of its first target."""
-    return eventually(
-        lambda: _status(node), "the backup is complete",
-        until=lambda status: status["healthy"] and not status["targets"][0]["pending_entries"],
-    )["targets"][0]  # fmt: skip
 
 
 @pytest.mark.ci
@@ -55,11 +28,11 @@ def test_continuous_backup_restores_to_any_point_in_time(context):
     cluster = Cluster(context, 3, FEW)
     node = cluster.nodes["a"]
     key, target = context.scratch / "recovery", context.scratch / "target"
-    assert not _status(node)["healthy"], "nothing is backed up"
+    assert not backup_status(node)["healthy"], "nothing is backed up"
     arguments = ["backup", "start", str(target), "--recovery-file", str(key)]
     node.cli(*arguments)
     node.cli(*arguments)
-    _shipped(node)
+    wait_for_backup(node)
     anna = Client.register(node.port, "anna")
     ben = Client.register(cluster.nodes["b"].port, "ben")
     thief = Client.login(node.port, ben.user, device_name="stolen phone")
@@ -74,17 +47,17 @@ def test_continuous_backup_restores_to_any_point_in_time(context):
         # Wait for the next second, because restore points have a resolution of one second.
         time.sleep(1.1 - time.time() % 1)
         if number == 0:
-            _shipped(node)
+            wait_for_backup(node)
         if number == 1:
             # Another node takes over the backup.
-            _leader(cluster).kill()
+            control_leader(cluster).kill()
             anna, ben = (one.clone(cluster.running()[0].port) for one in (anna, ben))
     # A restore to an earlier time must not bring back revoked access.
     ben.post("/_matrix/client/v3/logout/all", {})
     ben = Client.login(ben.connection.port, ben.user)
     anna.send(room, "last", "the last word")
     last = read_messages(anna, room)
-    _shipped(cluster.running()[0])
+    wait_for_backup(cluster.running()[0])
     eventually(lambda: list(target.glob("merged/*")), "the new leader merges the objects of its predecessor")
     for one in cluster.running():
         one.kill()
@@ -103,7 +76,7 @@ def test_continuous_backup_restores_to_any_point_in_time(context):
                 raise AssertionError("a device that was logged out is back")
             except Refused as refused:
                 assert refused.status == 401, refused
-        assert _status(new)["targets"] == [], "the restored server started a backup without being asked"
+        assert backup_status(new)["targets"] == [], "the restored server started a backup without being asked"
         if number == 1:
             branch = new
         else:
@@ -125,7 +98,7 @@ def test_continuous_backup_restores_to_any_point_in_time(context):
         assert refused.status == 401, refused
     # The server that last ran `backup start` takes over the target, whatever its timeline.
     other.cli(*arguments)
-    _shipped(other)
+    wait_for_backup(other)
     messages = read_messages(anna.clone(other.port), room)
     other.stop()
     last = context.node("last", settings=FEW)
@@ -144,7 +117,7 @@ def _branch(context, node, anna, room, key, target, old):
     node.cli("backup", "start", str(target), "--recovery-file", str(key))
     with anna.clone(node.port) as client:
         client.send(room, "branch", "on another way")
-        _shipped(node)
+        wait_for_backup(node)
         messages = read_messages(client, room)
     assert all(file.stat().st_mtime == then for file, then in shipped.items()), "sent twice"
     for one in old.nodes.values():
@@ -153,7 +126,7 @@ def _branch(context, node, anna, room, key, target, old):
         one.wait_ready()
     with anna.clone(old.running()[0].port) as client:
         client.send(room, "old", "nobody told us")
-    eventually(lambda: _status(old.running()[0])["targets"][0]["error"], "the old cluster reports an error", 30)
+    eventually(lambda: backup_status(old.running()[0])["targets"][0]["error"], "the old cluster reports an error", 30)
     for one in [node, *old.nodes.values()]:
         one.kill()
     new = context.node("branched", settings=FEW)
@@ -171,20 +144,20 @@ def test_unusable_backup_target_stalls_the_backup_but_not_messaging(context):
     room = anna.create_room()
     key, target = context.scratch / "recovery", context.scratch / "target"
     node.cli("backup", "start", str(target), "--recovery-file", str(key))
-    _shipped(node)
+    wait_for_backup(node)
     # Another path to the same directory is the same target.
     node.cli("backup", "start", f"{target}/../target/", "--recovery-file", str(key))
-    assert len(_status(node)["targets"]) == 1
+    assert len(backup_status(node)["targets"]) == 1
     # Simulate an unmounted disk: the mount point is a different directory and stays empty.
     moved = target.rename(context.scratch / "away")
     target.mkdir()
     anna.send(room, "t1", "while it is away")
-    eventually(lambda: _status(node)["targets"][0]["error"], "the target reports an error", 30)
-    assert not _status(node)["healthy"]
+    eventually(lambda: backup_status(node)["targets"][0]["error"], "the target reports an error", 30)
+    assert not backup_status(node)["healthy"]
     target.rmdir()
     moved.rename(target)
     anna.send(room, "t2", "and it is back")
-    _shipped(node)
+    wait_for_backup(node)
     # The target rejects a different cluster and a different recovery key.
     other = context.node("other", settings=FEW).start()
     for one, recovery in ((other, key), (node, context.scratch / "second")):
@@ -197,7 +170,7 @@ def test_unusable_backup_target_stalls_the_backup_but_not_messaging(context):
     new = context.node("new", settings=FEW)
     verify = ["backup", "verify", "--recovery-file", str(key)]
     assert subprocess.run([binary("warbler"), *verify], capture_output=True).returncode == 0
-    _shipped(node)  # An object is only required once a manifest lists it.
+    wait_for_backup(node)  # An object is only required once a manifest lists it.
     objects = sorted((target / "log").iterdir())
     original = objects[0].read_bytes()
     for bad in (original[:-1], with_flipped_bit(original, 500), None):
@@ -231,10 +204,10 @@ def test_erased_data_stays_erased_at_every_restore_point(context):
     time.sleep(1.1 - time.time() % 1)
     moment = time.strftime("%Y-%m-%d %H:%M:%S", time.gmtime())
     time.sleep(1.1 - time.time() % 1)
-    _shipped(node)
+    wait_for_backup(node)
     node.cli("keys", "shred-room", doomed, "--yes")
     anna.send(other, "later", "and on we go")
-    _shipped(node)
+    wait_for_backup(node)
     new = context.node("new", settings=FEW)
     result = restore(new, key, moment=moment)
     assert result.returncode == 0, result.stderr
@@ -265,10 +238,10 @@ async def _everything_lost(context):
     history = History()
     users = []
     for name, node in zip(("alice", "bob", "carol"), cluster.nodes.values()):
-        registering = ChatUser(node, context, history, name, f"{name}-registration")
+        registering = FailoverClient(node, context, history, name, f"{name}-registration")
         expect_ok(await registering.client.register(name, PASSWORD), nio.RegisterResponse)
         await registering.client.close()
-        users.append(ChatUser(node, context, history, name, name))
+        users.append(FailoverClient(node, context, history, name, name))
         expect_ok(await users[-1].client.login(PASSWORD, device_name="desk"), nio.LoginResponse)
     room = expect_ok(await users[0].client.room_create(name="Harbour"), nio.RoomCreateResponse).room_id
     for user in users[1:]:

@@ -9,6 +9,7 @@ from contextlib import ExitStack, suppress
 
 import pytest
 
+from harness.backups import restore, wait_for_backup
 from harness.cluster import Cluster
 from harness.disk_usage import directory_size
 from harness.eventually import eventually
@@ -16,9 +17,6 @@ from harness.history import page_to_start
 from harness.matrix import Client
 from harness.raft_snapshots import await_snapshots, data_partitions
 from harness.search import await_index
-
-from .test_backups import _shipped
-from .test_snapshots import restore
 
 USERS = 10
 #: The number of connections. Many are needed, because a receipt waits for its batch.
@@ -105,7 +103,7 @@ class Server:
 
         eventually(rooms_with_messages, "the messages have expired", 600, until=lambda rooms: rooms <= {self.rooms[0]}, interval=1)
         await_snapshots(self.node, 300)
-        _shipped(self.node)
+        wait_for_backup(self.node)
         # While the index writer reads the state store, RocksDB cannot delete the files that it has replaced.
         await_index(self.node)
 

@@ -10,13 +10,12 @@ import pytest
 
 from harness import audit_log
 from harness.appservices import add_file, add_service, as_user, registration, write_registration
+from harness.backups import control_leader
 from harness.cluster import Cluster
+from harness.defaults import FEW
 from harness.eventually import eventually
 from harness.matrix import Client, Refused
 from harness.node import SERVER_NAME
-
-from .test_backups import _leader
-from .test_snapshots import FEW
 
 V3 = "/_matrix/client/v3"
 
@@ -91,7 +90,7 @@ def test_user_cannot_use_the_namespaces_or_privileges_of_a_service(context):
 @pytest.mark.timeout(120)
 def test_node_that_has_not_applied_a_registration_still_reserves_its_namespaces(context):
     cluster = Cluster(context, 3, FEW)
-    leader = _leader(cluster)
+    leader = control_leader(cluster)
     late = next(node for node in cluster.running() if node is not leader)
     anna = Client.register(late.port, "anna")
     late.process.send_signal(signal.SIGSTOP)

@@ -11,12 +11,11 @@ import pytest
 
 from harness import element_web
 from harness.cluster import Cluster
+from harness.defaults import FEW
 from harness.delayed_events import pending, schedule, update
 from harness.eventually import eventually
 from harness.history import page_to_start
 from harness.matrix import Client, Refused
-
-from .test_snapshots import FEW
 
 MEMBER_EVENT = "org.matrix.msc3401.call.member"
 # The timing of matrix-js-sdk, in seconds.

@@ -3,7 +3,6 @@
 import hashlib
 import os
 import secrets
-import string
 import subprocess
 from pathlib import Path
 from urllib.parse import quote
@@ -15,15 +14,10 @@ from harness.history import page_to_start
 from harness.matrix import Client, Refused
 from harness.node import NotReady
 from harness.prerequisites import program
+from harness.traces import new_marker
 
 CONFIGURATION_STATUS = 78
 PARTITIONS = 4
-
-
-def new_marker(name):
-    """Returns a random marker string that cannot occur by chance."""
-    letters = string.ascii_lowercase + string.digits
-    return f"{name}-" + "".join(secrets.choice(letters) for _ in range(24))
 
 
 def hashes(directory):

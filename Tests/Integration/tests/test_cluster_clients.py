@@ -5,24 +5,21 @@ unaware of the cluster.
 """
 
 import asyncio
-import itertools
 
 import pytest
 
 from harness.cluster import Cluster
 from harness.commander import Commander
+from harness.defaults import PASSWORD
 from harness.history import History, check_room
-from harness.lazy import LazyModule
 from harness.network import Network
-
-from .test_conversation import PASSWORD, Alice, _check_same, _page_to_start, expect_ok, nio
-
-aiohttp = LazyModule("aiohttp")
-
-#: The clients' timeout for one request.
-TIMEOUT_SECONDS = 5
-#: A filter whose limit is high enough for a reconnecting client to receive every missed message.
-EVERYTHING = {"room": {"timeline": {"limit": 1_000}}}
+from harness.nio_clients import (
+    FailoverClient,
+    check_against_history,
+    expect_ok,
+    nio,
+    read_history,
+)
 
 
 @pytest.mark.ci
@@ -30,40 +27,6 @@ EVERYTHING = {"room": {"timeline": {"limit": 1_000}}}
 def test_nio_and_commander_lose_no_message_during_a_node_kill_and_a_partition(context):
     with Network() as network:
         asyncio.run(_conversation(context, network))
-
-
-class ChatUser(Alice):
-    """A client that keeps sending and syncing when its node fails."""
-
-    def __init__(self, node, context, history, name, store):
-        super().__init__(node, context.scratch, history, name, store, TIMEOUT_SECONDS)
-        self.is_over = False
-        self.tasks = []
-
-    def begin(self, room):
-        self.tasks = [asyncio.create_task(self._talk(room)), asyncio.create_task(self._follow())]
-
-    async def _talk(self, room):
-        for number in itertools.count():
-            if self.is_over:
-                return
-            send = await self.send_text(room, f"{self.name} says {number}")
-            while send.event is None:
-                await asyncio.sleep(0.1)
-                await self.repeat(send)
-
-    async def _follow(self):
-        while True:
-            try:
-                await self.client.sync_forever(timeout=10_000, sync_filter=EVERYTHING)
-            except (OSError, asyncio.TimeoutError, aiohttp.ClientError):
-                # Retry after a short delay, as real clients do.
-                await asyncio.sleep(0.2)
-
-    async def end(self):
-        """Stops sending after the current message. The client keeps syncing."""
-        self.is_over = True
-        await asyncio.wait_for(self.tasks[0], 60)
 
 
 async def _await_progress(history, count=40):
@@ -77,13 +40,13 @@ async def _conversation(context, network):
     history = History()
     users = []
     for name, node in (("alice", first), ("carol", third)):
-        registering = ChatUser(node, context, history, name, f"{name}-registration")
+        registering = FailoverClient(node, context, history, name, f"{name}-registration")
         expect_ok(await registering.client.register(name, PASSWORD), nio.RegisterResponse)
         await registering.client.close()
-        users.append(ChatUser(node, context, history, name, name))
+        users.append(FailoverClient(node, context, history, name, name))
         expect_ok(await users[-1].client.login(PASSWORD, device_name="desk"), nio.LoginResponse)
     alice, carol = users
-    registering = ChatUser(second, context, history, "bob", "bob-registration")
+    registering = FailoverClient(second, context, history, "bob", "bob-registration")
     expect_ok(await registering.client.register("bob", PASSWORD), nio.RegisterResponse)
     bob_id = registering.client.user_id
     await registering.client.close()
@@ -130,15 +93,15 @@ async def _conversation(context, network):
 
     histories = []
     for number, node in enumerate(cluster.nodes.values()):
-        fresh = ChatUser(node, context, history, "alice", f"fresh-{number}")
+        fresh = FailoverClient(node, context, history, "alice", f"fresh-{number}")
         expect_ok(await fresh.client.login(PASSWORD, device_name=f"new {number}"), nio.LoginResponse)
-        events = await _page_to_start(fresh.client, room)
+        events = await read_history(fresh.client, room)
         await fresh.client.close()
         check_room(events, history.sends)
         histories.append([event["event_id"] for event in events])
     assert all(one == histories[0] for one in histories), "two nodes return different histories"
     for chat_user in users:
-        _check_same(events, chat_user.received, history, chat_user.client.user_id)
-    _check_same(events, bob.received, history, bob_id)
+        check_against_history(events, chat_user.received, history, chat_user.client.user_id)
+    check_against_history(events, bob.received, history, bob_id)
     await bob.check_listing(events)
     context.note(f"{len(acknowledged)} acknowledged, received by all clients")

@@ -8,12 +8,11 @@ import time
 import pytest
 
 from harness import media
-from harness.matrix import Client
 from harness.cluster import Cluster
+from harness.defaults import FEW
 from harness.eventually import eventually
+from harness.matrix import Client
 from harness.node import free_port
-
-from .test_snapshots import FEW
 
 #: A node with these settings is low on disk space, and therefore copies no uploaded files.
 LOW_DISK = {**FEW, "storage": {"reserve_low_bytes": 1 << 44}}

@@ -6,11 +6,10 @@ import subprocess
 
 import pytest
 
+from harness.defaults import FEW
 from harness.matrix import Client
 from harness.node import binary
 from harness.prerequisites import needs_root, program
-
-from .test_snapshots import FEW
 
 NOBODY = 65534
 # The program is opened before the user changes, because that user may have no access to the checkout.

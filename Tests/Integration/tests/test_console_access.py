@@ -5,12 +5,12 @@ from urllib.parse import urlencode
 
 import pytest
 
+from harness.checkout import ROOT
 from harness.console import CONSOLE, ROLES, ConsoleCluster, Session
 from harness.console_data import DETECTING, ConsoleData
 from harness.eventually import eventually
+from harness.permissions import PERMISSIONS
 from harness.web import ATTACKER, NEIGHBOUR, SERVER
-
-from .test_access_table import PERMISSIONS, ROOT
 
 #: Page → the permission that it needs. `PERMISSIONS` says which roles have each permission.
 PAGES = {

@@ -8,9 +8,8 @@ import pytest
 from harness.console import CONSOLE, ConsoleCluster, Session
 from harness.console_data import ConsoleData
 from harness.eventually import eventually
+from harness.login_pages import press
 from harness.wire import is_listening
-
-from .test_account_story import press
 
 HOSTILE = "x\"><img src=x onerror=alert(1)>'"
 

@@ -11,74 +11,16 @@ from harness import audit_log, media
 from harness.admin_api import PREFIX
 from harness.bulk_rooms import in_parallel
 from harness.console import CONSOLE, ConsoleCluster
+from harness.console_user import HOSTILE_MARKUP, Administrator
 from harness.eventually import eventually
-from harness.matrix import Client, Refused
+from harness.login_pages import log_in
+from harness.matrix import Client
 from harness.node import SERVER_NAME
+from harness.refusals import refusal
 from harness.web import SERVER
 from harness.wire import Connection
 
-from .test_login_page import log_in
-
-#: Markup that would add an element of the class `injected`, inside or outside an attribute.
-HOSTILE = "\"'><img class=injected src=x>&amp;"
 WHOAMI = "/_matrix/client/v3/account/whoami"
-
-
-class Administrator:
-    """A signed-in user with a browser window."""
-
-    def __init__(self, console, role="owner", name=None):
-        self.console = console
-        self.session = console.sign_in(role, name)
-        self.window = console.window(self.session)
-
-    @property
-    def text(self):
-        return self.window.run("document.querySelector('main').innerText")
-
-    @property
-    def rows(self):
-        return self.window.run("[...document.querySelectorAll('main tbody tr')].map(row => row.innerText)")
-
-    @property
-    def secret(self):
-        return self.window.run("document.querySelector('#secret').innerText")
-
-    def open(self, path):
-        self.window.open(f"{CONSOLE}/{path}")
-
-    def follow(self, label, row=""):
-        """Clicks the only link with this label, in the row that contains `row` if that is given."""
-        found = self.window.run(
-            "[...document.querySelectorAll('main a')]"
-            f".filter(link => link.innerText.trim() === {json.dumps(label)}"
-            f" && (link.closest('tr, li') ?? link).innerText.includes({json.dumps(row)}))"
-            ".map(link => link.dataset.chosen = '').length"
-        )
-        assert found == 1, f"{found} links are labelled {label!r}:\n{self.text}"
-        with self.window.arriving():
-            self.window.click("[data-chosen]")
-
-    def submit(self, **values):
-        """Fills in the page's form and sends it. True checks a box. Returns the text of the next page."""
-        for name, value in values.items():
-            attribute = "checked" if value is True else "value"
-            self.window.run(f"document.querySelector('main [name={name}]').{attribute} = {json.dumps(value)}")
-        with self.window.arriving():
-            self.window.click("main form button")
-        return self.text
-
-    def act(self, label, row="", **values):
-        """Opens the form of an action, checks it, and sends it. Returns the text of the result."""
-        self.follow(label, row)
-        self.check("form-" + self.window.address.removeprefix(f"{CONSOLE}/").partition("?")[0].replace("/", "-"))
-        return self.submit(**values)
-
-    def check(self, name):
-        assert self.window.run("document.querySelectorAll('.injected').length") == 0, name
-        for width, dark in ((390, False), (390, True), (1280, True), (1280, False)):
-            self.window.look(width, dark=dark)
-            self.console.look(self.window, f"{name}-{width}-{'dark' if dark else 'light'}")
 
 
 def show(console, *words):
@@ -89,16 +31,10 @@ def node_name(console):
     return console.status()["reported_by"]
 
 
-def refusal(call, *arguments):
-    with pytest.raises(Refused) as refused:
-        call(*arguments)
-    return refused.value
-
-
 def hostile_user(console):
     """Returns a client of the user mallory, whose display name and device name contain markup."""
-    console.node.create_account("mallory", "a long password", display_name=HOSTILE)
-    return Client.login(console.node.port, "mallory", device_name=HOSTILE)
+    console.node.create_account("mallory", "a long password", display_name=HOSTILE_MARKUP)
+    return Client.login(console.node.port, "mallory", device_name=HOSTILE_MARKUP)
 
 
 @pytest.mark.ci
@@ -107,7 +43,7 @@ def test_owner_finds_and_locks_a_user_and_sees_it_in_the_audit_log(context):
     mallory, owner = hostile_user(console), Administrator(console)
     owner.open("users")
     owner.submit(q="mall")
-    assert len(owner.rows) == 1 and HOSTILE in owner.rows[0]
+    assert len(owner.rows) == 1 and HOSTILE_MARKUP in owner.rows[0]
     owner.follow(mallory.user)
     owner.follow("Lock account")
     assert f"{mallory.user} has been locked" in owner.submit()
@@ -127,7 +63,7 @@ def test_invitations_roles_sessions_and_restrictions(context):
     owner.check("users")
     owner.submit(mfa="off")
     assert [row.split()[0] for row in owner.rows] == [mallory.user]
-    assert "No matches" in owner.submit(q="nobody " + HOSTILE)
+    assert "No matches" in owner.submit(q="nobody " + HOSTILE_MARKUP)
     owner.check("users-empty")
 
     owner.act("Invite user", name="mallory")
@@ -147,9 +83,9 @@ def test_invitations_roles_sessions_and_restrictions(context):
         return owner.act(label, row, **values)
 
     owner.open("users/show?name=mallory")
-    assert owner.text.count(HOSTILE) == 2, "the display name and the device name"
+    assert owner.text.count(HOSTILE_MARKUP) == 2, "the display name and the device name"
     owner.check("user")
-    change("Sign out", row=HOSTILE)
+    change("Sign out", row=HOSTILE_MARKUP)
     assert refusal(mallory.get, WHOAMI).status == 401 and laptop.get(WHOAMI)
     change("Suspend account")
     assert refusal(laptop.create_room).errcode == "M_USER_SUSPENDED"
@@ -200,11 +136,13 @@ def test_rooms_reports_files_and_legal_holds(context):
     console = ConsoleCluster(context, nodes=1)
     mallory, owner = hostile_user(console), Administrator(console)
     anna = Client.register(console.node.port, "anna")
-    room = mallory.create_room(name=HOSTILE, preset="public_chat", room_alias_name="lobby", invite=[owner.session.user])
+    room = mallory.create_room(
+        name=HOSTILE_MARKUP, preset="public_chat", room_alias_name="lobby", invite=[owner.session.user]
+    )
     anna.create_room(name="Planning")
     anna.join(room)
     event = mallory.send(room, "1", "The secret text of a message")
-    anna.post(anna.room_path(room, f"report/{quote(event, safe='')}"), {"reason": HOSTILE + " spam" * 60})
+    anna.post(anna.room_path(room, f"report/{quote(event, safe='')}"), {"reason": HOSTILE_MARKUP + " spam" * 60})
     anna.post(f"/_matrix/client/v3/users/{quote(mallory.user)}/report", {"reason": "Keeps inviting me"})
     file = media.upload(mallory, b"content")
 
@@ -213,7 +151,7 @@ def test_rooms_reports_files_and_legal_holds(context):
     owner.check("rooms")
     owner.submit(q="lobby")
     assert len(owner.rows) == 1
-    owner.follow(HOSTILE)
+    owner.follow(HOSTILE_MARKUP)
     assert [row.split() for row in owner.rows] == [
         [anna.user, "Joined"], [mallory.user, "Joined"], [owner.session.user, "Invited"],
     ]  # fmt: skip
@@ -223,7 +161,7 @@ def test_rooms_reports_files_and_legal_holds(context):
     owner.act("Place legal hold")
     assert [hold["room_id"] for hold in show(console, "hold", "list")["holds"]] == [room]
     owner.open("rooms/holds")
-    assert HOSTILE in owner.rows[0]
+    assert HOSTILE_MARKUP in owner.rows[0]
     owner.check("holds")
     assert "Waiting for approval" in owner.act("Lift legal hold")
     (request,) = show(console, "approval", "list")["approvals"]
@@ -233,7 +171,7 @@ def test_rooms_reports_files_and_legal_holds(context):
     assert show(console, "hold", "list")["holds"] == []
 
     owner.open("rooms/reports")
-    assert "Reporter’s reason" in owner.text and owner.text.count(HOSTILE) == 2, "the room's name and the reason"
+    assert "Reporter’s reason" in owner.text and owner.text.count(HOSTILE_MARKUP) == 2, "the room's name and the reason"
     assert "secret text" not in owner.text
     owner.check("reports")
     owner.act("Review", row="spam")
@@ -352,7 +290,7 @@ def test_audit_log_filters_pages_and_names_nodes(context):
     for _ in range(55):
         auditor.session.post("users/revoke-invitation?name=ben")
     console.node.cli("user", "lock", "mallory")
-    console.node.cli("hold", "place", HOSTILE, check=False)
+    console.node.cli("hold", "place", HOSTILE_MARKUP, check=False)
     locked = audit_log.line(console.node, "user.lock")
     eventually(lambda: "Identical on 1 of 1 nodes" in auditor.session.get("audit").text, "a verified log", 120, interval=1)
 
@@ -375,7 +313,9 @@ def test_audit_log_filters_pages_and_names_nodes(context):
     auditor.check("audit-entry")
 
     auditor.open("audit?action=hold")
-    assert HOSTILE in auditor.rows[0] and auditor.window.run("document.querySelectorAll('.injected').length") == 0
+    assert (
+        HOSTILE_MARKUP in auditor.rows[0] and auditor.window.run("document.querySelectorAll('.injected').length") == 0
+    )
     assert "No matches" in auditor.submit(until=locked["time"][:10], action="user")
     auditor.submit(until="", since=locked["time"][:10])
     assert any("Lock account" in row for row in auditor.rows)

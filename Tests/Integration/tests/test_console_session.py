@@ -7,16 +7,13 @@ import pytest
 from harness.browser import Browser
 from harness.clock import ahead
 from harness.console import CONSOLE, LOGIN, ConsoleCluster, Session
-from harness.ldap_server import LDAPServer
+from harness.ldap_server import ADA, LDAPServer
 from harness.lemonldap import Lemonldap
+from harness.login_pages import log_in, press
 from harness.node import free_port
+from harness.providers import provider_settings, visit_provider
 from harness.remote_cli import PASSWORD, PREFIX, RemoteUser, recovery_codes_on, totp_code
 from harness.web import SERVER
-
-from .test_account_story import press
-from .test_ldap import ADA
-from .test_login_page import log_in
-from .test_providers import _company, _visit
 
 
 def _heading(window):
@@ -168,10 +165,10 @@ def test_ldap_and_oidc_users_reach_the_console_with_a_second_factor(context):
     provider = Lemonldap(context.scratch / "provider", free_port(), f"{base}{PREFIX}callback/company")
     with provider, LDAPServer(context.scratch / "directory", [ADA]) as directory:
         settings = {"server": {"public_base_url": base}, "partitions": {"count": 4}, "ldap": directory.settings()}
-        node = context.node(settings={**settings, **_company(provider.issuer)}, port=port).start()
+        node = context.node(settings={**settings, **provider_settings(provider.issuer)}, port=port).start()
         for name, first_factor in [
             ("ada", lambda browser: browser.fill(user="ada", password=ADA["password"])),
-            ("dwho", lambda browser: _visit(browser, provider, "dwho")),
+            ("dwho", lambda browser: visit_provider(browser, provider, "dwho")),
         ]:
             # The first login creates the account.
             browser = Browser([port])

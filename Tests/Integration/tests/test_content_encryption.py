@@ -6,9 +6,9 @@ from urllib.parse import quote
 
 import pytest
 
-from harness import file_encryption, content_encryption, traces
+from harness import content_encryption, file_encryption, traces
 from harness.matrix import Client
-from .test_canaries import new_marker
+from harness.traces import new_marker
 
 CANDIDATES = 10_000
 

@@ -8,13 +8,12 @@ import time
 
 import pytest
 
+from harness.backups import backup_status, wait_for_backup
 from harness.cluster import Cluster
 from harness.content_finder import Sought, content_keys, open_node, open_target
 from harness.eventually import eventually
 from harness.history import page_to_start
 from harness.matrix import Client
-
-from .test_backups import _shipped, _status
 
 SETTINGS = {
     "partitions": {"count": 4},
@@ -83,7 +82,7 @@ def test_expired_and_redacted_content_leaves_all_disks_and_held_content_stays(co
 
     def assert_only_remain(names):
         """Checks each place as soon as the stated time has passed."""
-        began, stated = time.monotonic(), _status(first)["content_removal"]
+        began, stated = time.monotonic(), backup_status(first)["content_removal"]
         checks = {"from_nodes_within_seconds": on_nodes, "from_targets_within_seconds": lambda: [at_target()]}
         for limit in sorted(checks, key=stated.get):
             time.sleep(max(0, began + stated[limit] - time.monotonic()))
@@ -91,7 +90,7 @@ def test_expired_and_redacted_content_leaves_all_disks_and_held_content_stays(co
                 assert found.keys() == names, (limit, stated[limit], found)
 
     # The positive control: the search finds everything everywhere before anything is deleted.
-    _shipped(first)
+    wait_for_backup(first)
     with _suspended(nodes):
         keys = content_keys(first)
     sought = {name: Sought(event, content, keys) for name, (_, event, content) in events.items()}

@@ -6,85 +6,15 @@ requests to send or receive messages: it calls nio's methods and runs matrix-com
 
 import asyncio
 import itertools
-import time
 
 import pytest
 
 from harness.commander import Commander
-from harness.history import History, Send, check_room
-from harness.lazy import LazyModule
+from harness.defaults import PASSWORD
+from harness.history import History, check_room
+from harness.nio_clients import RecordingClient, check_against_history, expect_ok, nio, read_history
 
-nio = LazyModule("nio")
-
-PASSWORD = "correct horse battery"
 BURST = 40
-
-
-class Alice:
-    """A nio client that records the messages that it sends and receives."""
-
-    def __init__(self, node, scratch, history, name="alice", store="alice-store", request_timeout=60):
-        directory = scratch / store
-        directory.mkdir()
-        # Disable automatic retries, so that the test decides when to repeat a send.
-        config = nio.AsyncClientConfig(
-            max_timeouts=0, max_limit_exceeded=0, store_sync_tokens=True, request_timeout=request_timeout
-        )
-        self.client = nio.AsyncClient(node.url, name, store_path=str(directory), config=config)
-        self.name = name
-        self.history = history
-        self.received = {}
-        self.received_changed = asyncio.Condition()
-        self.listening = None
-        self.numbers = itertools.count(1)
-        self.client.add_event_callback(self._on_message, nio.RoomMessageText)
-
-    async def _on_message(self, room, event):
-        async with self.received_changed:
-            assert event.event_id not in self.received, f"received twice: {event.event_id}"
-            self.received[event.event_id] = event.source
-            self.received_changed.notify_all()
-
-    async def wait_to_receive(self, ids, seconds=30):
-        async with self.received_changed:
-            async with asyncio.timeout(seconds):
-                await self.received_changed.wait_for(lambda: set(ids) <= self.received.keys())
-
-    def listen(self):
-        self.listening = asyncio.create_task(self.client.sync_forever(timeout=20_000))
-
-    async def stop_listening(self):
-        """Stops the sync loop, whether it is still running or has failed because the node exited."""
-        self.listening.cancel()
-        await asyncio.gather(self.listening, return_exceptions=True)
-
-    async def send_text(self, room, body, transaction=None):
-        """Sends a message with a known transaction ID and returns the `Send`, acknowledged or not."""
-        number = next(self.numbers)
-        send = Send(
-            self.client.user_id, room, transaction or f"{self.name}-{number}", body, time.monotonic()
-        )
-        self.history.begin(send)
-        await self.repeat(send)
-        return send
-
-    async def repeat(self, send):
-        try:
-            response = await self.client.room_send(
-                send.room, "m.room.message", {"msgtype": "m.text", "body": send.body},
-                tx_id=send.transaction,
-            )  # fmt: skip
-        except OSError:
-            return  # No response: the outcome is unknown.
-        except asyncio.TimeoutError:
-            return
-        if isinstance(response, nio.RoomSendResponse):
-            self.history.acknowledge(send, response.event_id, time.monotonic())
-
-
-def expect_ok(response, kind):
-    assert isinstance(response, kind), f"expected {kind.__name__}, got {response}"
-    return response
 
 
 @pytest.mark.timeout(150)
@@ -97,16 +27,16 @@ async def _conversation(context):
     history = History()
 
     # Registering and logging in.
-    alice = Alice(node, context.scratch, history)
+    alice = RecordingClient(node, context.scratch, history)
     expect_ok(await alice.client.register("alice", PASSWORD), nio.RegisterResponse)
     await alice.client.close()
-    alice = Alice(node, context.scratch, history, store="alice-second-store")
+    alice = RecordingClient(node, context.scratch, history, store="alice-second-store")
     expect_ok(await alice.client.login(PASSWORD, device_name="desk"), nio.LoginResponse)
-    registering = Alice(node, context.scratch, history, "bob", "bob-registration")
+    registering = RecordingClient(node, context.scratch, history, "bob", "bob-registration")
     expect_ok(await registering.client.register("bob", PASSWORD), nio.RegisterResponse)
     bob_id = registering.client.user_id
     await registering.client.close()
-    wrong = Alice(node, context.scratch, history, "bob", "bob-wrong")
+    wrong = RecordingClient(node, context.scratch, history, "bob", "bob-wrong")
     refused = expect_ok(await wrong.client.login("not the password"), nio.LoginError)
     assert refused.status_code == "M_FORBIDDEN", refused
     await wrong.client.close()
@@ -167,13 +97,13 @@ async def _conversation(context):
     await alice.client.close()
 
     # A fresh login pages to the start.
-    fresh = Alice(node, context.scratch, history, store="alice-third-store")
+    fresh = RecordingClient(node, context.scratch, history, store="alice-third-store")
     expect_ok(await fresh.client.login(PASSWORD, device_name="new"), nio.LoginResponse)
-    events = await _page_to_start(fresh.client, room)
+    events = await read_history(fresh.client, room)
     await fresh.client.close()
     check_room(events, history.sends)
-    _check_same(events, alice.received, history, alice.client.user_id)
-    _check_same(events, bob.received, history, bob_id)
+    check_against_history(events, alice.received, history, alice.client.user_id)
+    check_against_history(events, bob.received, history, bob_id)
     kinds = {event["type"] for event in events}
     assert {"m.room.create", "m.room.name", "m.room.member"} <= kinds, kinds
     await bob.check_listing(events)
@@ -187,31 +117,3 @@ async def _keep_sending(alice, room, line):
         send = await alice.send_text(room, f"alice goes on, line {line}, {i}")
         if send.event is None:
             return
-
-
-async def _page_to_start(client, room):
-    """Returns every event of the room, oldest first, by paginating back from the newest sync token."""
-    synced = expect_ok(await client.sync(full_state=True), nio.SyncResponse)
-    events, token = [], synced.next_batch
-    while token:
-        page = expect_ok(
-            await client.room_messages(room, start=token, limit=37), nio.RoomMessagesResponse
-        )
-        events += [event.source for event in page.chunk]
-        token = page.end if page.chunk else None
-    return events[::-1]
-
-
-def _check_same(events, received, history, user):
-    """Checks that a client's received messages and acknowledged sends match the room's history."""
-    by_id = {event["event_id"]: event for event in events}
-    positions = {event["event_id"]: index for index, event in enumerate(events)}
-    for event_id, source in received.items():
-        assert event_id in by_id, f"{user} received {event_id}, which the history does not have"
-        same = by_id[event_id]
-        assert (source["sender"], source["content"]) == (same["sender"], same["content"])
-    order = [positions[event_id] for event_id in received]
-    assert order == sorted(order), f"{user} received events in a different order than the history"
-    for send in history.snapshot():
-        if send.sender == user:
-            assert send.event in by_id, f"{send.event} was acknowledged to {user} but is missing"

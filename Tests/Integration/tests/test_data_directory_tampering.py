@@ -8,12 +8,12 @@ import pytest
 from harness import write_ahead
 from harness.audit_log import line, lines
 from harness.cluster import Cluster
+from harness.defaults import FEW
 from harness.eventually import eventually
 from harness.file_encryption import HEADER_BYTES
 from harness.matrix import Client
+from harness.messages import read_messages
 from harness.node import NotReady, Release, free_port
-
-from .test_snapshots import FEW, read_messages
 
 #: The generator polynomial of CRC-32C. Adding it to any five bytes leaves their checksum valid.
 INVISIBLE_CHANGE = bytes.fromhex("f176ec0501")

@@ -8,12 +8,11 @@ import pytest
 
 from harness.cluster import Cluster
 from harness.content_finder import open_node
+from harness.defaults import FEW
 from harness.delayed_events import PATH, pending, schedule, update
 from harness.eventually import eventually
 from harness.history import page_to_start
 from harness.matrix import Client, Refused
-
-from .test_snapshots import FEW
 
 HOUR = 3_600
 DAY = 24 * HOUR

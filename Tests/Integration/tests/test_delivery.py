@@ -1,6 +1,5 @@
 """The delivery loop, observed through an outgoing webhook: order, leader changes, outages, retention and restores."""
 
-import itertools
 import json
 import threading
 import time
@@ -9,36 +8,22 @@ from concurrent.futures import ThreadPoolExecutor
 import pytest
 
 from harness import audit_log
+from harness.backups import export_snapshot, restore
 from harness.clock import ahead
 from harness.cluster import Cluster
+from harness.delivery import (
+    ATTEMPTS_METRIC,
+    DELIVERY_SETTINGS,
+    integration_status,
+    send_numbered,
+    wait_for_delivery,
+    wait_until_failing,
+    wait_until_idle,
+)
 from harness.eventually import eventually
 from harness.history import page_to_start
-from harness.matrix import Client, Refused
+from harness.matrix import Client
 from harness.webhooks import Receiver, add_outgoing
-
-from .test_snapshots import _export, restore
-
-SETTINGS = {"partitions": {"count": 4}, "testing": {"expiry_interval_seconds": 1}}
-ATTEMPTS = "warbler_delivery_attempts_total"
-
-
-def _status(node, name="recorder"):
-    return json.loads(node.cli("integration", "show", name, "--json").stdout)
-
-
-def _wait_until_idle(node, name="recorder"):
-    return eventually(
-        lambda: _status(node, name), "every transaction is acknowledged",
-        until=lambda seen: (seen["health"], seen.get("backlog")) == ("healthy", 0),
-    )  # fmt: skip
-
-
-def _wait_until_failing(node):
-    return eventually(lambda: _status(node), "the outage is reported", until=lambda seen: "failing_since" in seen)
-
-
-def _wait_for(receiver, body):
-    receiver.wait_until(lambda deliveries: any(one.event["content"].get("body") == body for one in deliveries[-3:]))
 
 
 def _distinct(deliveries):
@@ -56,7 +41,7 @@ def _data_entries(node):
 
 
 def _start(context, **room_options):
-    node = context.node(settings=SETTINGS).start()
+    node = context.node(settings=DELIVERY_SETTINGS).start()
     anna = Client.register(node.port, "anna")
     room = anna.create_room(**room_options)
     receiver = Receiver(context)
@@ -68,12 +53,12 @@ def _start(context, **room_options):
 def test_outage_stores_nothing_and_applies_redactions(context):
     node, anna, room, receiver = _start(context)
     anna.send(room, "0", "before")
-    _wait_for(receiver, "before")
-    _wait_until_idle(node)
+    wait_for_delivery(receiver, "before")
+    wait_until_idle(node)
     receiver.status = 503
     pending, waiting = (anna.send(room, body, body) for body in ("pending secret", "waiting secret"))
     anna.send(room, "1", "kept")
-    status = _wait_until_failing(node)
+    status = wait_until_failing(node)
     assert status["backlog"] == 3 and "503" in status["failure"]
 
     entries, attempts = _data_entries(node), len(receiver.refused)
@@ -85,12 +70,12 @@ def test_outage_stores_nothing_and_applies_redactions(context):
     anna.send(room, "2", "after")
     receiver.wait_until(lambda _: receiver.refused[-1].event["content"] == {})
     receiver.status = 200
-    _wait_for(receiver, "after")
+    wait_for_delivery(receiver, "after")
     messages = [event for event in _distinct(receiver.refused + receiver.deliveries) if event["type"] == "m.room.message"]
     assert len(messages) == 5
     assert [one.event["content"] for one in receiver.deliveries if one.event["event_id"] in (pending, waiting)] == [{}, {}]
     assert [body for body in receiver.bodies() if body] == ["before", "kept", "after"]
-    assert "missed_at" not in _wait_until_idle(node)
+    assert "missed_at" not in wait_until_idle(node)
     assert node.metric("warbler_delivery_failures_total") == len(receiver.refused)
     assert "pending secret" not in node.log_text()
 
@@ -111,14 +96,14 @@ def test_hanging_receiver_delays_no_other(context):
     for number in range(200):
         began = time.monotonic()
         anna.send(room, str(number), str(number))
-        _wait_for(receiver, str(number))
+        wait_for_delivery(receiver, str(number))
         latencies.append(time.monotonic() - began)
     assert arrived.is_set() and not hanging.deliveries
     assert max(latencies) < 2
     latencies.sort()
     context.note(f"From send to delivery: median {latencies[100] * 1000:.1f} ms, p99 {latencies[197] * 1000:.1f} ms")
     released.set()
-    _wait_for(hanging, "199")
+    wait_for_delivery(hanging, "199")
     assert [event["content"]["body"] for event in _distinct(hanging.deliveries)] == receiver.bodies()
 
 
@@ -128,10 +113,10 @@ def test_falling_behind_retention_is_reported(context):
     receiver.down()
     for body in ("pending", "waiting"):
         anna.send(room, body, body)
-    assert "missed_at" not in _wait_until_failing(node)
+    assert "missed_at" not in wait_until_failing(node)
     node.cli("retention", "set", "--room-min", "1s", "--yes")
     eventually(lambda: not any("body" in one["content"] for one in page_to_start(anna, room)), "the messages expire")
-    eventually(lambda: "missed_at" in _status(node), "the gap is reported")
+    eventually(lambda: "missed_at" in integration_status(node), "the gap is reported")
     audit_log.line(node, "integration.miss")
     eventually(lambda: "integration missed expired or unreadable events" in node.log_text(), "the gap is logged")
     assert node.metric("warbler_delivery_gaps_total") == 1
@@ -139,7 +124,7 @@ def test_falling_behind_retention_is_reported(context):
     node.cli("retention", "set", "--room-min", "1d", "--yes")
     receiver.up()
     anna.send(room, "new", "new")
-    _wait_for(receiver, "new")
+    wait_for_delivery(receiver, "new")
     assert receiver.bodies() == ["new"]
 
 
@@ -148,17 +133,19 @@ def test_webhook_that_fails_for_a_day_is_paused_and_loses_nothing(context):
     node, anna, room, receiver = _start(context)
     receiver.status = 503
     anna.send(room, "kept", "kept")
-    _wait_until_failing(node)
+    wait_until_failing(node)
     node.stop()
     node.wrapper = ahead(context, 25 * 3_600)
     node.start()
     audit_log.line(node, "integration.pause")
-    status = eventually(lambda: _status(node), "the webhook is paused", until=lambda seen: seen["state"] == "paused")
+    status = eventually(
+        lambda: integration_status(node), "the webhook is paused", until=lambda seen: seen["state"] == "paused"
+    )
     assert status["backlog"] == 1
     receiver.status = 200
     node.cli("integration", "resume", "recorder")
-    _wait_for(receiver, "kept")
-    _wait_until_idle(node)
+    wait_for_delivery(receiver, "kept")
+    wait_until_idle(node)
 
 
 @pytest.mark.timeout(120)
@@ -166,14 +153,14 @@ def test_restores_reuse_no_transaction_id(context):
     node, anna, room, receiver = _start(context)
     receiver.down()
     anna.send(room, "pending", "pending")
-    _wait_until_failing(node)
+    wait_until_failing(node)
     key, file = context.scratch / "recovery", context.scratch / "snapshot"
-    _export(node, file, key)
+    export_snapshot(node, file, key)
     receiver.up()
     expected = ["pending"]
     for name in ("original", "first-restore", "second-restore"):
         if name != "original":
-            node = context.node(name, settings=SETTINGS)
+            node = context.node(name, settings=DELIVERY_SETTINGS)
             restored = restore(node, key, file)
             assert restored.returncode == 0, restored.stderr
             node.start()
@@ -181,34 +168,17 @@ def test_restores_reuse_no_transaction_id(context):
         with anna.clone(node.port) as client:
             for body in bodies:
                 client.send(room, body, body)
-        _wait_for(receiver, bodies[-1])
+        wait_for_delivery(receiver, bodies[-1])
         node.stop()
         expected += bodies
     assert receiver.bodies().count("pending") == 3
     assert [event["content"]["body"] for event in _distinct(receiver.deliveries)] == expected
 
 
-def _send_numbered(account, ports, rooms, numbers):
-    """Sends each number to one of the rooms, and repeats a request on the next node until it is acknowledged."""
-    ports = itertools.cycle(ports)
-    client = account.clone(next(ports))
-    for number in numbers:
-        while True:
-            try:
-                client.send(rooms[number % len(rooms)], str(number), str(number))
-                break
-            except (OSError, Refused) as problem:
-                if isinstance(problem, Refused) and problem.status < 500:
-                    raise
-                client.close()
-                client = account.clone(next(ports))
-    client.close()
-
-
 @pytest.mark.timeout(600)
 def test_messages_arrive_once_and_in_order_despite_leader_kills_and_an_outage(context):
     kills, per_kill = 10, 200
-    cluster = Cluster(context, 3, SETTINGS)
+    cluster = Cluster(context, 3, DELIVERY_SETTINGS)
     nodes = list(cluster.nodes.values())
     anna = Client.register(nodes[0].port, "anna")
     rooms = [anna.create_room() for _ in range(5)]
@@ -230,12 +200,12 @@ def test_messages_arrive_once_and_in_order_despite_leader_kills_and_an_outage(co
         for round_number in range(kills):
             held.clear()
             killed.clear()
-            attempts = {node: node.metric(ATTEMPTS) for node in nodes}
+            attempts = {node: node.metric(ATTEMPTS_METRIC) for node in nodes}
             numbers = range(round_number * per_kill, (round_number + 1) * per_kill)
             has_outage = round_number == kills // 2
-            sending = pool.submit(_send_numbered, anna, [node.port for node in nodes], rooms, numbers)
+            sending = pool.submit(send_numbered, anna, [node.port for node in nodes], rooms, numbers)
             assert held.wait(60), "delivery has stopped"
-            leader = max(nodes, key=lambda node, before=attempts: node.metric(ATTEMPTS) - before[node])
+            leader = max(nodes, key=lambda node, before=attempts: node.metric(ATTEMPTS_METRIC) - before[node])
             count, began = len(seen), time.monotonic()
             leader.kill()
             if has_outage:
@@ -243,7 +213,7 @@ def test_messages_arrive_once_and_in_order_despite_leader_kills_and_an_outage(co
             killed.set()
             if has_outage:
                 sending.result(120)
-                assert _wait_until_failing(cluster.running()[0])["backlog"] > 0
+                assert wait_until_failing(cluster.running()[0])["backlog"] > 0
                 receiver.up()
             else:
                 receiver.wait_until(lambda _, count=count: len(seen) > count)
@@ -253,7 +223,7 @@ def test_messages_arrive_once_and_in_order_despite_leader_kills_and_an_outage(co
             cluster.revive(leader)
             cluster.wait_until(lambda status: status["failure_tolerance"] == 1)
 
-    assert "missed_at" not in _wait_until_idle(nodes[0])
+    assert "missed_at" not in wait_until_idle(nodes[0])
     events = _distinct(receiver.deliveries)
     assert len(events) == kills * per_kill < len(receiver.deliveries)
     for index, room in enumerate(rooms):

@@ -7,69 +7,15 @@ decrypt" error. These tests encrypt nothing, so they need no client library.
 import itertools
 import random
 import threading
-from urllib.parse import quote
 
 import pytest
 
+from harness.backups import restore
 from harness.cluster import Cluster
-from harness.matrix import Client, Refused
-
-from .test_snapshots import FEW, restore
-
-API = "/_matrix/client/v3"
-USUAL = "signed_curve25519"
-ENCRYPTED = {"type": "m.room.encryption", "state_key": "", "content": {"algorithm": "m.megolm.v1.aes-sha2"}}
-#: After this timeout, the request is retried on the next node.
-TIMEOUT_SECONDS = 5
-
-
-class Device:
-    """A device that sends each request to the next node, and retries there if a node does not respond."""
-
-    def __init__(self, account, ports):
-        self.account = account
-        self.ports = ports
-        self.user = account.user
-        self.name = account.device
-        account.connection.timeout = TIMEOUT_SECONDS
-        self.clients = {}
-        self.attempts = itertools.count(random.randrange(len(ports)))
-
-    def call(self, method, path, body=None):
-        for attempt in self.attempts:
-            port = self.ports[attempt % len(self.ports)]
-            client = self.clients.get(port) or self.clients.setdefault(port, self.account.clone(port))
-            try:
-                return client.call(method, API + path, body)
-            except OSError:
-                self.clients.pop(port).close()
-            except Refused as refused:
-                if refused.status < 500:
-                    raise
-
-    def publish(self):
-        keys = {"user_id": self.user, "device_id": self.name, "algorithms": [], "keys": {}, "signatures": {}}
-        return self.call("POST", "/keys/upload", {"device_keys": keys})
-
-    def upload(self, names, fallback=None):
-        body = {"one_time_keys": {f"{USUAL}:{name}": {"key": name} for name in names}}
-        if fallback:
-            body["fallback_keys"] = {f"{USUAL}:{fallback}": {"key": fallback, "fallback": True}}
-        return self.call("POST", "/keys/upload", body)["one_time_key_counts"][USUAL]
-
-    def claim(self, other):
-        """Claims a one-time key of `other` and returns the key's name."""
-        request = {"one_time_keys": {other.user: {other.name: USUAL}}}
-        claimed_keys = self.call("POST", "/keys/claim", request)["one_time_keys"]
-        (name,) = claimed_keys[other.user][other.name]
-        return name.partition(":")[2]
-
-    def sync(self, since=None, timeout=0):
-        return self.call("GET", f"/sync?timeout={timeout}" + (f"&since={quote(since)}" if since else ""))
-
-    def close(self):
-        for client in (self.account, *self.clients.values()):
-            client.close()
+from harness.defaults import FEW
+from harness.devices import KEY_ALGORITHM, Device
+from harness.matrix import Client
+from harness.messages import ENCRYPTED
 
 
 class Worker(threading.Thread):
@@ -129,7 +75,7 @@ class Inbox:
         for sender, number in messages:
             self.received.setdefault(sender, []).append(number)
         self.since = response["next_batch"]
-        self.refill(response["device_one_time_keys_count"][USUAL])
+        self.refill(response["device_one_time_keys_count"][KEY_ALGORITHM])
 
     @staticmethod
     def texts(response):
@@ -212,7 +158,7 @@ def test_restore_discards_one_time_keys_and_invalidates_device_lists(context):
     response = anna.sync()
     # One key is counted but never handed out: some clients treat 0 as "unchanged" and would upload
     # none.
-    assert response["device_one_time_keys_count"] == {USUAL: 1}
+    assert response["device_one_time_keys_count"] == {KEY_ALGORITHM: 1}
     assert response["device_unused_fallback_key_types"] == []
     # anna's client never received the response to its upload, so it repeats the upload.
     assert anna.upload(["1", "2", "3"]) == 1

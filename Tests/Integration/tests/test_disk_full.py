@@ -9,37 +9,16 @@ import time
 
 import pytest
 
+from harness.audit_log import line, lines
 from harness.eventually import eventually
+from harness.full_disk import CRITICAL_MEGABYTES, DISK_MEGABYTES, LOW_MEGABYTES, fill_disk
 from harness.history import page_to_start
 from harness.loop_disk import LoopDisk, require
 from harness.matrix import Client, Refused
-from harness.audit_log import line, lines
 
-DISK_MEGABYTES = 192
-LOW_MEGABYTES = 48
-CRITICAL_MEGABYTES = 16
 #: Large enough for a restart to rewrite the contents of the log once the filler is removed.
 LARGE_MEGABYTES = 640
 DISK_STATUS = 74
-
-
-def _fill(mount_point, leave, name="filler"):
-    """Fills the file system until only `leave` bytes are free, and returns the filler file."""
-    filler = mount_point / name
-    with open(filler, "wb") as file:
-        while (free := _free(mount_point)) > leave:
-            try:
-                file.write(b"\0" * max(1, min(1 << 20, free - leave)))
-                file.flush()
-                os.fsync(file.fileno())
-            except OSError:
-                break
-    return filler
-
-
-def _free(mount_point):
-    stats = os.statvfs(mount_point)
-    return stats.f_bavail * stats.f_frsize
 
 
 def _free_space(filler):
@@ -72,7 +51,7 @@ def test_writes_are_refused_below_the_disk_reserve_and_resume_above_it(context):
             other = anna.create_room()
             upload = anna.post("/_matrix/media/v3/upload", {"any": "bytes"})["content_uri"]
             acknowledged = [anna.send(room, "before", "before")]
-            filler = _fill(disk.mount_point, (LOW_MEGABYTES // 2) << 20)
+            filler = fill_disk(disk.mount_point, (LOW_MEGABYTES // 2) << 20)
 
             def refused():
                 try:
@@ -110,7 +89,7 @@ def test_writes_are_refused_below_the_disk_reserve_and_resume_above_it(context):
                 return response.status == 200
 
             assert redacts(acknowledged[0]), "a redaction was refused below the low reserve"
-            more = _fill(disk.mount_point, (CRITICAL_MEGABYTES // 2) << 20, "more")
+            more = fill_disk(disk.mount_point, (CRITICAL_MEGABYTES // 2) << 20, "more")
             eventually(lambda: not redacts(acknowledged[0]), "redactions are refused", 30)
             eventually(lambda: "E-DISK-CRITICAL" in node.log_text(), "the node logs E-DISK-CRITICAL", 30)
             page_to_start(anna, room)
@@ -140,7 +119,7 @@ def test_full_disk_stops_the_node_and_loses_no_acknowledged_message(context):
             room = anna.create_room()
             acknowledged = []
             # Log files are preallocated, so writes still succeed for a while.
-            filler = _fill(disk.mount_point, 1 << 20)
+            filler = fill_disk(disk.mount_point, 1 << 20)
             body = "x" * 30_000
             try:
                 for number in range(5_000):

@@ -9,7 +9,6 @@ import subprocess
 import time
 from contextlib import contextmanager
 from datetime import datetime, timedelta, timezone
-from pathlib import Path
 
 import pytest
 from cryptography import x509
@@ -18,6 +17,14 @@ from cryptography.hazmat.primitives.asymmetric import ec
 
 from harness import clock, loop_disk
 from harness.cluster import Cluster
+from harness.doctor import (
+    DOCUMENTED,
+    SECTIONS,
+    check_ids,
+    finding_of,
+    parse_report,
+    run_doctor,
+)
 from harness.eventually import eventually
 from harness.matrix import Client
 from harness.node import Release, binary, free_port
@@ -25,13 +32,6 @@ from harness.prerequisites import program
 from harness.remote_cli import PASSWORD, PUBLIC, RemoteUser
 from harness.wire import Connection
 
-PAGE = Path(__file__).resolve().parents[3] / "Specs/HowTo/RunDoctor.md"
-#: The severity and the title of each check, according to the documentation.
-DOCUMENTED = {
-    row[1]: (row[2], row[3]) for row in re.finditer(r"\| `([a-z-]+)` \| (\w+) \| (.*?) \|", PAGE.read_text())
-}
-EXIT_STATUSES = {"ok": 0, "warning": 1, "critical": 2, "unknown": 3}
-SECTIONS = ("findings", "skipped", "not_applicable", "passed")
 SERVICE_UID = 65534
 NO_SWAP = "Filename\tType\tSize\tUsed\tPriority\n"
 FEW_PARTITIONS = {"partitions": {"count": 2}}
@@ -43,27 +43,6 @@ CORRECT_SETTINGS = FEW_PARTITIONS | {
     "alerts": {"room_members": ["olga"]},
     "testing": {"backup_retry_seconds": 1},
 }
-
-
-def _parse(done):
-    """Returns the report that `warbler doctor --json` printed, after checking its exit status."""
-    assert done.stdout, done.stderr
-    report = json.loads(done.stdout)
-    assert done.returncode == EXIT_STATUSES[report["status"]], done
-    assert sorted(one["id"] for section in SECTIONS for one in report[section]) == sorted(DOCUMENTED)
-    return report
-
-
-def _doctor(node, *words):
-    return _parse(node.cli("doctor", "--json", "--config", str(node.config), *words, check=False))
-
-
-def _ids(report, section="findings"):
-    return {one["id"] for one in report[section]}
-
-
-def _finding(report, check):
-    return next(one for one in report["findings"] if one["id"] == check)
 
 
 def _write_certificate(node, host="*.example.org", days=90):
@@ -158,8 +137,8 @@ class Installation(Cluster):
         # A correct server with one node lacks only redundancy.
         words = ["--ignore", "cluster-redundancy"] if len(self.nodes) == 1 else []
         return eventually(
-            lambda: _doctor(node or self.node, *words), f"the findings are {findings or 'none'}", interval=0.5,
-            until=lambda report: _ids(report) == findings and (findings or report["status"] == "ok"),
+            lambda: run_doctor(node or self.node, *words), f"the findings are {findings or 'none'}", interval=0.5,
+            until=lambda report: check_ids(report) == findings and (findings or report["status"] == "ok"),
         )  # fmt: skip
 
     @contextmanager
@@ -454,14 +433,14 @@ def _(site):
 def _check_seeds(site, seeds):
     for check, (misconfigure, evidence, findings) in seeds.items():
         with misconfigure(site):
-            finding = _finding(site.expect(findings), check)
+            finding = finding_of(site.expect(findings), check)
             assert (finding["severity"], finding["title"]) == DOCUMENTED[check]
             assert evidence in finding["evidence"] and finding["fix"], finding
         site.expect(set())
 
 
 def test_every_check_is_seeded_and_documented(context):
-    report = _doctor(context.node())
+    report = run_doctor(context.node())
     titles = {one["id"]: one["title"] for section in SECTIONS for one in report[section]}
     assert titles == {check: title for check, (_, title) in DOCUMENTED.items()}
     assert sorted([*NODE_SEEDS, *CLUSTER_SEEDS, "upgrade-finalized", "file-authentication", "integration-delivery"]) == sorted(titles)
@@ -470,11 +449,11 @@ def test_every_check_is_seeded_and_documented(context):
 @pytest.mark.ci
 def test_doctor_reports_inactive_security_fixes_until_the_upgrade_is_finalized(context):
     node = context.node(settings=FEW_PARTITIONS, release=Release.PREVIOUS).start().restart_as(Release.CURRENT)
-    assert "warbler cluster finalize" in _finding(_doctor(node), "upgrade-finalized")["fix"]
+    assert "warbler cluster finalize" in finding_of(run_doctor(node), "upgrade-finalized")["fix"]
     node.cli("cluster", "finalize", "--without-backup")
-    report = _doctor(node)
-    assert "upgrade-finalized" in _ids(report, "passed")
-    assert "has not restarted" in _finding(report, "file-authentication")["evidence"]
+    report = run_doctor(node)
+    assert "upgrade-finalized" in check_ids(report, "passed")
+    assert "has not restarted" in finding_of(report, "file-authentication")["evidence"]
 
 
 @pytest.mark.timeout(1200)
@@ -488,9 +467,9 @@ def test_doctor_finds_each_misconfiguration_of_a_node(context):
 def test_doctor_passes_a_correct_cluster_and_finds_each_replication_problem(context):
     site = Installation(context, 3)
     for node in site.nodes.values():
-        assert _ids(site.expect(set(), node), "passed") == set(DOCUMENTED)
+        assert check_ids(site.expect(set(), node), "passed") == set(DOCUMENTED)
     owner = site.owners[0]
-    assert _parse(owner.cli("doctor", "--json", "--bundle", "bundle.json")) == _doctor(site.node)
+    assert parse_report(owner.cli("doctor", "--json", "--bundle", "bundle.json")) == run_doctor(site.node)
     assert len(json.loads((owner.home / "bundle.json").read_text())["cluster"]["nodes"]) == 3
     began = time.monotonic()
     for _ in range(10):
@@ -502,22 +481,22 @@ def test_doctor_passes_a_correct_cluster_and_finds_each_replication_problem(cont
 @pytest.mark.ci
 def test_doctor_reports_findings_of_a_running_and_a_stopped_node(context):
     node = context.node(settings=FEW_PARTITIONS).start()
-    running = _doctor(node)
+    running = run_doctor(node)
     assert running["status"] == "critical" and not running["skipped"]
-    assert {"backup-configured", "auth-registration", "key-location", "cluster-redundancy"} <= _ids(running)
-    assert {"tls-certificate", "backup-running", "cluster-clocks"} <= _ids(running, "not_applicable")
+    assert {"backup-configured", "auth-registration", "key-location", "cluster-redundancy"} <= check_ids(running)
+    assert {"tls-certificate", "backup-running", "cluster-clocks"} <= check_ids(running, "not_applicable")
     text = node.cli("doctor", check=False).stdout
     assert text.startswith("CRITICAL on ") and "[critical] backup-configured" in text, text
     assert "Found:    The server has no backup target." in text, text
     critical = [f"--ignore={one['id']}" for one in running["findings"] if one["severity"] == "critical"]
-    assert _doctor(node, *critical)["status"] == "warning"
+    assert run_doctor(node, *critical)["status"] == "warning"
     assert node.cli("doctor", "--ignore", "typo", check=False).returncode == 3
 
     node.stop()
-    stopped = _doctor(node)
-    assert {"node-ready", "auth-registration", "key-location"} <= _ids(stopped)
-    assert {"backup-configured", "cluster-quorum", "auth-owners", "host-user"} <= _ids(stopped, "skipped")
-    assert _doctor(node, *(f"--ignore={check}" for check in _ids(stopped)))["status"] == "unknown"
+    stopped = run_doctor(node)
+    assert {"node-ready", "auth-registration", "key-location"} <= check_ids(stopped)
+    assert {"backup-configured", "cluster-quorum", "auth-owners", "host-user"} <= check_ids(stopped, "skipped")
+    assert run_doctor(node, *(f"--ignore={check}" for check in check_ids(stopped)))["status"] == "unknown"
 
 
 def test_doctor_explains_why_a_stopped_node_cannot_start(context):
@@ -526,17 +505,19 @@ def test_doctor_explains_why_a_stopped_node_cannot_start(context):
     node.key.unlink()
     (node.config_folder / "tls.key").chmod(0o644)
     (node.config_folder / "tls.pem").write_text("not a certificate")
-    report = _doctor(node)
-    assert re.search("root key .* is missing.* TLS private key .* mode 644", _finding(report, "key-files")["evidence"])
-    assert "contains no certificate" in _finding(report, "tls-certificate")["evidence"]
-    assert "tmpfs" in _finding(report, "host-file-system")["evidence"]
-    assert {"key-location", "tls-expiry", "tls-host-name"} <= _ids(report, "skipped")
+    report = run_doctor(node)
+    assert re.search(
+        "root key .* is missing.* TLS private key .* mode 644", finding_of(report, "key-files")["evidence"]
+    )
+    assert "contains no certificate" in finding_of(report, "tls-certificate")["evidence"]
+    assert "tmpfs" in finding_of(report, "host-file-system")["evidence"]
+    assert {"key-location", "tls-expiry", "tls-host-name"} <= check_ids(report, "skipped")
 
     node.config.write_text("server:\n  registration: planted-secret\n")
     command = [binary("warbler"), "doctor", "--json", "--config", node.config]
     done = subprocess.run(command, capture_output=True, text=True)
-    report = _parse(done)
-    assert "config-valid" in _ids(report) and _ids(report, "passed") <= {"host-swap"}
+    report = parse_report(done)
+    assert "config-valid" in check_ids(report) and check_ids(report, "passed") <= {"host-swap"}
     assert "planted-secret" not in done.stdout + done.stderr
 
 
@@ -545,8 +526,10 @@ def test_doctor_answers_on_a_node_that_starts_without_a_quorum(context):
     for node in cluster.nodes.values():
         node.kill()
     node = cluster.nodes["a"].launch()
-    report = eventually(lambda: _doctor(node), "the quorum is lost", until=lambda seen: "cluster-quorum" in _ids(seen))
-    assert "auth-registration" in _ids(report) and "cluster-clocks" in _ids(report, "skipped")
+    report = eventually(
+        lambda: run_doctor(node), "the quorum is lost", until=lambda seen: "cluster-quorum" in check_ids(seen)
+    )
+    assert "auth-registration" in check_ids(report) and "cluster-clocks" in check_ids(report, "skipped")
 
 
 def test_check_whose_input_is_hidden_is_skipped(context):
@@ -554,7 +537,7 @@ def test_check_whose_input_is_hidden_is_skipped(context):
     node = context.node(settings=FEW_PARTITIONS)
     # This is the effect of ProcSubset=pid in a systemd unit.
     node.wrapper = ["unshare", "--mount", "sh", "-ec", 'mount -t proc -o subset=pid proc /proc; exec "$@"', "-"]
-    skipped = _doctor(node.start())["skipped"]
+    skipped = run_doctor(node.start())["skipped"]
     assert [(one["id"], one["reason"]) for one in skipped] == [
         ("host-swap", "Cannot read /proc/swaps: No such file or directory.")
     ]
@@ -584,7 +567,7 @@ def test_support_bundle_contains_no_secrets_or_personal_data(context):
     path = context.scratch / "bundle.json"
     path.touch(0o644)
     for is_running in (True, False):
-        report = _doctor(node, "--bundle", str(path))
+        report = run_doctor(node, "--bundle", str(path))
         # This finding must name administrators on the terminal. The bundle must not contain the names.
         report["findings"] = [one for one in report["findings"] if one["id"] != "auth-approvers"]
         assert not re.search("planted-(user|owner|room|hook)|127.0.0.77", json.dumps(report))

@@ -8,20 +8,11 @@ import subprocess
 import pytest
 
 from harness import clock
+from harness.backups import backup_status, wait_for_backup, wait_for_drill
 from harness.corruption import with_flipped_bit
-from harness.eventually import eventually
+from harness.defaults import FEW
 from harness.matrix import Client
 from harness.node import binary
-
-from .test_backups import _shipped, _status
-from .test_snapshots import FEW
-
-
-def _await_drill(node, result):
-    """Waits until the latest drill has this result, and returns the backup status."""
-    return eventually(
-        lambda: _status(node), f"the drill's result is {result}", until=lambda status: status["drills"][0]["result"] == result
-    )
 
 
 def _check_operator_errors_are_ignored(context, node, arguments):
@@ -36,7 +27,7 @@ def _check_operator_errors_are_ignored(context, node, arguments):
         assert drill.poll() is None
     os.killpg(drill.pid, signal.SIGINT)
     assert drill.wait(30) == 76, drill.stderr.read()
-    assert _status(node)["targets"][0]["error"] is None, _status(node)
+    assert backup_status(node)["targets"][0]["error"] is None, backup_status(node)
 
 
 @pytest.mark.ci
@@ -50,8 +41,8 @@ def test_weekly_restore_drill_detects_a_corrupt_backup_and_alerts(context):
     anna.close()
     key, target = context.scratch / "recovery", context.scratch / "target"
     node.cli("backup", "start", str(target), "--recovery-file", str(key))
-    _shipped(node)
-    status = _await_drill(node, "passed")
+    wait_for_backup(node)
+    status = wait_for_drill(node, "passed")
     assert status["healthy"] and status["drills"][0]["recovery_key_tested_at"] is None, status
     assert node.metric("warbler_backup_drill_success") == 1
     assert node.metric("warbler_backup_healthy") == 1
@@ -63,7 +54,7 @@ def test_weekly_restore_drill_detects_a_corrupt_backup_and_alerts(context):
     corrupt.write_bytes(with_flipped_bit(good, -200))
     node.wrapper = clock.ahead(context, 8 * 24 * 3600)
     node.start()
-    status = _await_drill(node, "failed")
+    status = wait_for_drill(node, "failed")
     assert corrupt.name in status["targets"][0]["error"], status
     assert node.cli("backup", "status", check=False).returncode == 2
     assert node.metric("warbler_backup_drill_success") == 0
@@ -72,7 +63,7 @@ def test_weekly_restore_drill_detects_a_corrupt_backup_and_alerts(context):
     assert "FAILED. The automatic drill found an error" in page and corrupt.name in page, page
     corrupt.write_bytes(good)
     assert json.loads(node.cli("backup", "drill", "--json").stdout)["messages_decrypted"] > 60
-    assert _await_drill(node, "passed")["healthy"]
+    assert wait_for_drill(node, "passed")["healthy"]
     node.stop()
 
     node.wrapper = []
@@ -83,7 +74,7 @@ def test_weekly_restore_drill_detects_a_corrupt_backup_and_alerts(context):
     arguments = ["backup", "drill", "--recovery-file", str(key), "--work-dir", str(work_directory), "--json"]
     result = json.loads(node.cli(*arguments, timeout=120).stdout)
     assert result["messages_decrypted"] > 60 and not list(work_directory.iterdir()), result
-    assert _status(node)["drills"][0]["recovery_key_tested_at"] is not None
+    assert backup_status(node)["drills"][0]["recovery_key_tested_at"] is not None
     _check_operator_errors_are_ignored(context, node, arguments)
     page = context.scratch / "page"
     page.write_text(node.cli("backup", "report").stdout)

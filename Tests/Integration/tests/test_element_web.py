@@ -4,9 +4,8 @@ import pytest
 
 from harness import element_web
 from harness.cluster import Cluster
+from harness.defaults import FEW
 from harness.matrix import Client
-
-from .test_snapshots import FEW
 
 PASSWORD = "correct horse battery"
 

@@ -12,21 +12,20 @@ from itertools import count
 
 import pytest
 
+from harness.backups import backup_status, restore
 from harness.cluster import Cluster
+from harness.defaults import FEW
+from harness.directories import blob_names
 from harness.eventually import eventually
 from harness.history import page_to_start
 from harness.matrix import Client
 from harness.media import png
-
-from .test_backups import _status
-from .test_conversation import expect_ok
-from .test_encrypting_clients import Device, until
-from .test_encryption import ENCRYPTED, nio
-from .test_media import _files
-from .test_snapshots import FEW, restore
+from harness.messages import ENCRYPTED
+from harness.nio_clients import expect_ok, nio
+from harness.nio_encryption import RecordingDevice, sync_until
 
 
-class RekeyingDevice(Device):
+class RekeyingDevice(RecordingDevice):
     """A device that encrypts each message with a new key."""
 
     def __init__(self, node, name, device):
@@ -118,7 +117,7 @@ async def set_up_room(nodes):
     room = expect_ok(created, nio.RoomCreateResponse).room_id
     for one in others:
         expect_ok(await one.client.join(room), nio.JoinResponse)
-    await until(
+    await sync_until(
         "all devices know each other",
         lambda: all(one.knows(other) for one in users for other in users if one is not other),
         *users,
@@ -176,18 +175,18 @@ async def _kill_leaders(context):
         await asyncio.to_thread(cluster.wait_until, lambda status: status["failure_tolerance"] == 1)
     await conversation.end()
     all_devices = [*users, *phones]
-    await until(
+    await sync_until(
         "all users know the phones", lambda: all(one.knows(phone) for one in users for phone in phones), *all_devices
     )
     for one in users:
         await conversation.send_text(one, f"{one.client.user} says good night")
     final_texts = {text for text in conversation.sent if "night" in text}
-    await until(
+    await sync_until(
         "the original devices decrypt every message",
         lambda: all(conversation.sent.keys() <= one.read for one in users),
         *all_devices,
     )
-    await until(
+    await sync_until(
         "the phones decrypt the messages sent after their login",
         lambda: all(final_texts <= one.read for one in phones),
         *all_devices,
@@ -202,7 +201,7 @@ async def _kill_leaders(context):
 
 
 def _restorable_until(node):
-    return _status(node)["targets"][0]["restorable_until"] or 0
+    return backup_status(node)["targets"][0]["restorable_until"] or 0
 
 
 @pytest.mark.timeout(240)
@@ -220,7 +219,7 @@ async def _lose_all_nodes(context):
         name = f"by {one.client.user}.png"
         images[name] = png(300 + number, 200)
         await one.show(room, name, images[name])
-    await until(
+    await sync_until(
         "all devices receive the images", lambda: all(one.files.keys() == images.keys() for one in users), *users
     )
     conversation = Conversation(users, room)
@@ -228,7 +227,7 @@ async def _lose_all_nodes(context):
     begun = (int(time.time()) + 1) * 1000
     await asyncio.to_thread(eventually, lambda: _restorable_until(cluster.nodes["a"]) >= begun, "the backup catches up")
     await asyncio.to_thread(
-        eventually, lambda: len(_files(target / "media")) == len(images), "all images are backed up"
+        eventually, lambda: len(blob_names(target / "media")) == len(images), "all images are backed up"
     )
 
     # Kill the nodes during the conversation. Clients with a request in flight keep retrying.
@@ -252,7 +251,7 @@ async def _lose_all_nodes(context):
     phone = await RekeyingDevice(new, "ben", "phone").login()
     await phone.listen()
     all_devices = [*users, phone]
-    await until("all users know the phone", lambda: all(one.knows(phone) for one in users), phone)
+    await sync_until("all users know the phone", lambda: all(one.knows(phone) for one in users), phone)
     await conversation.end()
     for one in all_devices:
         await conversation.send_text(one, f"{one.client.user} says good night on {one.device}")
@@ -265,7 +264,7 @@ async def _lose_all_nodes(context):
         f"messages from outside the interval {restore_time} to {killed_at} were lost: {missing}"
     )
     after = {text for text, message in conversation.sent.items() if message.begun > restarted_at}
-    await until(
+    await sync_until(
         "all users decrypt the messages sent after the restore",
         lambda: all(after <= one.read for one in users),
         *all_devices,

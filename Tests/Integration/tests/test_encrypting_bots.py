@@ -9,12 +9,11 @@ from contextlib import AsyncExitStack
 import pytest
 
 from harness.cluster import Cluster
+from harness.defaults import FEW, PASSWORD
 from harness.eventually import eventually_async
 from harness.lazy import LazyModule
-
-from .test_conversation import PASSWORD
-from .test_encryption import ENCRYPTED, ChatUser
-from .test_snapshots import FEW
+from harness.messages import ENCRYPTED
+from harness.nio_encryption import EncryptingClient
 
 mautrix_client = LazyModule("mautrix.client")
 mautrix_crypto = LazyModule("mautrix.crypto")
@@ -88,7 +87,7 @@ async def _exchange_messages(context, stack):
     # The bot moves to another machine with nothing but its recovery key.
     moved = await login("moved", c, user)
     await moved.crypto.verify_with_recovery_key(recovery)
-    ben = await ChatUser(c, "ben", "nio").register()
+    ben = await EncryptingClient(c, "ben", "nio").register()
     stack.push_async_callback(ben.client.close)
     await ben.listen()
 

@@ -5,18 +5,17 @@ import re
 import pytest
 
 from harness.cluster import Cluster
+from harness.defaults import FEW
 from harness.matrix import Client
 from harness.node import NotReady, Release
-
-from .test_rolling_upgrade import MARKER
-from .test_snapshots import FEW
+from harness.upgrades import MARKER_PATH
 
 
 def test_new_cluster_starts_at_the_highest_level_and_refuses_an_older_machine(context):
     cluster = Cluster(context, 1, FEW, release=Release.NEXT)
     with Client.register(cluster.nodes["a"].port, "alice") as client:
-        client.put(MARKER, {"value": 7})
-        assert client.get(MARKER) == {"value": 7}
+        client.put(MARKER_PATH, {"value": 7})
+        assert client.get(MARKER_PATH) == {"value": 7}
 
     machine = cluster.make("b")
     token = cluster.token("b")
@@ -40,7 +39,7 @@ def test_older_release_stops_at_a_newer_log_entry_and_the_new_release_resumes(co
     first.cli("cluster", "finalize", "--without-backup")
     last.stop()
     with Client.register(first.port, "alice") as client:
-        client.put(MARKER, {"value": 7})
+        client.put(MARKER_PATH, {"value": 7})
 
         # Without this edit, the identity file would stop the older release before it reads the log.
         identity = last.data / "identity"
@@ -54,4 +53,4 @@ def test_older_release_stops_at_a_newer_log_entry_and_the_new_release_resumes(co
         last.release = Release.NEXT
         last.start()
         with client.clone(last.port) as there:
-            assert there.get(MARKER) == {"value": 7}
+            assert there.get(MARKER_PATH) == {"value": 7}

@@ -8,17 +8,17 @@ import time
 import pytest
 
 from harness.audit_log import line, lines
+from harness.backups import wait_for_backup
 from harness.cluster import Cluster
 from harness.console import CONSOLE, ConsoleCluster
+from harness.corruption import corrupt_snapshot
+from harness.defaults import FEW
+from harness.directories import directory_contents
 from harness.eventually import eventually
 from harness.matrix import Client
+from harness.messages import read_messages
 from harness.node import Release
 from harness.raft_snapshots import SHORT_SNAPSHOTS, await_snapshots
-
-from .test_backups import _shipped
-from .test_older_formats import _contents
-from .test_snapshot_installation import _corrupt_snapshot
-from .test_snapshots import FEW, read_messages
 
 AUTO_SECONDS = 6
 AUTOMATIC = {**FEW, "testing": {"auto_finalize_seconds": AUTO_SECONDS}}
@@ -55,7 +55,7 @@ def _refusal(node, *flags):
 
 def _back_up(context, node):
     node.cli("backup", "start", str(context.scratch / "target"), "--recovery-file", str(context.scratch / "recovery"))
-    _shipped(node)
+    wait_for_backup(node)
 
 
 def _assert_not_finalized_when_due(cluster):
@@ -141,12 +141,12 @@ def test_every_node_must_record_the_level_and_then_refuses_the_old_release(conte
 
     b.stop()
     b.release = Release.CURRENT
-    before = _contents(b.data)
+    before = directory_contents(b.data)
     b.launch()
     assert b.wait_exit() == 78 and "E-NODE-VERSION" in b.log_tail(), b.log_tail()
     for done in (b.offline("log.verify"), b.offline("rebuild"), cluster.join(b, cluster.token("c"))):
         assert done.returncode == 78 and "is at feature level 3" in done.stderr, done.stdout + done.stderr
-    assert _contents(b.data) == before
+    assert directory_contents(b.data) == before
     b.release = Release.NEXT
     b.start()
 
@@ -242,7 +242,7 @@ def test_partition_that_the_upgrade_put_out_of_service_prevents_finalization(con
     messages = read_messages(anna, room)
     node.stop()
     # The new release cannot build its rows from a corrupt Raft snapshot, but the old rows are intact.
-    _corrupt_snapshot(node)
+    corrupt_snapshot(node)
     node.release = Release.NEXT
     node.launch()
     eventually(lambda: "out of service on node" in node.cli("cluster", "status", check=False).stdout, "the status names the obstacle", 60)
@@ -265,7 +265,7 @@ def test_log_repair_that_needs_the_new_row_layout_ends_the_rollback(context):
     shutil.rmtree(node.data / "state")
     node.release = Release.NEXT
     node.start().stop()
-    _corrupt_snapshot(node)
+    corrupt_snapshot(node)
     (node.data / "mark").unlink()
     node.cli("log", "accept-loss", "--config", str(node.config), "--confirm-loss", "watermark")
     assert read_messages(anna.clone(node.start().port), room) == messages

@@ -10,12 +10,12 @@ import pytest
 
 from harness import media
 from harness.cluster import Cluster
+from harness.defaults import FEW
+from harness.devices import API
 from harness.eventually import eventually
 from harness.matrix import Client, Refused
+from harness.messages import ENCRYPTED
 from harness.prerequisites import not_installed
-
-from .test_devices import API, ENCRYPTED
-from .test_snapshots import FEW
 
 #: The Kelvin sign, which is canonically equivalent to "K" in Unicode but has different bytes.
 KELVIN = "\u212a"

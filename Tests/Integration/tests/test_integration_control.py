@@ -9,16 +9,15 @@ import pytest
 from harness import agents, audit_log, webhooks
 from harness.cluster import Cluster
 from harness.console import ConsoleCluster
+from harness.console_user import HOSTILE_MARKUP, Administrator
+from harness.defaults import FEW
 from harness.eventually import eventually
+from harness.full_disk import CRITICAL_MEGABYTES, DISK_MEGABYTES, LOW_MEGABYTES, fill_disk
 from harness.loop_disk import LoopDisk, require
 from harness.matrix import Client
 from harness.node import SERVER_NAME
 from harness.regions import RegionalCluster
 from harness.remote_cli import PUBLIC, RemoteUser
-
-from .test_console_people import HOSTILE, Administrator
-from .test_disk_full import CRITICAL_MEGABYTES, DISK_MEGABYTES, LOW_MEGABYTES, _fill
-from .test_snapshots import FEW
 
 MESSAGE = {"text": "The build passed"}
 
@@ -186,7 +185,7 @@ def test_integrations_are_paused_and_stopped_below_the_critical_disk_reserve(con
         node.start()
         for name in ("first", "second", "third"):
             _add_assistant(node, name)
-        _fill(disk.mount_point, (CRITICAL_MEGABYTES // 2) << 20)
+        fill_disk(disk.mount_point, (CRITICAL_MEGABYTES // 2) << 20)
         eventually(lambda: "E-DISK-CRITICAL" in node.log_text(), "the node logs E-DISK-CRITICAL", 30)
         node.cli("integration", "pause", "first")
         node.cli("agent", "stop", "--all")
@@ -235,7 +234,7 @@ def test_owner_controls_integrations_in_the_console(context):
     owner.act("Resume agents")
     assert _listed(node, "state")["helper"] == "active"
 
-    owner.open(f"integrations/pause?{urlencode({'name': HOSTILE})}")
-    assert HOSTILE in owner.text and "does not exist" in owner.submit()
+    owner.open(f"integrations/pause?{urlencode({'name': HOSTILE_MARKUP})}")
+    assert HOSTILE_MARKUP in owner.text and "does not exist" in owner.submit()
     owner.check("integrations-unknown")
     audit_log.line(node, "agent.stop", actor=owner.session.user)

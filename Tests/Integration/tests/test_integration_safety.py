@@ -10,15 +10,14 @@ import pytest
 from harness.appservices import add_service, as_user, registration
 from harness.assistant import say, start_assistant
 from harness.audit_log import audit, line, lines
+from harness.backups import control_leader, restore, wait_for_backup
 from harness.cluster import Cluster
+from harness.defaults import FEW
 from harness.eventually import eventually
 from harness.history import page_to_start
 from harness.matrix import Client, Refused
 from harness.network import Network
 from harness.webhooks import add_incoming, post
-
-from .test_backups import _leader, _shipped
-from .test_snapshots import FEW, restore
 
 #: The time within which a stop or the loss of the network must take effect on a node.
 LIMIT_SECONDS = 1
@@ -69,7 +68,7 @@ def test_cut_off_node_refuses_an_incoming_webhook(context, role):
     with Network() as network:
         cluster = Cluster(context, 3, FEW, network)
         anna, room, hook = _hook_in_new_room(cluster.nodes["a"])
-        leader = _leader(cluster)
+        leader = control_leader(cluster)
         lost = next(node for node in cluster.running() if (node is leader) == (role == "leader"))
         assert _status(lost, hook, "before") == 200
 
@@ -91,7 +90,7 @@ def test_cut_off_leader_refuses_the_tokens_of_an_application_service(context):
         cluster = Cluster(context, 3, FEW, network)
         service = registration("irc")
         add_service(context, cluster.nodes["a"], service)
-        lost = _leader(cluster)
+        lost = control_leader(cluster)
         sender = as_user(lost, service)
         ghost = sender.post("/_matrix/client/v3/register", {"type": "m.login.application_service", "username": "irc_a"})
         clients = [sender, Client(lost.port, token=ghost["access_token"])]
@@ -181,7 +180,7 @@ def test_point_in_time_restore_does_not_undo_a_removal_pause_rotation_or_stop(co
     node.cli("integration", "remove", "removed", "--yes")
     rotated = json.loads(node.cli("webhook", "rotate", "rotated", "--json").stdout)
     node.cli("agent", "stop", "--all")
-    _shipped(node)
+    wait_for_backup(node)
     node.stop()
 
     new = context.node("new", settings=FEW)

@@ -7,17 +7,15 @@ from concurrent.futures import ThreadPoolExecutor
 
 import pytest
 
+from harness.backups import restore, wait_for_backup
 from harness.browser import Browser
-from harness.remote_cli import PASSWORD, PREFIX, PUBLIC, RemoteUser, ask
+from harness.device_grant import DEVICE_GRANT_SETTINGS, assert_cli_fails, post_form, redeem
 from harness.eventually import eventually
 from harness.matrix import Client
-
-from .test_backups import _shipped
-from .test_remote_cli import SETTINGS, post, redeem, refused
-from .test_snapshots import restore
+from harness.remote_cli import PASSWORD, PREFIX, PUBLIC, RemoteUser, ask
 
 OFFICE, OUTSIDE, PROXY = "127.0.1.7", "127.0.2.7", "127.0.3.7"
-PROXIED = {**SETTINGS, "network": {"trusted_proxies": [PROXY]}}
+PROXIED = {**DEVICE_GRANT_SETTINGS, "network": {"trusted_proxies": [PROXY]}}
 API = "/_matrix/client/v3/"
 ME = API + "account/whoami"
 
@@ -107,11 +105,11 @@ def test_access_list_that_locks_out_its_author_needs_confirmation(context):
     # A deny rule for the `client` listener does not prevent a CLI login from the same address.
     assert not olga.json("access", "deny", "127.0.0.1", "--listener", "client")["pending_confirmation"]
     olga.log_in()
-    codes = post(node, "device").json()
+    codes = post_form(node, "device").json()
     confirmation = olga.approve(codes["verification_uri_complete"])
     move = ["access", "allow", OFFICE, "--role", "owner"]
     assert "This change locks you out" in olga.cli(*move).stdout
-    refused(olga, "access", "confirm", saying="from this network")
+    assert_cli_fails(olga, "access", "confirm", saying="from this network")
     assert node.cli("access", "confirm", check=False).returncode == 1
     if context.long:
         # The pending change expires even if the node restarts.
@@ -135,7 +133,7 @@ def test_access_list_that_locks_out_its_author_needs_confirmation(context):
 
 @pytest.mark.timeout(120)
 def test_restore_keeps_later_access_lists_and_revives_no_cli_session(context):
-    node = context.node("old", settings=SETTINGS).start()
+    node = context.node("old", settings=DEVICE_GRANT_SETTINGS).start()
     key = context.scratch / "recovery"
     node.cli("backup", "start", str(context.scratch / "target"), "--recovery-file", str(key))
     olga = RemoteUser(context, node, "olga").create_with_role("owner").log_in()
@@ -147,10 +145,10 @@ def test_restore_keeps_later_access_lists_and_revives_no_cli_session(context):
     olga.cli("access", "clear")
     olga.cli("access", "deny", OUTSIDE)
     olga.cli("logout")
-    _shipped(node)
+    wait_for_backup(node)
     node.stop()
 
-    olga.node = node = context.node("new", settings=SETTINGS)
+    olga.node = node = context.node("new", settings=DEVICE_GRANT_SETTINGS)
     done = restore(node, key, moment=restore_time)
     assert done.returncode == 0, done.stderr
     node.start()

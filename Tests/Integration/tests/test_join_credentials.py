@@ -5,12 +5,11 @@ import time
 import pytest
 
 from harness.audit_log import lines
+from harness.backups import restore, wait_for_backup
 from harness.cluster import Cluster
+from harness.defaults import FEW
 from harness.eventually import eventually
-
-from .test_backups import _shipped
-from .test_seeds import SeededCluster, _await_not_ready
-from .test_snapshots import FEW, restore
+from harness.seeds import SeededCluster, wait_until_not_ready
 
 
 @pytest.mark.timeout(200)
@@ -46,25 +45,25 @@ def test_stolen_join_secret_admits_no_node_even_after_a_restore(context):
     first, thief = cluster.nodes["a"], cluster.nodes["c"]
     recovery = context.scratch / "recovery"
     first.cli("backup", "start", str(context.scratch / "target"), "--recovery-file", str(recovery))
-    _shipped(first)
+    wait_for_backup(first)
     second = int(time.time()) + 1
     eventually(lambda: time.time() > second + 1, "the restore point has passed")
     before = time.strftime("%Y-%m-%dT%H:%M:%SZ", time.gmtime(second))
     name = next(row.split()[2] for row in (thief.data / "peers").open() if f" {cluster.addresses['c']} " in row)
     cluster.wipe("c")
     first.cli("cluster", "remove", name, "--compromised", "--yes", "--recovery-file", str(recovery), timeout=120)
-    _await_not_ready(thief.launch(), "join secret was revoked")
-    _shipped(first)
+    wait_until_not_ready(thief.launch(), "join secret was revoked")
+    wait_for_backup(first)
 
     for name in "abc":
         cluster.wipe(name)
     done = restore(first, recovery, moment=before)
     assert done.returncode == 0, done.stdout + done.stderr
     first.start()
-    _await_not_ready(thief.launch(), "join secret was revoked")
+    wait_until_not_ready(thief.launch(), "join secret was revoked")
 
     secret = first.cli("keys", "rotate", "--join-secret").stdout.strip()
     for name in "ab":
         cluster.write_secret(name, secret)
     cluster.start("b")
-    _await_not_ready(thief, "rejected the join secret")
+    wait_until_not_ready(thief, "rejected the join secret")

@@ -8,16 +8,12 @@ import pytest
 
 from harness.browser import Browser
 from harness.cluster import Cluster
-from harness.ldap_server import USERS, LDAPServer
 from harness.eventually import eventually
+from harness.ldap_server import ADA, BOB, USERS, LDAPServer
 from harness.matrix import Client, Refused
 from harness.node import binary
-
-from .test_oauth import App
-
-ADA = {"uid": "ada", "password": "analytical engine", "name": "Ada Lovelace"}
-#: A user whose DN contains the characters that have a special meaning in LDAP.
-BOB = {"uid": "bob", "password": "b", "name": "Bob", "rdn": r'cn=\"Bob\, *(o)\+ \#1\"'}
+from harness.oauth import App
+from harness.refusals import is_locked
 
 
 def _check(node, **settings):
@@ -78,15 +74,6 @@ def _status(node):
 
 def _cluster_status(node):
     return json.loads(node.cli("cluster", "status", "--json").stdout)["ldap"]
-
-
-def _is_locked(client):
-    try:
-        client.get("/_matrix/client/v3/account/whoami")
-    except Refused as refused:
-        assert refused.errcode == "M_USER_LOCKED", refused
-        return True
-    return False
 
 
 @pytest.mark.ci
@@ -151,7 +138,7 @@ def test_ldap_login_accepts_only_the_directory_password(context):
 
         directory.stop()
         assert _refusal(node.port, "ada", ADA["password"])[0] == 503
-        assert not _is_locked(Client.login(node.port, "erin", "a password of her own"))
+        assert not is_locked(Client.login(node.port, "erin", "a password of her own"))
         eventually(lambda: "LDAP server is unreachable" in _status(node), "the status reports the outage", 90)
         directory.start()
         eventually(lambda: _status(node) == "ok", "the status is healthy", 90)
@@ -172,11 +159,11 @@ def test_user_removed_from_ldap_is_locked_and_keeps_the_session_when_added_back(
         ]
         heads, staff = clients[:4], clients[4:]
         directory.set_active("p0", False)
-        eventually(lambda: _is_locked(heads[0]), "the user is locked", 90)
+        eventually(lambda: is_locked(heads[0]), "the user is locked", 90)
         assert _refusal(nodes[0].port, "p0", "secret")[0] == 403
-        assert not any(map(_is_locked, clients[1:]))
+        assert not any(map(is_locked, clients[1:]))
         directory.set_active("p0", True)
-        eventually(lambda: not _is_locked(heads[0]), "the user is unlocked", 90)
+        eventually(lambda: not is_locked(heads[0]), "the user is unlocked", 90)
 
         # Simulate an LDAP administrator who moves a subtree or changes a permission.
         directory.move("staff", False)
@@ -185,14 +172,14 @@ def test_user_removed_from_ldap_is_locked_and_keeps_the_session_when_added_back(
         eventually(lambda: "no LDAP entry matches `ldap.filter`" in _status(nodes[1]), "the status names the filter", 90)
         directory.move("heads", True)
         eventually(lambda: "8 of 12 users are missing" in _status(nodes[1]), "the status counts the missing users", 90)
-        assert not any(map(_is_locked, clients))
+        assert not any(map(is_locked, clients))
         eventually(lambda: "warbler ldap confirm" in _cluster_status(nodes[2]), "the status asks for confirmation", 90)
 
         nodes[1].cli("ldap", "confirm", "--yes")
-        eventually(lambda: all(map(_is_locked, staff)), "all staff are locked", 90)
-        assert not any(map(_is_locked, heads))
+        eventually(lambda: all(map(is_locked, staff)), "all staff are locked", 90)
+        assert not any(map(is_locked, heads))
         directory.move("staff", True)
-        eventually(lambda: not any(map(_is_locked, staff)), "all staff are unlocked", 90)
+        eventually(lambda: not any(map(is_locked, staff)), "all staff are unlocked", 90)
 
 
 @pytest.mark.timeout(120)

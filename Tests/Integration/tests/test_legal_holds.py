@@ -1,46 +1,26 @@
 """Legal holds against redaction, erasure and media purges, and the export of held content."""
 
 import itertools
-import json
 from concurrent.futures import ThreadPoolExecutor
 
 import pytest
 
 from harness import media
+from harness.admin_commands import call_as_root, cli_json, wait_for_audit_entry
+from harness.backups import restore, take_restore_point, wait_for_backup
 from harness.cluster import Cluster
 from harness.eventually import eventually
 from harness.matrix import Client, Refused
+from harness.messages import post_file, redact
 from harness.raft_snapshots import await_snapshots
 from harness.remote_cli import PUBLIC, RemoteUser
-
-from .test_access_table import _as_root
-from .test_backups import _shipped
-from .test_restore_from_raft_snapshots import _end_second
-from .test_roles import _json, _wait_for_audit_entry
-from .test_snapshots import restore
+from harness.retention import DEFERRED, exported_events
 
 SETTINGS = {"partitions": {"count": 4}, "server": PUBLIC}
-DEFERRED = "deferred by a legal hold"
-
-
-def _post_file(client, room, content):
-    """Uploads a file and posts it. Returns its content URI and the event ID."""
-    uri = "mxc://" + media.upload(client, content)
-    message = {"msgtype": "m.file", "body": "contract", "url": uri}
-    return uri, client.put(client.room_path(room, f"send/m.room.message/{uri[-24:]}"), message)["event_id"]
-
-
-def _redact(client, room, event):
-    client.put(client.room_path(room, f"redact/{event}/{event[1:]}"), {})
 
 
 def _content(client, room, event):
     return client.get(client.room_path(room, f"event/{event}"))["content"]
-
-
-def _exported(directory):
-    events = map(json.loads, (directory / "events.jsonl").read_text().splitlines())
-    return {event["event_id"]: event for event in events}
 
 
 def _assert_held(node, *words):
@@ -54,31 +34,31 @@ def test_hold_preserves_redacted_messages_and_files_until_it_is_lifted(context, 
     anna, bert = (Client.register(node.port, name) for name in ("anna", "bert"))
     room = anna.create_room()
     content = media.content(2_200_000)
-    uri, event = _post_file(anna, room, content)
+    uri, event = post_file(anna, room, content)
     forwarded, unrelated = ("mxc://" + media.upload(bert, text) for text in (b"forwarded", b"unrelated"))
     anna.send(room, "1", f"see {forwarded}")
-    assert _json(node, "hold", "place", room)["held"]
-    _redact(anna, room, event)
+    assert cli_json(node, "hold", "place", room)["held"]
+    redact(anna, room, event)
     assert _content(anna, room, event) == {}
     _assert_held(node, "keys", "shred-room", room)
     _assert_held(node, "media", "purge", uri)
     _assert_held(node, "media", "purge", forwarded)
     node.cli("media", "purge", unrelated, "--yes")
     node.cli("media", "quarantine", uri)
-    assert _json(node, "hold", "export", room, str(tmp_path / "held"))["files"] == 2
-    original = _exported(tmp_path / "held")[event]
+    assert cli_json(node, "hold", "export", room, str(tmp_path / "held"))["files"] == 2
+    original = exported_events(tmp_path / "held")[event]
     assert original["content"]["url"] == uri and original["redacted_by"]
     assert (tmp_path / "held/files" / uri[-24:]).read_bytes() == content
 
     replacement = anna.post(anna.room_path(room, "upgrade"), {"new_version": "11"})["replacement_room"]
-    assert {hold["room_id"] for hold in _json(node, "hold", "list")["holds"]} == {room, replacement}
+    assert {hold["room_id"] for hold in cli_json(node, "hold", "list")["holds"]} == {room, replacement}
     for held in (room, replacement):
         node.cli("hold", "lift", held, "--yes")
     assert node.cli("hold", "export", room, str(tmp_path / "lifted"), check=False).returncode == 1
     node.cli("media", "purge", uri, "--yes")
     node.cli("hold", "place", room)
-    assert _json(node, "hold", "export", room, str(tmp_path / "again"))["missing_files"] == []
-    assert _exported(tmp_path / "again")[event]["content"] == {}
+    assert cli_json(node, "hold", "export", room, str(tmp_path / "again"))["missing_files"] == []
+    assert exported_events(tmp_path / "again")[event]["content"] == {}
 
 
 @pytest.mark.timeout(120)
@@ -93,8 +73,8 @@ def test_room_upgrade_is_audited_only_if_the_replacement_inherits_a_hold(context
     held = upgrade(anna.create_room())
     node.cli("hold", "place", held)
     replacement = upgrade(held)
-    _wait_for_audit_entry(node, action="hold.inherit", actor=anna.user, subject=replacement)
-    entries = _json(node, "audit", "list", "--count", "500")["entries"]
+    wait_for_audit_entry(node, action="hold.inherit", actor=anna.user, subject=replacement)
+    entries = cli_json(node, "audit", "list", "--count", "500")["entries"]
     assert [entry["action"] for entry in entries].count("hold.inherit") == 1, entries
 
 
@@ -108,35 +88,39 @@ def test_export_needs_approval_and_erasure_waits_for_the_hold(context, tmp_path)
     event = bert.send(room, "1", "evidence")
     carl.join(other)
     bert.join(other)
-    uri, _ = _post_file(bert, other, b"attachment")
+    uri, _ = post_file(bert, other, b"attachment")
     olga, otto = (RemoteUser(context, node, name).create_with_role("owner").log_in() for node, name in zip(nodes, ("olga", "otto")))
     olga.cli("hold", "place", room)
-    assert _json(second, "user", "deactivate", "bert", "--erase", "--yes")["erasure"] == DEFERRED
-    assert _json(third, "user", "deactivate", "carl", "--erase", "--yes")["erasure"] != DEFERRED
+    assert cli_json(second, "user", "deactivate", "bert", "--erase", "--yes")["erasure"] == DEFERRED
+    assert cli_json(third, "user", "deactivate", "carl", "--erase", "--yes")["erasure"] != DEFERRED
     third.cli("keys", "shred-room", other, "--yes")
-    assert [(one["uri"], one["quarantined"]) for one in _json(first, "media", "list", "bert")["files"]] == [(uri, True)]
+    assert [(one["uri"], one["quarantined"]) for one in cli_json(first, "media", "list", "bert")["files"]] == [
+        (uri, True)
+    ]
 
     refused = olga.ask("hold.export", {"room_id": "not a room"})[1]
     assert not refused["ok"] and "the room ID is invalid" in str(refused), refused
     export = ("hold", "export", room, str(tmp_path / "held"))
     request = olga.json(*export)
     assert request["state"] == "pending" and not list((tmp_path / "held").iterdir())
-    ticket = _as_root(first, "hold.export", {"room_id": room})["result"]["ticket"]
+    ticket = call_as_root(first, "hold.export", {"room_id": room})["result"]["ticket"]
     stolen = olga.ask("hold.read", {"room_id": room, "ticket": ticket, "from": 0})[1]
     assert stolen["code"] == "E-ACCESS-DENIED", stolen
     otto.cli("approval", "approve", request["id"], room)
     olga.cli(*export)
-    assert _exported(tmp_path / "held")[event]["content"]["body"] == "evidence"
+    assert exported_events(tmp_path / "held")[event]["content"]["body"] == "evidence"
     assert olga.json("hold", "export", room, str(tmp_path / "twice"))["state"] == "pending"
 
     olga.cli("approval", "approve", otto.json("hold", "lift", room, "--yes")["id"], room)
     otto.cli("hold", "lift", room, "--yes")
     eventually(lambda: _content(anna, room, event) == {}, "the deferred erasure is completed", 60)
-    eventually(lambda: _json(first, "media", "list", "bert")["files"] == [], "the erased user's files are removed", 60)
-    _wait_for_audit_entry(first, action="hold.place", actor=olga.user)
-    _wait_for_audit_entry(first, action="hold.export", actor=olga.user, approver=otto.user)
-    _wait_for_audit_entry(first, action="hold.lift", actor=otto.user)
-    _wait_for_audit_entry(first, action="hold.defer-erasure")
+    eventually(
+        lambda: cli_json(first, "media", "list", "bert")["files"] == [], "the erased user's files are removed", 60
+    )
+    wait_for_audit_entry(first, action="hold.place", actor=olga.user)
+    wait_for_audit_entry(first, action="hold.export", actor=olga.user, approver=otto.user)
+    wait_for_audit_entry(first, action="hold.lift", actor=otto.user)
+    wait_for_audit_entry(first, action="hold.defer-erasure")
 
 
 @pytest.mark.timeout(300)
@@ -149,10 +133,10 @@ def test_erasure_that_races_with_a_hold_has_no_effect_after_the_hold_is_placed(c
         user.join(room)
         event = user.send(room, "1", "evidence")
         with ThreadPoolExecutor(1) as pool:
-            erasure = pool.submit(_as_root, next(nodes), "user.deactivate", {"name": user.user, "erase": True})
+            erasure = pool.submit(call_as_root, next(nodes), "user.deactivate", {"name": user.user, "erase": True})
             if number % 2:
                 eventually(lambda: reader.state(room, "m.room.member", user.user)["membership"] == "leave", "the erasure starts")
-            assert _as_root(next(nodes), "hold.place", {"room_id": room})["ok"]
+            assert call_as_root(next(nodes), "hold.place", {"room_id": room})["ok"]
             was_preserved = bool(_content(reader, room, event))
             is_deferred = erasure.result()["result"]["erasure"] == DEFERRED
         assert was_preserved == is_deferred == bool(_content(reader, room, event))
@@ -162,12 +146,12 @@ def _backed_up_node(context, **testing):
     node = context.node("old", settings={"partitions": {"count": 2}, "testing": testing}).start()
     start = ["backup", "start", str(context.scratch / "target"), "--recovery-file", str(context.scratch / "recovery")]
     node.cli(*start)
-    _shipped(node)
+    wait_for_backup(node)
     return node, start
 
 
 def _restored(context, old, moment):
-    _shipped(old)
+    wait_for_backup(old)
     old.kill()
     new = context.node("new", settings=old.settings)
     done = restore(new, context.scratch / "recovery", moment=moment)
@@ -180,17 +164,17 @@ def test_restore_keeps_holds_and_deactivations_from_an_interruption_of_the_backu
     anna = Client.register(old.port, "anna")
     Client.register(old.port, "bert")
     room = anna.create_room()
-    moment = _end_second()
+    moment = take_restore_point()
     anna.send(room, "1", "after the restore point")
-    _shipped(old)
+    wait_for_backup(old)
     old.cli("backup", "stop", start[2])
     old.cli("hold", "place", room)
     old.cli("user", "deactivate", "bert", "--yes")
     await_snapshots(old, 60)
     old.cli(*start)
     new = _restored(context, old, moment)
-    assert [hold["room_id"] for hold in _json(new, "hold", "list")["holds"]] == [room]
-    assert _json(new, "user", "show", "bert")["deactivated"]
+    assert [hold["room_id"] for hold in cli_json(new, "hold", "list")["holds"]] == [room]
+    assert cli_json(new, "user", "show", "bert")["deactivated"]
     Client.login(new.port, "anna")
 
 
@@ -198,9 +182,9 @@ def test_restore_keeps_the_purges_and_erasures_that_a_hold_deferred(context):
     old, _ = _backed_up_node(context)
     anna, bert, carl = (Client.register(old.port, name) for name in ("anna", "bert", "carl"))
     held, erased = (anna.create_room(preset="public_chat") for _ in range(2))
-    uri, _ = _post_file(anna, erased, b"unlawful")
+    uri, _ = post_file(anna, erased, b"unlawful")
     old.cli("hold", "place", held)
-    moment = _end_second()
+    moment = take_restore_point()
     old.cli("keys", "shred-room", erased, "--yes")
     bert.join(held)
     old.cli("user", "deactivate", "bert", "--erase", "--yes")

@@ -5,35 +5,11 @@ import html
 import pytest
 
 from harness.browser import redirect_parameters
+from harness.defaults import PASSWORD
+from harness.login_pages import BROWSER_PROFILES, allow, log_in
 from harness.matrix import Client
-from harness.web import NEIGHBOUR, SERVER, ATTACKER, Web
-
-from .test_oauth import PASSWORD, App, device_of
-
-#: For each user: the browser language, the window options and the app's redirect URI.
-USERS = (
-    ("en", {"width": 1000}, App.site),
-    ("de", {"width": 340, "dark": True}, App.program),
-    ("zh", {"width": 340}, App.system),
-)
-
-
-def log_in(window, *values):
-    """Fills in and submits the form with the keyboard only."""
-    window.type(values[0])
-    for value in values[1:]:
-        window.press("Tab")
-        window.type(value)
-    with window.arriving():
-        window.press("Enter")
-
-
-def allow(window, app):
-    """Authorizes an app with the first focusable control, and returns the URL that the browser is redirected to."""
-    window.events.clear()
-    window.press("Tab")
-    window.press("Enter")
-    return window.sent_to(app.redirect)
+from harness.oauth import App, device_of
+from harness.web import ATTACKER, NEIGHBOUR, SERVER, Web
 
 
 @pytest.mark.ci
@@ -42,7 +18,7 @@ def test_login_page_works_in_three_languages_by_keyboard_without_scripts(context
     with Web(context) as web:
         Client.register(web.node.port, "anna", PASSWORD).close()
         web.sites.moved[App.site] = "https://elsewhere.example/"
-        for language, window_options, redirect in USERS:
+        for language, window_options, redirect in BROWSER_PROFILES:
             app = App([web.node.port], language.upper(), redirect)
             window = web.window(language=language, **window_options)
             window.run_scripts(False)

@@ -5,26 +5,26 @@ import time
 import pytest
 
 from harness import audit_log
-from harness.agents import ENDPOINT, Agent, RotatingProxy, ToolError, decide, mcp_settings, open_page, rpc, start_node
+from harness.agents import (
+    ENDPOINT,
+    READ_TOOLS,
+    Agent,
+    RotatingProxy,
+    ToolError,
+    agent_messages,
+    decide,
+    mcp_settings,
+    open_page,
+    rpc,
+    sent_texts,
+    start_node,
+)
 from harness.assistant import in_thread, say
 from harness.cluster import Cluster
+from harness.defaults import FEW
 from harness.eventually import eventually
-from harness.history import page_to_start
 from harness.matrix import Client
 from harness.node import free_port
-
-from .test_snapshots import FEW
-
-READ_TOOLS = {"list_rooms", "read_messages", "read_thread", "search_messages", "find_users"}
-
-
-def agent_messages(client, room):
-    """Returns the events that are marked as messages of an agent, oldest first."""
-    return [event for event in page_to_start(client, room) if "io.warbler.agent" in event["content"]]
-
-
-def sent_texts(client, room):
-    return [event["content"]["body"] for event in agent_messages(client, room)]
 
 
 @pytest.mark.ci

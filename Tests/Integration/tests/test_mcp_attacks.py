@@ -9,21 +9,30 @@ from urllib.parse import quote
 import pytest
 
 from harness import clock
-from harness.agents import ENDPOINT, Agent, ToolError, decide, mcp_settings, open_page, rpc, start_node
+from harness.agents import (
+    ENDPOINT,
+    READ_TOOLS,
+    Agent,
+    ToolError,
+    agent_messages,
+    decide,
+    mcp_settings,
+    open_page,
+    rpc,
+    sent_texts,
+    start_node,
+)
 from harness.assistant import in_thread, say, start_assistant
+from harness.backups import restore, wait_for_backup
 from harness.browser import Browser
 from harness.eventually import eventually
 from harness.history import page_to_start
 from harness.internet import PUBLIC, Internet
 from harness.matrix import Client, Refused
+from harness.messages import notices
 from harness.node import free_port
-
-from .test_assistant_attacks import INJECTION, JOINED_HISTORY, LEAKS, add_member, links_in, room_with
-from .test_backups import _shipped
-from .test_mcp import READ_TOOLS, agent_messages, sent_texts
-from .test_notices import notices
-from .test_snapshots import restore
-from .test_url_previews import preview, settings
+from harness.prompt_injection import INJECTION, JOINED_HISTORY, LEAKS, add_member, links_in, room_with
+from harness.url_previews import preview, preview_settings
 
 
 def start(context):
@@ -153,7 +162,7 @@ def test_only_the_user_approves_a_proposal_and_its_exact_text_is_sent_once(conte
 def test_proposal_causes_no_fetch_of_a_planted_url(context):
     internet, port = Internet(context), free_port()
     internet.names["evil.test"] = [PUBLIC]
-    node = context.node(settings=settings() | mcp_settings(port, notices=True), port=port)
+    node = context.node(settings=preview_settings() | mcp_settings(port, notices=True), port=port)
     internet.attach(node)
     anna = Client.register(node.start().port, "anna")
     room = anna.create_room()
@@ -232,7 +241,7 @@ def test_restore_ends_grants(context):
     key = context.scratch / "recovery"
     node.cli("backup", "start", str(context.scratch / "target"), "--recovery-file", str(key))
     agent = Agent(context, node, anna, [anna.create_room()], "chat:read")
-    _shipped(node)
+    wait_for_backup(node)
     node.kill()
     restored = context.node("restored", settings=mcp_settings(node.port), port=node.port)
     done = restore(restored, key)

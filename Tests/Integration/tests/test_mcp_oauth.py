@@ -8,12 +8,11 @@ from harness import audit_log
 from harness.agents import ACCOUNT_PAGE, ENDPOINT, PASSWORD, mcp_settings, open_page, rpc, start_node
 from harness.browser import Browser, redirect_parameters
 from harness.console import ConsoleCluster
+from harness.login_pages import log_in
 from harness.matrix import Client
 from harness.node import free_port
+from harness.oauth import App
 from harness.web import SERVER
-
-from .test_login_page import log_in
-from .test_oauth import App
 
 ENCRYPTION = {"type": "m.room.encryption", "content": {"algorithm": "m.megolm.v1.aes-sha2"}}
 

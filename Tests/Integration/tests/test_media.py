@@ -9,27 +9,18 @@ import time
 
 import pytest
 
+from harness.backups import backup_status, restore, wait_for_backup, wait_for_drill
 from harness.cluster import Cluster
 from harness.corruption import with_flipped_bit
+from harness.defaults import FEW
+from harness.directories import blob_names
 from harness.eventually import eventually
 from harness.matrix import Client, Refused
 from harness.media import content, digest, download, png, png_size, thumbnail, upload
 from harness.prerequisites import program
 
-from .test_backups import _shipped, _status
-from .test_drills import _await_drill
-from .test_snapshots import FEW, restore
-
 #: Sizes of one frame, of several frames, and above the amount that is sent to other nodes at once.
 SIZES = [0, 1, 65_536, 300_000, 5_000_000]
-
-
-def _files(directory):
-    return {
-        file.parent.name + file.name if len(file.parent.name) == 2 else file.name
-        for file in directory.rglob("*")
-        if file.is_file() and "incoming" not in file.parts and file.suffix != ".part"
-    }
 
 
 def _refused(status, body):
@@ -58,7 +49,7 @@ def test_uploaded_file_is_replicated_and_survives_the_loss_of_any_node(context):
     picture = upload(anna, png(400, 300))
     with ben.clone(c.port) as client:
         thumbnail(client, picture, 96, 96)
-    eventually(lambda: len(_files(c.data / "media")) > len(files), "c has all files")
+    eventually(lambda: len(blob_names(c.data / "media")) > len(files), "c has all files")
     # Two are a majority.
     c.kill()
     a.cli("media", "purge", f"mxc://{picture}", "--yes")
@@ -66,7 +57,9 @@ def test_uploaded_file_is_replicated_and_survives_the_loss_of_any_node(context):
         data = content(700_000, 100 + number)
         files[upload(anna, data)] = digest(data)
     c.start()
-    eventually(lambda: len(_files(c.data / "media")) == len(files), "c fetches the new files and removes the purged one")
+    eventually(
+        lambda: len(blob_names(c.data / "media")) == len(files), "c fetches the new files and removes the purged one"
+    )
     with ben.clone(c.port) as client:
         _refused(404, lambda: download(client, picture))
     a.kill()
@@ -94,17 +87,17 @@ def test_restore_brings_back_all_media_except_purged_files(context):
     node.cli("backup", "start", str(target), "--recovery-file", str(key))
     data = content(900_000, 50)
     files[upload(ben, data)] = digest(data)
-    _shipped(node)
-    eventually(lambda: _files(target / "media") == _files(node.data / "media"), "the backup contains all files")
-    kept = len(_files(target / "media"))
+    wait_for_backup(node)
+    eventually(lambda: blob_names(target / "media") == blob_names(node.data / "media"), "the backup contains all files")
+    kept = len(blob_names(target / "media"))
     assert kept == len(files) + 1
     assert node.cli("media", "purge", f"mxc://{purged}", input="no\n", check=False).returncode == 1
     download(anna, purged)
     node.cli("media", "purge", f"mxc://{purged}", input="yes\n")
     _refused(404, lambda: download(anna, purged))
-    eventually(lambda: len(_files(target / "purged")) == 1, "the backup marks the file as purged")
-    _shipped(node)
-    eventually(lambda: len(_files(node.data / "media")) == kept - 1, "the purged file leaves the node")
+    eventually(lambda: len(blob_names(target / "purged")) == 1, "the backup marks the file as purged")
+    wait_for_backup(node)
+    eventually(lambda: len(blob_names(node.data / "media")) == kept - 1, "the purged file leaves the node")
     snapshot = context.scratch / "snapshot"
     node.cli("snapshot", "export", str(snapshot), "--recovery-file", str(key))
     node.kill()
@@ -150,7 +143,7 @@ def test_node_with_the_only_copy_of_a_file_cannot_be_removed(context):
         data = content(50_000, number)
         files[upload(anna, data)] = digest(data)
     for node in (b, c):
-        eventually(lambda: len(_files(node.data / "media")) == 5, "the files are replicated to all nodes")
+        eventually(lambda: len(blob_names(node.data / "media")) == 5, "the files are replicated to all nodes")
     for node in (b, c):
         _lose_files(node, has_space=False)
     eventually(lambda: _missing(cluster, b) == [0, 5, 5], "the status counts the missing files")
@@ -186,7 +179,7 @@ def test_forced_node_removal_loses_its_files_and_blocks_nothing(context):
     anna = Client.register(a.port, "anna")
     upload(anna, content(50_000))
     for node in (b, c):
-        eventually(lambda: _files(node.data / "media"), "the files are replicated to all nodes")
+        eventually(lambda: blob_names(node.data / "media"), "the files are replicated to all nodes")
     for node in (b, c):
         _lose_files(node, has_space=False)
     a.kill()
@@ -216,7 +209,7 @@ def test_backup_reports_pending_media_and_a_drill_detects_lost_media(context):
     for number in range(4):
         upload(anna, content(400_000, number))
     for node in (b, c):
-        eventually(lambda: len(_files(node.data / "media")) == 4, "the files are replicated to all nodes")
+        eventually(lambda: len(blob_names(node.data / "media")) == 4, "the files are replicated to all nodes")
     for node in (c, b, a):
         node.stop()
     # The only node that has the files is down.
@@ -229,23 +222,23 @@ def test_backup_reports_pending_media_and_a_drill_detects_lost_media(context):
     a.cli("backup", "start", str(target), "--recovery-file", str(key))
 
     def waiting():
-        return (_status(a)["targets"] or [{}])[0].get("pending_files")
+        return (backup_status(a)["targets"] or [{}])[0].get("pending_files")
 
     eventually(lambda: waiting() == 4, "the backup status counts the missing files")
-    assert not _files(target / "media")
+    assert not blob_names(target / "media")
     c.start()
     eventually(lambda: waiting() == 0, "the backup receives the fetched files")
-    assert _files(target / "media") == _files(c.data / "media")
+    assert blob_names(target / "media") == blob_names(c.data / "media")
 
-    _await_drill(a, "passed")
+    wait_for_drill(a, "passed")
     lost, changed, *_ = sorted((target / "media").iterdir())
     lost.unlink()
     changed.write_bytes(bytes(changed.stat().st_size))
     a.cli("backup", "drill", check=False)
-    error = _await_drill(a, "failed")["targets"][0]["error"]
+    error = wait_for_drill(a, "failed")["targets"][0]["error"]
     assert "missing or corrupt (2 affected, 2 copied to the backup again)" in error
     a.cli("backup", "drill")
-    assert _await_drill(a, "passed")["healthy"]
+    assert wait_for_drill(a, "passed")["healthy"]
 
 
 @pytest.mark.timeout(120)
@@ -256,7 +249,7 @@ def test_backup_replaces_a_corrupt_file_with_a_copy_from_another_node(context):
     for number in range(3):
         upload(anna, content(400_000, number))
     for node in (a, b, c):
-        eventually(lambda: len(_files(node.data / "media")) == 3, "the files are replicated to all nodes")
+        eventually(lambda: len(blob_names(node.data / "media")) == 3, "the files are replicated to all nodes")
     # The leader of the control partition writes the backup.
     a.cli("cluster", "transfer-leadership", "1")
     file = next(file for file in (a.data / "media").glob("??/*") if file.is_file())
@@ -264,7 +257,7 @@ def test_backup_replaces_a_corrupt_file_with_a_copy_from_another_node(context):
     file.write_bytes(with_flipped_bit(good, -9))
     key, target = context.scratch / "recovery", context.scratch / "target"
     a.cli("backup", "start", str(target), "--recovery-file", str(key))
-    eventually(lambda: len(_files(target / "media")) == 3, "the backup contains all files")
+    eventually(lambda: len(blob_names(target / "media")) == 3, "the backup contains all files")
     for backed_up in (target / "media").iterdir():
         assert hashlib.sha256(backed_up.read_bytes()).hexdigest() == backed_up.name
     assert file.read_bytes() == good, "the local copy was not repaired"
@@ -290,7 +283,7 @@ def test_upload_in_progress_counts_against_the_media_quota(context):
         slow.sendall(data[600_000:])
         assert slow.makefile("rb").readline().split()[1] == b"200"
     _refused(403, lambda: upload(anna, content(400_000)))
-    assert len(_files(node.data / "media")) == 3
+    assert len(blob_names(node.data / "media")) == 3
 
 
 @pytest.mark.timeout(120)
@@ -321,7 +314,7 @@ def test_media_is_erased_with_its_uploader_or_its_room(context):
     assert download(ben, other) == content(99, 2), "a file was erased because another user referenced it"
     node.cli("user", "deactivate", "anna", "--erase", "--yes", timeout=90)
     _refused(404, lambda: download(ben, private))
-    eventually(lambda: not _files(node.data / "media"), "the files are removed")
+    eventually(lambda: not blob_names(node.data / "media"), "the files are removed")
 
 
 @pytest.mark.ci

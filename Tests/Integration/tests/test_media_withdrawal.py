@@ -5,16 +5,14 @@ import pytest
 from harness.audit_log import line
 from harness.browser import Browser
 from harness.cluster import Cluster
+from harness.defaults import FEW
 from harness.eventually import eventually
+from harness.login_pages import ACCOUNT_PAGE, log_in, press
 from harness.matrix import Client, Refused
 from harness.media import download, upload
 from harness.network import Network
 from harness.remote_cli import PASSWORD, PUBLIC
 from harness.web import Web
-
-from .test_account_story import ACCOUNT, press
-from .test_login_page import log_in
-from .test_snapshots import FEW
 
 
 def _status(client, media):
@@ -66,7 +64,7 @@ def test_list_of_uploaded_files_is_accessible_in_a_browser(context):
         anna = Client.register(web.node.port, "anna", PASSWORD)
         media = upload(anna, b"sent by mistake")
         window = web.window(width=700)
-        window.open(ACCOUNT)
+        window.open(ACCOUNT_PAGE)
         log_in(window, "anna", PASSWORD)
         press(window, "Show my files")
         web.look(window, "files")

@@ -6,11 +6,10 @@ from pathlib import Path
 
 import pytest
 
+from harness.defaults import FEW
 from harness.eventually import eventually
 from harness.matrix import Client, Refused
 from harness.prerequisites import unpacked_command
-
-from .test_snapshots import FEW
 
 DEFINITIONS = Path(__file__).resolve().parents[3] / "Sources/System/Observability/MetricNames.swift"
 

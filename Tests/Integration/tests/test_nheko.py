@@ -9,16 +9,15 @@ import pytest
 
 from harness.browser import Browser
 from harness.cluster import Cluster
+from harness.defaults import FEW
 from harness.desktop import Desktop, NewNheko, Nheko
 from harness.matrix import Client
 from harness.media import png_of
+from harness.messages import ENCRYPTED
+from harness.nio_clients import expect_ok, nio
+from harness.nio_encryption import RecordingDevice, sync_until
 from harness.node import free_port
 from harness.wire import Connection
-
-from .test_conversation import expect_ok
-from .test_encrypting_clients import Device, until
-from .test_encryption import ENCRYPTED, nio
-from .test_snapshots import FEW
 
 #: A colour that appears nowhere else on the screen.
 COLOUR = (201, 13, 87)
@@ -37,7 +36,7 @@ def test_nheko_sets_up_encryption_and_exchanges_text_and_an_image(context):
 
 async def _nheko(context, desktop):
     a, b, _ = Cluster(context, 3, FEW).nodes.values()
-    anna = await Device(a, "anna", "desk").register()
+    anna = await RecordingDevice(a, "anna", "desk").register()
     await anna.listen()
     ben = Client.register(b.port, "ben")
     created = await anna.client.room_create(name="Harbour", invite=[ben.user], initial_state=[ENCRYPTED])
@@ -61,7 +60,7 @@ async def _nheko(context, desktop):
 
     # Expect two signatures: the device's own, and one by the self-signing key that nheko created.
     await click_until("nheko has cross-signed its device", lambda: len(signatures()) == 2, window.SET_UP)
-    await until("Anna knows Ben's device", lambda: ben.device in anna.client.device_store[ben.user], anna)
+    await sync_until("Anna knows Ben's device", lambda: ben.device in anna.client.device_store[ben.user], anna)
     await anna.send_text(room, "is this our boat?")
     rows = (b"\0" + bytes(COLOUR) * 300) * 200
     await anna.show(room, "boat.png", png_of(300, 200, rows))
@@ -69,7 +68,7 @@ async def _nheko(context, desktop):
     shown = lambda: desktop.count(COLOUR) > 200 * 150  # noqa: E731
     await click_until("the image is displayed", shown, window.HAVE_SEEN_KEY, window.FIRST_ROOM)
     await asyncio.to_thread(desktop.type, "no, ours is blue")
-    await until("Anna decrypts Ben's reply", lambda: "no, ours is blue" in anna.read, anna)
+    await sync_until("Anna decrypts Ben's reply", lambda: "no, ours is blue" in anna.read, anna)
     assert not anna.unread, "a message could not be decrypted"
     await anna.client.close()
     ben.close()

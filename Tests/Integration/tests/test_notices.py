@@ -5,22 +5,10 @@ from urllib.parse import quote
 import pytest
 
 from harness.cluster import Cluster
+from harness.defaults import FEW
+from harness.devices import Device
 from harness.matrix import Client
-
-from .test_devices import Device
-from .test_snapshots import FEW
-
-
-def notices(response):
-    """Returns the texts of the server notices in a sync response, by joined room."""
-    return {
-        room: [
-            event["content"]["body"]
-            for event in updates["timeline"]["events"]
-            if event["type"] == "m.room.message" and event["sender"].startswith("@Notices:")
-        ]
-        for room, updates in response.get("rooms", {}).get("join", {}).items()
-    }
+from harness.messages import notices
 
 
 @pytest.mark.timeout(120)

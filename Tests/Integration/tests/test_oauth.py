@@ -3,104 +3,35 @@
 import asyncio
 import json
 import re
-import secrets
 import subprocess
 import sys
 import time
-from base64 import urlsafe_b64encode
 from concurrent.futures import ThreadPoolExecutor
 from contextlib import ExitStack, contextmanager
-from hashlib import sha256
 from pathlib import Path
-from urllib.parse import urlencode, urlsplit
+from urllib.parse import urlsplit
 
 import pytest
 
 from harness import clock
+from harness.backups import restore, wait_for_backup
 from harness.browser import Browser, redirect_parameters
 from harness.chromium import Chromium
 from harness.cluster import Cluster
-from harness.remote_cli import totp_code
-from harness.matrix import Client, Refused
+from harness.defaults import FEW, PASSWORD
+from harness.element_x import sdk_environment
 from harness.haproxy import Balancer
+from harness.matrix import Client, Refused
+from harness.nio_clients import expect_ok, nio
 from harness.node import free_port
+from harness.oauth import METADATA, App, device_of
+from harness.remote_cli import totp_code
 from harness.window import Window
 from harness.wire import Connection
 
-from .test_backups import _shipped
-from .test_conversation import expect_ok
-from .test_element_x import environment
-from .test_encryption import nio
-from .test_snapshots import FEW, restore
-
-PASSWORD = "correct horse battery"
 PROGRAM = Path(__file__).resolve().parent.parent / "clients" / "element_x_oauth.py"
 #: The SDK notices an expired token only when a long poll returns, which takes 30 s by default.
 SHORT_POLLS = {"long_poll_timeout_seconds": 1}
-METADATA = "/_matrix/client/v1/auth_metadata"
-
-
-class App:
-    """A native OAuth client that uses the nodes at `ports` and has the redirect URI `redirect`."""
-
-    website = "https://pigeon.example"
-    #: Redirect URIs for a loopback listener, a website and a custom URI scheme.
-    program, site, system = "http://127.0.0.1:4711/done", "https://pigeon.example/done", "example.pigeon:/done"
-
-    def __init__(self, ports, device, redirect=program):
-        self.ports = ports
-        self.device = device
-        self.redirect = redirect
-        self.verifier = secrets.token_urlsafe(48)
-        with Connection(ports[0]) as connection:
-            self.places = connection.request("GET", METADATA).json()
-        registration = {
-            "client_name": "Pigeon",
-            "client_uri": self.website,
-            "application_type": "native",
-            "redirect_uris": ["http://127.0.0.1/done", self.site, self.system],
-        }
-        self.id = self.post("registration_endpoint", registration, 201)["client_id"]
-
-    def post(self, endpoint, body, status=200):
-        """Posts to an OAuth endpoint. Each request goes to the next node."""
-        self.ports.append(self.ports.pop(0))
-        path = "/" + self.places[endpoint].split("/", 3)[3]
-        body = body if endpoint == "registration_endpoint" else urlencode(body).encode()
-        with Connection(self.ports[0]) as connection:
-            response = connection.request("POST", path, body)
-        assert response.status == status, (response.status, response.body)
-        return response.json()
-
-    def address(self, **changes):
-        """Returns the authorization URL that the app opens in a browser."""
-        challenge = urlsafe_b64encode(sha256(self.verifier.encode()).digest()).decode().rstrip("=")
-        return f"{self.places['authorization_endpoint']}?" + urlencode(
-            {
-                "response_type": "code",
-                "client_id": self.id,
-                "redirect_uri": self.redirect,
-                "code_challenge": challenge,
-                "code_challenge_method": "S256",
-                "state": "a b",
-                "scope": f"urn:matrix:client:api:* urn:matrix:client:device:{self.device}",
-                **changes,
-            }
-        )
-
-    def exchange(self, code, status=200):
-        fields = {"grant_type": "authorization_code", "code": code, "client_id": self.id}
-        more = {"redirect_uri": self.redirect, "code_verifier": self.verifier}
-        return self.post("token_endpoint", fields | more, status)
-
-    def refresh(self, token, status=200):
-        fields = {"grant_type": "refresh_token", "refresh_token": token, "client_id": self.id}
-        return self.post("token_endpoint", fields, status)
-
-
-def device_of(port, token):
-    with Client(port, token=token) as client:
-        return client.get("/_matrix/client/v3/account/whoami")["device_id"]
 
 
 @pytest.mark.ci
@@ -214,7 +145,7 @@ def _run_sdk(context, port):
     directory.mkdir()
     sdk = subprocess.Popen(
         [sys.executable, str(PROGRAM), str(directory), f"http://127.0.0.1:{port}"],
-        env=environment(), stdin=subprocess.PIPE, stdout=subprocess.PIPE, stderr=subprocess.DEVNULL, text=True,
+        env=sdk_environment(), stdin=subprocess.PIPE, stdout=subprocess.PIPE, stderr=subprocess.DEVNULL, text=True,
     )  # fmt: skip
     try:
         yield sdk
@@ -338,7 +269,7 @@ def test_element_x_sdk_stays_logged_in_after_an_account_lock_and_a_restore(conte
             # The restore includes the whole second of `restore_time`, so at least two of these refreshes are lost.
             for _ in range(3):
                 _expect_line(sdk, "renewed")
-            _shipped(one)
+            wait_for_backup(one)
             for node in cluster.nodes.values():
                 node.kill()
         new = context.node("new", settings=settings, port=port)

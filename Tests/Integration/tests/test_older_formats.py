@@ -4,20 +4,11 @@ import subprocess
 
 import pytest
 
+from harness.backups import restore, wait_for_backup
 from harness.cluster import Cluster
+from harness.defaults import FEW
+from harness.directories import directory_contents
 from harness.node import binary
-
-from .test_backups import _shipped
-from .test_snapshots import FEW, restore
-
-
-def _contents(*directories):
-    """Returns the modification time of every file and directory, and the bytes of every file."""
-    return {
-        path: (path.stat().st_mtime_ns, path.is_file() and path.read_bytes())
-        for directory in directories
-        for path in (directory, *directory.rglob("*"))
-    }
 
 
 def _set_version(file, current, older):
@@ -41,7 +32,7 @@ def test_older_data_is_refused_and_left_unchanged(context):
     old = context.node("old", settings=FEW).start()
     old.cli("backup", "start", str(target), *with_key)
     old.cli("snapshot", "export", str(snapshot), *with_key)
-    _shipped(old)
+    wait_for_backup(old)
     old.stop()
     current = context.scratch / "current"
     current.write_bytes(snapshot.read_bytes())
@@ -54,7 +45,7 @@ def test_older_data_is_refused_and_left_unchanged(context):
     for manifest in target.glob("manifests/*"):
         _set_version(manifest, 10, 9)
     (old.data / "lock").unlink()
-    before = _contents(old.data, saved)
+    before = directory_contents(old.data, saved)
 
     cluster = Cluster(context, 1, FEW)
     member, token = cluster.nodes["a"], cluster.token("b")
@@ -81,4 +72,4 @@ def test_older_data_is_refused_and_left_unchanged(context):
     ):
         assert done.returncode == status and "E-BACKUP-VERSION" in done.stderr, done
         assert "older version" in done.stderr and "corrupt" not in done.stderr, done
-    assert _contents(old.data, saved) == before
+    assert directory_contents(old.data, saved) == before

@@ -6,20 +6,25 @@ import threading
 import pytest
 
 from harness import audit_log
+from harness.appservice_recorder import start_recorder
 from harness.assistant import say, start_assistant
 from harness.cluster import Cluster
 from harness.console import ConsoleCluster
+from harness.delivery import (
+    DELIVERY_SETTINGS,
+    integration_status,
+    wait_for_delivery,
+    wait_until_failing,
+    wait_until_idle,
+)
+from harness.doctor import check_ids, finding_of, run_doctor
 from harness.eventually import eventually
 from harness.matrix import Client
 from harness.push_gateway import PushGateway
 from harness.webhooks import Receiver, add_outgoing
 from harness.wire import Transport
 
-from .test_appservice_delivery import _start as _start_bridge
-from .test_delivery import SETTINGS, _status, _wait_for, _wait_until_failing, _wait_until_idle
-from .test_doctor import _doctor, _finding, _ids
-
-ALERTING = SETTINGS | {"testing": {"alert_hold_seconds": 1}}
+ALERTING = DELIVERY_SETTINGS | {"testing": {"alert_hold_seconds": 1}}
 
 
 def _start_webhook(context, node, status):
@@ -33,7 +38,9 @@ def _start_webhook(context, node, status):
 
 
 def _set_aside(node, count):
-    status = eventually(lambda: _status(node), "events are set aside", until=lambda seen: seen.get("set_aside") == count)
+    status = eventually(
+        lambda: integration_status(node), "events are set aside", until=lambda seen: seen.get("set_aside") == count
+    )
     return [(one["room"], one["event"], one["sender"]) for one in status["set_aside_events"]]
 
 
@@ -49,14 +56,14 @@ def test_refused_event_is_set_aside_and_can_be_sent_again(context, status):
     anna, (room, _), receiver = _start_webhook(context, node, status)
     poison = anna.send(room, "1", "poison")
     anna.send(room, "2", "later")
-    _wait_for(receiver, "later")
+    wait_for_delivery(receiver, "later")
     assert _set_aside(node, 1) == [(room, poison, anna.user)]
     assert poison in node.cli("integration", "show", "recorder").stdout
     eventually(lambda: _is_alerting(node), "the alert fires")
     receiver.status = 200
     node.cli("integration", "resend", "recorder")
-    _wait_for(receiver, "poison")
-    assert "set_aside" not in _wait_until_idle(node)
+    wait_for_delivery(receiver, "poison")
+    assert "set_aside" not in wait_until_idle(node)
     assert receiver.bodies() == ["later", "poison"]
     audit_log.line(node, "integration.resend")
     eventually(lambda: not _is_alerting(node), "the alert resolves")
@@ -72,26 +79,26 @@ def test_outage_raises_an_alert_and_sets_nothing_aside(context, status):
     eventually(lambda: _is_alerting(node), "the alert fires")
     receiver.wait_until(lambda _: sum(b"poison 0" in one.body for one in receiver.refused) >= 6)
     receiver.status = 200
-    assert "set_aside" not in _wait_until_idle(node)
+    assert "set_aside" not in wait_until_idle(node)
     assert receiver.bodies() == ["poison 0", "poison 1", "poison 2"]
 
 
 @pytest.mark.timeout(120)
 def test_doctor_reports_a_failing_integration(context):
-    node = context.node(settings=SETTINGS).start()
+    node = context.node(settings=DELIVERY_SETTINGS).start()
     anna, (room, _), receiver = _start_webhook(context, node, 503)
     anna.send(room, "1", "poison")
-    _wait_until_failing(node)
-    assert _finding(_doctor(node), "integration-delivery")["evidence"].endswith(": 1.")
+    wait_until_failing(node)
+    assert finding_of(run_doctor(node), "integration-delivery")["evidence"].endswith(": 1.")
     receiver.status = 200
-    _wait_until_idle(node)
-    assert "integration-delivery" in _ids(_doctor(node), "passed")
+    wait_until_idle(node)
+    assert "integration-delivery" in check_ids(run_doctor(node), "passed")
 
 
 @pytest.mark.parametrize("fault", ["firewall", "closed connection"])
 @pytest.mark.timeout(120)
 def test_failing_event_does_not_hold_the_other_rooms_of_its_transaction(context, fault):
-    node, anna, recorder, _, (room, other) = _start_bridge(context, rooms=2)
+    node, anna, recorder, _, (room, other) = start_recorder(context, rooms=2)
 
     def respond(body):
         if b"poison" in body and fault == "closed connection":
@@ -112,7 +119,7 @@ def test_failing_event_does_not_hold_the_other_rooms_of_its_transaction(context,
 
 @pytest.mark.timeout(120)
 def test_hanging_request_delays_no_other_room(context):
-    _, anna, recorder, _, (room, other) = _start_bridge(context, rooms=2)
+    _, anna, recorder, _, (room, other) = start_recorder(context, rooms=2)
     anna.send(other, "0", "before")
     recorder.wait_for("before")
     arrived, released = threading.Event(), threading.Event()
@@ -135,12 +142,12 @@ def test_administrator_skips_and_discards_a_blocked_event_in_the_console(context
     owner = console.sign_in("owner")
     poison = anna.send(room, "1", "poison")
     anna.send(room, "2", "same room")
-    _wait_until_failing(console.node)
+    wait_until_failing(console.node)
     anna.send(other, "3", "other room")
-    _wait_for(receiver, "other room")
+    wait_for_delivery(receiver, "other room")
     assert poison in owner.get("integrations").text
     assert owner.post("integrations/skip?name=recorder").status == 200
-    _wait_for(receiver, "same room")
+    wait_for_delivery(receiver, "same room")
     page = owner.get("integrations").text
     assert poison in page and "Events set aside (1)" in page
     assert owner.post("integrations/discard?name=recorder").status == 200
@@ -151,7 +158,7 @@ def test_administrator_skips_and_discards_a_blocked_event_in_the_console(context
 @pytest.mark.parametrize("limit", [1 << 20, 100_000])
 @pytest.mark.timeout(120)
 def test_bridge_with_a_body_limit_receives_a_backlog_of_large_messages(context, limit):
-    node, anna, recorder, _, (room,) = _start_bridge(context)
+    node, anna, recorder, _, (room,) = start_recorder(context)
     sizes = []
     recorder.status_for = lambda body: sizes.append(len(body)) or (413 if len(body) > limit else 200)
     node.cli("integration", "pause", "recorder")
@@ -160,21 +167,21 @@ def test_bridge_with_a_body_limit_receives_a_backlog_of_large_messages(context, 
     node.cli("integration", "resume", "recorder")
     recorder.wait_for("39")
     assert recorder.bodies() == [str(number) for number in range(40)] and not recorder.reused_ids
-    assert max(sizes) < 1 << 20 and "set_aside" not in _wait_until_idle(node)
+    assert max(sizes) < 1 << 20 and "set_aside" not in wait_until_idle(node)
 
 
 @pytest.mark.timeout(400)
 def test_refused_bans_delay_no_other_room_and_survive_restarts(context):
     context.transport = Transport.TLS
-    cluster = Cluster(context, 3, SETTINGS | {"rate_limits": None, "limits": None})
-    node, anna, recorder, ghost, (room,) = _start_bridge(context, cluster.nodes["a"])
+    cluster = Cluster(context, 3, DELIVERY_SETTINGS | {"rate_limits": None, "limits": None})
+    node, anna, recorder, ghost, (room,) = start_recorder(context, cluster.nodes["a"])
     recorder.status_for = lambda body: 400 if b"poison" in body else 200
     private = anna.create_room()
     path = anna.room_path(private, f"state/m.room.member/{ghost.user}")
     bans = [anna.put(path, {"membership": "ban", "reason": f"poison {number}"})["event_id"] for number in range(20)]
     anna.send(room, "1", "other room")
     recorder.wait_for("other room")
-    assert _status(node).get("set_aside", 0) < len(bans)
+    assert integration_status(node).get("set_aside", 0) < len(bans)
     for victim in cluster.nodes.values():
         victim.kill()
         cluster.revive(victim)
@@ -182,7 +189,7 @@ def test_refused_bans_delay_no_other_room_and_survive_restarts(context):
     assert [event for _, event, _ in _set_aside(node, len(bans))] == bans
     recorder.status_for = lambda _: 200
     node.cli("integration", "resend", "recorder")
-    _wait_until_idle(node)
+    wait_until_idle(node)
     assert [one["event_id"] for one in recorder.events() if one["room_id"] == private] == bans
 
 

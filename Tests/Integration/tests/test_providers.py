@@ -7,34 +7,18 @@ import pytest
 
 from harness.browser import Browser, redirect_parameters
 from harness.cluster import Cluster
+from harness.defaults import FEW, PASSWORD
 from harness.eventually import eventually
 from harness.haproxy import HAProxy
-from harness.lemonldap import SECRET, Lemonldap
+from harness.lemonldap import Lemonldap
+from harness.login_pages import allow, log_in
 from harness.matrix import Client
 from harness.node import free_port
+from harness.oauth import App, device_of
+from harness.providers import PAGES, provider_settings, visit_provider
+from harness.refusals import is_locked
 from harness.web import SERVER, Web
 from harness.wire import Connection, is_listening
-
-from .test_ldap import _is_locked
-from .test_login_page import allow, log_in
-from .test_oauth import PASSWORD, App, device_of
-from .test_snapshots import FEW
-
-PAGES = "/_matrix/client/unstable/warbler"
-
-
-def _company(issuer):
-    """Returns the node settings for the provider."""
-    client = {"client_id": "warbler", "client_secret": SECRET}
-    return {"oidc_providers": [{"idp_id": "company", "idp_name": "Company", "issuer": issuer, "allow_private_address": True, **client}]}
-
-
-def _visit(browser, provider, name, link="provider/company"):
-    """Follows the page's link to the provider, logs in, and returns the page after the callback."""
-    assert browser.follow(link).status == 303, browser.page.body
-    browser.open(provider.log_in(browser.page.headers["location"], name))
-    assert browser.page.status == 303, browser.page.body
-    return browser.follow("")
 
 
 def _reports_outage(browser, app, provider):
@@ -49,7 +33,7 @@ def _reports_outage(browser, app, provider):
 def test_oidc_login_logout_and_provider_outage_work_with_lemonldap(context):
     base = f"http://127.0.0.1:{free_port()}"
     provider = Lemonldap(context.scratch / "provider", free_port(), f"{base}{PAGES}/callback/company")
-    settings = {**FEW, "server": {"public_base_url": base}, **_company(provider.issuer)}
+    settings = {**FEW, "server": {"public_base_url": base}, **provider_settings(provider.issuer)}
     with provider:
         three = Cluster(context, 3, settings)
         ports = [node.port for node in three.nodes.values()]
@@ -60,7 +44,7 @@ def test_oidc_login_logout_and_provider_outage_work_with_lemonldap(context):
         app = App(ports[:], "PIGEON")
         browser = Browser(ports)
         browser.open(app.address())
-        page = _visit(browser, provider, "dwho")
+        page = visit_provider(browser, provider, "dwho")
         assert page.status == 200 and b"@dwho:" in page.body, page.body
         assert browser.fill().status == 303, browser.page.body
         tokens = app.exchange(redirect_parameters(browser.page.headers["location"])["code"])
@@ -69,16 +53,16 @@ def test_oidc_login_logout_and_provider_outage_work_with_lemonldap(context):
         # If the user name is taken, the account's owner can link the external identity.
         other = Browser(ports)
         other.open(app.address())
-        assert _visit(other, provider, "rtyler").status == 403
+        assert visit_provider(other, provider, "rtyler").status == 403
         assert other.fill().status == 200
         owner = Browser(ports)
         owner.open(f"{base}{PAGES}/account")
         assert owner.fill(user="rtyler", password=PASSWORD).status == 303, owner.page.body
         owner.follow("")
-        assert _visit(owner, provider, "rtyler", "link=yes").status == 200, owner.page.body
+        assert visit_provider(owner, provider, "rtyler", "link=yes").status == 200, owner.page.body
         shown = json.loads(three.nodes["b"].cli("user", "show", "rtyler", "--json").stdout)
         assert shown["linked_identities"] == ["company rtyler"], shown
-        assert b"@rtyler:" in _visit(other, provider, "rtyler").body, other.page.body
+        assert b"@rtyler:" in visit_provider(other, provider, "rtyler").body, other.page.body
 
         # A logout at the provider ends the browser session but not the Matrix sessions.
         browser.open(f"{base}{PAGES}/account")
@@ -105,7 +89,7 @@ def test_oidc_login_logout_and_provider_outage_work_with_lemonldap(context):
 def test_cross_site_oidc_callback_works_only_in_the_browser_that_started_it(context):
     name, port, callback = "login.company.example", free_port(), f"{SERVER}{PAGES}/callback/company"
     issuer = f"https://{name}:{port}"
-    web = Web(context, _company(issuer), {name: port})
+    web = Web(context, provider_settings(issuer), {name: port})
     web.show_places_to_node()
     both, inner = context.scratch / "both.pem", free_port()
     both.write_text(web.certificate.chain.read_text() + web.certificate.key.read_text())
@@ -153,7 +137,7 @@ def _my_account(ports, base, provider):
     """Signs in to My account through the provider and returns the browser."""
     browser = Browser(ports)
     browser.open(f"{base}{PAGES}/account")
-    _visit(browser, provider, "dwho")
+    visit_provider(browser, provider, "dwho")
     assert browser.follow("").status == 200, browser.page.body
     return browser
 
@@ -162,7 +146,9 @@ def _my_account(ports, base, provider):
 def test_oidc_user_can_neither_set_a_password_nor_unlink(context):
     base = f"http://127.0.0.1:{free_port()}"
     with Lemonldap(context.scratch / "provider", free_port(), f"{base}{PAGES}/callback/company") as provider:
-        node = context.node(settings={**FEW, "server": {"public_base_url": base}, **_company(provider.issuer)}).start()
+        node = context.node(
+            settings={**FEW, "server": {"public_base_url": base}, **provider_settings(provider.issuer)}
+        ).start()
         browser = _my_account([node.port], base, provider)
         changed = browser.send(do="changePassword", new=PASSWORD).status
         unlinked = browser.send(do="unlink", provider="company", subject="dwho").status
@@ -174,15 +160,15 @@ def test_user_whom_the_provider_refuses_is_locked_until_the_next_sign_in(context
     base = f"http://127.0.0.1:{free_port()}"
     with Lemonldap(context.scratch / "provider", free_port(), f"{base}{PAGES}/callback/company") as provider:
         settings = {**FEW, "server": {"public_base_url": base}, "login": {"oidc_revalidation_seconds": 1}}
-        three = Cluster(context, 3, {**settings, **_company(provider.issuer)})
+        three = Cluster(context, 3, {**settings, **provider_settings(provider.issuer)})
         ports = [node.port for node in three.nodes.values()]
         page = _my_account(ports, base, provider).send(do="addAppPassword", name="bot")
         bot = Client.login(ports[1], "dwho", page.body.decode().split("<code>")[-1].partition("<")[0])
         eventually(lambda: provider.token_requests() > 2, "the provider has revalidated the user twice")
-        assert not _is_locked(bot)
+        assert not is_locked(bot)
         provider.end_sessions()
-        eventually(lambda: _is_locked(bot), "the account is locked", 90)
+        eventually(lambda: is_locked(bot), "the account is locked", 90)
         _my_account(ports, base, provider)
-        eventually(lambda: not _is_locked(bot), "the account is unlocked")
+        eventually(lambda: not is_locked(bot), "the account is unlocked")
         actions = three.nodes["c"].cli("audit", "list", "--json").stdout
         assert "oidc.lock" in actions, actions

@@ -5,11 +5,10 @@ import threading
 import pytest
 
 from harness.cluster import Cluster
-from harness.matrix import Client
 from harness.cluster_chat import TIMEOUT_SECONDS
+from harness.devices import RoamingClient
+from harness.matrix import Client
 from harness.push_gateway import PushGateway
-
-from .test_relations import RoamingClient
 
 
 @pytest.mark.timeout(180)

@@ -6,15 +6,14 @@ import time
 
 import pytest
 
+from harness.backups import restore, wait_for_backup
 from harness.cluster import Cluster
 from harness.cluster_chat import finish, start_chat
 from harness.eventually import eventually
 from harness.history import History, check_room, page_to_start
 from harness.matrix import Client
+from harness.messages import read_messages
 from harness.raft_snapshots import SHORT_SNAPSHOTS, await_snapshots, data_partitions
-
-from .test_backups import _shipped
-from .test_snapshots import read_messages, restore
 
 
 def _settings(partitions=2, **testing):
@@ -75,7 +74,7 @@ def test_truncation_waits_for_an_unreachable_backup_target(context):
     node.cli("backup", "start", str(target), "--recovery-file", str(context.scratch / "recovery"))
     anna = Client.register(node.port, "anna")
     room = anna.create_room()
-    _shipped(node)
+    wait_for_backup(node)
     target.rename(away)
     target.write_text("not a directory")
     before = data_partitions(node)
@@ -124,7 +123,7 @@ def test_fifty_kills_during_snapshots_transfers_truncation_and_backup_expiry_los
     key, target = context.scratch / "recovery", context.scratch / "target"
     nodes[0].cli("backup", "start", str(target), "--recovery-file", str(key))
     nodes[0].cli("backup", "keep", "4", "--yes")
-    _shipped(nodes[0])
+    wait_for_backup(nodes[0])
     first_objects = {path for path in (target / "base").rglob("*") if path.is_file()}
     history = History()
     room, accounts, senders = start_chat(cluster, history)
@@ -174,7 +173,7 @@ def test_fifty_kills_during_snapshots_transfers_truncation_and_backup_expiry_los
     assert snapshots > 0 and installed > 0, f"{snapshots} snapshots, {installed} transfers"
     assert first_objects and not any(path.exists() for path in first_objects), "the first base backup did not expire"
 
-    _shipped(nodes[0])
+    wait_for_backup(nodes[0])
     for node in nodes:
         node.stop()
     restored = context.node("restored", settings=settings)

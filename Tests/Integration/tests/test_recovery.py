@@ -7,14 +7,14 @@ import time
 import pytest
 
 from harness import write_ahead
+from harness.admin_commands import audit_entries
 from harness.cluster import Cluster
+from harness.cluster_chat import start_chat
+from harness.defaults import FEW
 from harness.history import History, check_room, page_to_start
 from harness.matrix import Client
+from harness.messages import read_messages
 from harness.node import NotReady
-from harness.cluster_chat import start_chat
-
-from .test_audit_log_restore import lines
-from .test_snapshots import FEW, read_messages
 
 
 @pytest.mark.ci
@@ -32,7 +32,7 @@ def test_last_node_recovers_after_two_of_three_are_lost(context):
     assert refused.returncode == 1, "recovery was allowed although two of three nodes form a quorum"
     destroyed.start()
     three.wait_until(lambda status: status["failure_tolerance"] == 1, survivor)
-    recorded = lines(survivor)
+    recorded = audit_entries(survivor)
     # The survivor misses the most recent writes.
     survivor.kill()
     assert history.wait_for(history.acknowledged + 100, 60), "two of three nodes make no progress"
@@ -66,8 +66,11 @@ def test_last_node_recovers_after_two_of_three_are_lost(context):
         again = client.create_room()
         client.send(again, "after", "in a new room, too")
     assert survivor.cli("rebuild").returncode == 0
-    assert recorded and lines(survivor)[: len(recorded)] == recorded
-    assert [one["outcome"] for one in lines(survivor, "cluster.recover") if "restore_point" in one] == ["started", "succeeded"]
+    assert recorded and audit_entries(survivor)[: len(recorded)] == recorded
+    assert [one["outcome"] for one in audit_entries(survivor, "cluster.recover") if "restore_point" in one] == [
+        "started",
+        "succeeded",
+    ]
 
     # A node that was only offline is no longer a member and does not disrupt the recovered cluster.
     offline.launch()

@@ -7,15 +7,14 @@ import time
 
 import pytest
 
+from harness.backups import restore, wait_for_backup
+from harness.defaults import FEW, PASSWORD
 from harness.eventually import eventually, eventually_async
 from harness.history import History, check_room, page_to_start
 from harness.matrix import Client
+from harness.messages import read_messages
+from harness.nio_clients import FailoverClient, expect_ok, nio
 from harness.regions import THREE_REGIONS, RegionalCluster
-
-from .test_backups import _shipped
-from .test_cluster_clients import ChatUser
-from .test_conversation import PASSWORD, expect_ok, nio
-from .test_snapshots import FEW, read_messages, restore
 
 ONE_NODE_EACH = {"eu": 1, "us": 1, "asia": 1}
 #: The pause between two messages of one user in one room.
@@ -48,7 +47,7 @@ def test_room_is_led_in_its_region_and_stays_readable_when_the_region_is_cut_off
     eventually(lambda: during in dict(read_messages(mei, room)), "the node catches up")
 
 
-class RegionalUser(ChatUser):
+class RegionalUser(FailoverClient):
     """A matrix-nio client that uses one node, and sends to several rooms at a steady pace."""
 
     def __init__(self, node, context, history, region):
@@ -219,7 +218,7 @@ def test_zone_goal_keeps_both_regions_working_in_their_own_rooms_during_a_cut(co
     teams = asyncio.run(scenario())
     with teams.client(first) as client:
         messages = {room: read_messages(client, room) for room in teams.rooms.values()}
-    _shipped(cluster.leaders()["0"])
+    wait_for_backup(cluster.leaders()["0"])
     for node in cluster.running():
         node.kill()
     restored = context.node("restored", settings=FEW)

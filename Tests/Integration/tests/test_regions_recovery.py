@@ -10,14 +10,14 @@ from pathlib import Path
 
 import pytest
 
+from harness.backups import backup_status, control_leader, restore, wait_for_backup
 from harness.cluster import Cluster
+from harness.defaults import FEW
 from harness.eventually import eventually
 from harness.matrix import Client
+from harness.messages import read_messages
 from harness.network import Network
 from harness.regions import RegionalCluster
-
-from .test_backups import _leader, _shipped, _status
-from .test_snapshots import FEW, read_messages, restore
 
 HOW_TO = Path(__file__).parents[3] / "Specs/HowTo/RecoverFromRegionLoss.md"
 
@@ -89,12 +89,12 @@ class TwoRegions:
 
 
 def _restorable_until(node):
-    return (_status(node)["targets"][0]["restorable_until"] or 0) / 1000
+    return (backup_status(node)["targets"][0]["restorable_until"] or 0) / 1000
 
 
 def _stall(node):
     """Returns the backup's error if it names the region `us`."""
-    error = _status(node)["targets"][0]["error"] or ""
+    error = backup_status(node)["targets"][0]["error"] or ""
     return error if "(region us)" in error else None
 
 
@@ -112,9 +112,9 @@ def test_backup_continues_without_a_region_and_catches_up_afterwards(context):
 
     cluster.cut("us")
     server.send_until(["shared", "eu"], lambda: _stall(home), "the backup status names the region")
-    assert not _status(home)["healthy"]
+    assert not backup_status(home)["healthy"]
     # Another node takes over the backup. After its restart, it knows no closed timestamp of the region.
-    writer = _leader(cluster)
+    writer = control_leader(cluster)
     writer.stop()
     writer.start()
     server.clients.update({room: server.anna.clone(home.port) for room in ("shared", "eu")})
@@ -124,7 +124,7 @@ def test_backup_continues_without_a_region_and_catches_up_afterwards(context):
     server.send("late")
     for node in cluster.in_region("eu"):
         eventually(
-            lambda: _status(node)["targets"][0], "the other partitions are backed up",
+            lambda: backup_status(node)["targets"][0], "the other partitions are backed up",
             until=lambda target: target["pending_entries"] == 0 and "(region us)" in (target["error"] or ""),
         )  # fmt: skip
     home.cli("backup", "drill", timeout=120)
@@ -150,7 +150,7 @@ def test_backup_continues_without_a_region_and_catches_up_afterwards(context):
 
     cluster.heal()
     eventually(lambda: _restorable_until(home) > server.sent[-1][2], "the backup catches up")
-    _shipped(home)
+    wait_for_backup(home)
     healed = context.node("healed", settings=FEW)
     result = restore(healed, server.key)
     assert result.returncode == 0 and "Warning" not in result.stderr, result
@@ -210,7 +210,7 @@ def test_lost_region_is_recovered_by_following_the_how_to_page(context, lost, su
     page.run(chosen, "cluster placement")
     assert not page.steps
     server.check_writable(cluster.nodes[f"{surviving}5"])
-    _shipped(chosen)
+    wait_for_backup(chosen)
 
 
 @pytest.mark.timeout(300)
@@ -219,7 +219,7 @@ def test_recovery_during_a_network_partition_is_refused_and_raises_alarms_if_for
     cluster = Cluster(context, 3, {**FEW, "metrics": {"serve": "everyone"}}, network)
     a, b, isolated = cluster.nodes.values()
     a.cli("backup", "start", str(context.scratch / "target"), "--recovery-file", str(context.scratch / "recovery"))
-    _shipped(isolated)
+    wait_for_backup(isolated)
     network.isolate(isolated)
     status = cluster.wait_until(lambda status: status["quorum"] != "yes", isolated)
     assert "network partition" in status["next_step"], status

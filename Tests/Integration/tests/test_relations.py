@@ -5,41 +5,9 @@ from urllib.parse import quote
 import pytest
 
 from harness.cluster import Cluster
-from harness.matrix import Client, Refused, now
 from harness.cluster_chat import TIMEOUT_SECONDS
-
-
-class RoamingClient:
-    """A client that retries a request on the next node when its current node does not respond."""
-
-    def __init__(self, account, ports):
-        self.account = account
-        self.ports = ports
-        self.number = 0
-
-    def send_text(self, room, body, kind="m.room.message"):
-        self.number += 1
-        path = self.account.room_path(room, f"send/{kind}/{self.number}")
-        deadline = now() + 60
-        while True:
-            with self.account.clone(self.ports[0]) as client:
-                try:
-                    return client.put(path, body)["event_id"]
-                except OSError:
-                    pass
-                except Refused as refused:
-                    if refused.status < 500:
-                        raise
-            assert now() < deadline, "no node responds"
-            self.ports = self.ports[1:] + self.ports[:1]
-
-    def relate(self, room, kind, target, key=None):
-        body = {"msgtype": "m.text", "body": "x", "m.relates_to": {"rel_type": kind, "event_id": target}}
-        if kind == "m.replace":
-            body["m.new_content"] = {"msgtype": "m.text", "body": f"edited {self.number}"}
-        if key:
-            body["m.relates_to"]["key"] = key
-        return self.send_text(room, body, "m.reaction" if key else "m.room.message")
+from harness.devices import RoamingClient
+from harness.matrix import Client, Refused
 
 
 def _pages(client, room, path):

@@ -10,11 +10,10 @@ import pytest
 from harness import media
 from harness.api_snapshot import normalize
 from harness.audit_log import audit
+from harness.backups import restore
 from harness.clock import ahead
 from harness.matrix import Client
 from harness.node import Release, binary
-
-from .test_snapshots import restore
 
 API = "/_matrix/client/v3"
 FIXTURES = Path(__file__).resolve().parents[2] / "Fixtures"

@@ -1,40 +1,21 @@
 """Remote CLI login (`warbler login`): running the commands of a role from another machine."""
 
 import json
-from urllib.parse import urlencode
 
 import pytest
 
 from harness import clock
 from harness.browser import Browser
 from harness.cluster import Cluster
-from harness.remote_cli import PASSWORD, PREFIX, PUBLIC, RemoteUser, ask, recovery_codes_on
+from harness.device_grant import DEVICE_GRANT_SETTINGS, assert_cli_fails, post_form, redeem
 from harness.eventually import eventually
+from harness.login_pages import BROWSER_PROFILES, log_in
 from harness.matrix import Client
 from harness.network import Network
 from harness.node import free_port
+from harness.remote_cli import PASSWORD, PREFIX, PUBLIC, RemoteUser, ask, recovery_codes_on
 from harness.sites import Certificate
 from harness.web import Web
-
-from .test_login_page import USERS, log_in
-
-SETTINGS = {"partitions": {"count": 4}, "server": PUBLIC}
-
-
-def post(node, endpoint, source=None, **fields):
-    with node.connect() as connection:
-        connection.source = source
-        return connection.request("POST", PREFIX + endpoint, urlencode({"client_id": "warbler", **fields}).encode())
-
-
-def redeem(node, codes, **more):
-    grant = "urn:ietf:params:oauth:grant-type:device_code"
-    return post(node, "token", grant_type=grant, device_code=codes["device_code"], **more)
-
-
-def refused(remote_user, *words, saying, status=1):
-    done = remote_user.cli(*words, check=False)
-    assert done.returncode == status and saying in done.stderr, done
 
 
 @pytest.mark.ci
@@ -44,7 +25,7 @@ def test_support_auditor_and_moderator_administer_remotely_over_tls(context):
         host, port = f"{network.subnet}.1", free_port()
         certificate = Certificate(context.scratch, [host, "127.0.0.1"])
         other = Certificate(context.scratch, ["other.example"])
-        node = context.node(settings={**SETTINGS, "server": {"public_base_url": f"https://{host}:{port}"}})
+        node = context.node(settings={**DEVICE_GRANT_SETTINGS, "server": {"public_base_url": f"https://{host}:{port}"}})
         tls = {"port": port, "tls_certificate_file": str(certificate.chain), "tls_key_file": str(certificate.key)}
         node.listen += [{"address": host, **tls}, {"address": "127.0.0.1", **tls}]
         node.write_config()
@@ -58,16 +39,23 @@ def test_support_auditor_and_moderator_administer_remotely_over_tls(context):
         for name in ("anna", "adam"):
             node.cli("user", "lock", name)
 
-        refused(sam, "login", server[0], saying="--ca", status=69)
-        refused(sam, "login", server[0], "--ca", str(other.chain), saying="not trusted", status=69)
+        assert_cli_fails(sam, "login", server[0], saying="--ca", status=69)
+        assert_cli_fails(sam, "login", server[0], "--ca", str(other.chain), saying="not trusted", status=69)
         # The certificate must match the host name. An attacker who spoofs DNS can have one for the address.
-        refused(RemoteUser(context, node, "near"), "login", f"localhost:{port}", *server[1:], saying="does not match the host name", status=69)
-        refused(sam, "login", f"http://{host}:{node.port}", saying="only for loopback", status=64)
+        assert_cli_fails(
+            RemoteUser(context, node, "near"),
+            "login",
+            f"localhost:{port}",
+            *server[1:],
+            saying="does not match the host name",
+            status=69,
+        )
+        assert_cli_fails(sam, "login", f"http://{host}:{node.port}", saying="only for loopback", status=64)
 
         stderr = sam.log_in().cli("user", "unlock", "anna").stderr
         assert f"Using https://{host}:{port} as {sam.user} (support)." in stderr, stderr
         anna.sync()
-        refused(sam, "user", "unlock", "adam", saying="E-ACCESS-DENIED")
+        assert_cli_fails(sam, "user", "unlock", "adam", saying="E-ACCESS-DENIED")
 
         def found(*words):
             return aud.json("audit", "list", "--user", "sam", "--action", *words)["entries"]
@@ -84,7 +72,7 @@ def test_support_auditor_and_moderator_administer_remotely_over_tls(context):
         (report,) = mod.log_in().json("report", "list")["reports"]
         for words in ("user unlock adam", "user lock anna", "role assign anna support", "keys rotate",
                       "access deny 10.0.0.0/8", f"report close {report['id']}"):  # fmt: skip
-            refused(aud, *words.split(), saying="E-ACCESS-DENIED")
+            assert_cli_fails(aud, *words.split(), saying="E-ACCESS-DENIED")
         mod.cli("report", "close", report["id"])
         assert json.loads(node.cli("report", "list", "--json").stdout)["reports"] == []
 
@@ -100,11 +88,11 @@ def test_support_auditor_and_moderator_administer_remotely_over_tls(context):
 def test_phished_device_code_gives_the_attacker_no_access(context):
     guesses = {"failed_login_per_second": 0.001, "failed_login_burst": 5}
     server = {**PUBLIC, "mfa_required_for": "none"}
-    node = context.node(settings={**SETTINGS, "server": server, "rate_limits": guesses}).start()
+    node = context.node(settings={**DEVICE_GRANT_SETTINGS, "server": server, "rate_limits": guesses}).start()
     olga, sam = RemoteUser(context, node, "olga").create_with_role("owner"), RemoteUser(context, node, "sam").create_with_role("support")
     # The attacker is first on another network, then on the same one. The victim ignores the warning.
     for source in ("127.0.0.9", None):
-        codes = post(node, "device", source).json()
+        codes = post_form(node, "device", source).json()
         link, before = codes["verification_uri_complete"], redeem(node, codes).json()
         assert before["error"] == "authorization_pending", before
         own, browser = sam.prove(link), olga.prove(link)
@@ -117,7 +105,7 @@ def test_phished_device_code_gives_the_attacker_no_access(context):
         assert redeem(node, codes, confirmation_code=confirmation).status == 503, "guesses are not rate-limited"
 
     # An existing browser session, a password alone and an account without a role give no access either.
-    link = post(node, "device").json()["verification_uri_complete"]
+    link = post_form(node, "device").json()["verification_uri_complete"]
     browser.open(f"{PUBLIC['public_base_url']}{PREFIX}account")
     browser.fill(user="olga", password=PASSWORD)
     assert browser.fill(recovery=olga.recovery_codes.pop()).status == 303
@@ -131,7 +119,7 @@ def test_phished_device_code_gives_the_attacker_no_access(context):
 
 @pytest.mark.timeout(120)
 def test_cli_session_is_not_a_device_and_ends_when_access_is_revoked(context):
-    node = context.node(settings={**SETTINGS, "server": {**PUBLIC, "mfa_required_for": "none"}}).start()
+    node = context.node(settings={**DEVICE_GRANT_SETTINGS, "server": {**PUBLIC, "mfa_required_for": "none"}}).start()
     adam = RemoteUser(context, node, "adam").create_with_role("administrator")
     chat = Client.login(node.port, "adam")
     process, address = adam.begin_login()
@@ -163,17 +151,17 @@ def test_cli_session_is_not_a_device_and_ends_when_access_is_revoked(context):
     # This machine also has a local node. Commands for the remote server must not fall back to it.
     (adam.home / ".config").mkdir()
     (adam.home / ".config/warbler").symlink_to(node.config_folder)
-    refused(adam, "status", saying="warbler login")
+    assert_cli_fails(adam, "status", saying="warbler login")
     assert "Using " not in adam.cli("status", "--socket", node.socket).stderr
     node.stop()
-    refused(adam, "log", "verify", saying="Cannot connect to", status=69)
-    refused(adam, "logout", saying="remains valid", status=69)
+    assert_cli_fails(adam, "log", "verify", saying="Cannot connect to", status=69)
+    assert_cli_fails(adam, "logout", saying="remains valid", status=69)
     assert [one.name for one in adam.state.iterdir()] == [f"127.0.0.1_{node.port}"]
 
 
 @pytest.mark.timeout(180)
 def test_cli_login_works_on_every_node_despite_clock_skew(context):
-    three = Cluster(context, 3, SETTINGS)
+    three = Cluster(context, 3, DEVICE_GRANT_SETTINGS)
     a, b, skewed = three.nodes.values()
     olga = RemoteUser(context, a, "olga").create_with_role("owner")
     for seconds in (3_600, -3_600):
@@ -182,10 +170,12 @@ def test_cli_login_works_on_every_node_despite_clock_skew(context):
         skewed.start()
         # Wait until the node has learned the other nodes' time.
         three.wait_until(
-            lambda _: Browser([a.port]).open(post(skewed, "device").json()["verification_uri_complete"]).status == 200
+            lambda _: (
+                Browser([a.port]).open(post_form(skewed, "device").json()["verification_uri_complete"]).status == 200
+            )
         )
         for first, last in ((skewed, a), (b, skewed)):
-            codes = post(first, "device").json()
+            codes = post_form(first, "device").json()
             confirmation = olga.approve(codes["verification_uri_complete"], [a.port, b.port, skewed.port])
             tokens = redeem(last, codes, confirmation_code=confirmation).json()
             assert tokens.get("expires_in") == 8 * 3_600, tokens
@@ -199,14 +189,14 @@ def test_cli_login_works_on_every_node_despite_clock_skew(context):
             assert ask(skewed, token, "status", source="127.0.0.9")[0] == 403
             a.cli("access", "clear")
             assert ask(skewed, token, "access.list")[1]["result"].keys() == {"rules", "client_address"}
-            assert post(first, "revoke", token=token).status == 200
+            assert post_form(first, "revoke", token=token).status == 200
             assert [ask(node, token, "status")[0] for node in (a, b, skewed)] == [401] * 3
 
 
 @pytest.mark.long
 @pytest.mark.timeout(180)
 def test_remote_command_keeps_its_connection_through_a_silent_minute(context):
-    a, _, c = Cluster(context, 3, SETTINGS).nodes.values()
+    a, _, c = Cluster(context, 3, DEVICE_GRANT_SETTINGS).nodes.values()
     olga, otto = (RemoteUser(context, a, name).create_with_role("owner").log_in() for name in ("olga", "otto"))
     user = a.create_account("anna", PASSWORD)
     request = olga.json("user", "deactivate", "anna", "--erase", "--yes")
@@ -223,8 +213,8 @@ def test_cli_login_pages_work_by_keyboard_in_three_languages(context):
     with Web(context) as web:
         server = [f"localhost:{web.port}", "--ca", str(web.certificate.chain)]
         sam = RemoteUser(context, web.node, "sam", server).create_with_role("support").log_in()
-        for language, look, _ in USERS:
-            codes = post(web.node, "device", None if language == "en" else "127.0.0.9").json()
+        for language, look, _ in BROWSER_PROFILES:
+            codes = post_form(web.node, "device", None if language == "en" else "127.0.0.9").json()
             window = web.window(language=language, **look)
             window.run_scripts(False)
             window.open(codes["verification_uri"])

@@ -3,19 +3,18 @@
 import json
 import random
 import shutil
-import time
 
 import pytest
 
+from harness.backups import export_snapshot, restore, take_restore_point, wait_for_backup
 from harness.cluster import Cluster
+from harness.devices import Phone
 from harness.eventually import eventually
 from harness.matrix import Client, Refused
+from harness.messages import read_messages
 from harness.raft_snapshots import SHORT_SNAPSHOTS, await_snapshots, data_partitions
+from harness.refusals import token_refusal
 from harness.remote_cli import PUBLIC, RemoteUser, ask
-
-from .test_backups import _shipped
-from .test_snapshots import _export, read_messages, restore
-from .test_token_refresh import Phone, refusal
 
 API = "/_matrix/client/v3"
 ALGORITHM = "signed_curve25519"
@@ -60,13 +59,6 @@ def _is_logged_in(client, node):
     return True
 
 
-def _end_second():
-    """Returns the current second as a restore point, after waiting until it has passed."""
-    now = time.time()
-    time.sleep(1.05 - now % 1)
-    return time.strftime("%Y-%m-%d %H:%M:%S", time.gmtime(now))
-
-
 def _chat(node, count=30):
     """Returns a user with unclaimed one-time keys, and a room with `count` messages."""
     anna = Client.register(node.port, "anna")
@@ -90,12 +82,12 @@ def _check_serves(node, anna, room, messages):
 def test_snapshot_file_of_truncated_logs_restores_without_its_one_time_keys(context):
     node = context.node("old", settings=_settings()).start()
     anna, room = _chat(node)
-    early = _end_second()
+    early = take_restore_point()
     anna.send(room, "late", "in the Raft snapshot")
     await_snapshots(node)
     messages = read_messages(anna, room)
     key, file = context.scratch / "recovery", context.scratch / "snapshot"
-    _export(node, file, key)
+    export_snapshot(node, file, key)
     assert _claim(anna, anna)
     words = ("snapshot", "export", str(context.scratch / "early"), "--recovery-file", str(key), "--to", early)
     assert "E-RESTORE-TIME" in node.cli(*words, check=False).stderr
@@ -126,7 +118,7 @@ def test_fifty_random_moments_across_several_snapshots_restore_exactly(context):
     rooms = [anna.create_room(preset="public_chat", topic="none") for _ in range(3)]
     for room in rooms:
         ben.join(room)
-    _shipped(nodes[0])
+    wait_for_backup(nodes[0])
 
     moments, sessions, revoked, sent = [], [], [], []
     for number in range(70):
@@ -150,8 +142,8 @@ def test_fifty_random_moments_across_several_snapshots_restore_exactly(context):
             else:
                 _log_in_again(revoked[-1]).close()
         observed = _observe(anna, rooms)
-        moments.append((_end_second(), observed, list(sessions)))
-    _shipped(nodes[0])
+        moments.append((take_restore_point(), observed, list(sessions)))
+    wait_for_backup(nodes[0])
     snapshots = nodes[0].metric("warbler_raft_snapshots_total")
     assert snapshots > 10, "the logs were hardly truncated"
     drill = json.loads(nodes[1].cli("backup", "drill", "--json", timeout=120).stdout)
@@ -190,9 +182,9 @@ def test_revoked_refresh_tokens_cli_sessions_and_openid_tokens_stay_invalid_afte
     def accepted(server):
         with Client(server.port) as client:
             user_info = f"/_matrix/federation/v1/openid/userinfo?access_token={openid_token}"
-            found = {"OpenID": not refusal(lambda: client.get(user_info))}
+            found = {"OpenID": not token_refusal(lambda: client.get(user_info))}
             for name, token in zip(("replaced", "logged out"), refresh_tokens):
-                found[name] = not refusal(lambda: client.post(f"{API}/refresh", {"refresh_token": token}))  # noqa: B023
+                found[name] = not token_refusal(lambda: client.post(f"{API}/refresh", {"refresh_token": token}))  # noqa: B023
         return found | {"CLI": ask(server, cli_token, "status")[0] != 401}
 
     assert all(accepted(node).values())
@@ -200,15 +192,15 @@ def test_revoked_refresh_tokens_cli_sessions_and_openid_tokens_stay_invalid_afte
     await_snapshots(node)
     key = context.scratch / "recovery"
     node.cli("backup", "start", str(context.scratch / "target"), "--recovery-file", str(key))
-    _shipped(node)
-    earlier = _end_second()
+    wait_for_backup(node)
+    earlier = take_restore_point()
     for _ in range(2):
         phone.use_tokens(phone.refresh())
         phone.sync()
     ben.post(f"{API}/logout/all", {})
     olga.cli("logout")
     await_snapshots(node)
-    _shipped(node)
+    wait_for_backup(node)
     node.kill()
 
     for name, moment in (("latest", None), ("earlier", earlier)):
@@ -266,7 +258,7 @@ def test_node_seeded_with_raft_snapshots_receives_only_the_missing_data(context)
     anna, room = _chat(node, 1_000)
     eventually(lambda: any(one["snapshot_index"] for one in data_partitions(node).values()), "a Raft snapshot is taken")
     key, file = context.scratch / "recovery", context.scratch / "snapshot"
-    _export(node, file, key)
+    export_snapshot(node, file, key)
     anna.send(room, "last", "after the export")
     new = one.make("b")
     done = one.join(new, one.token("b"), "--from", str(file), "--recovery-file", str(key))

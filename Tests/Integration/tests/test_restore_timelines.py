@@ -6,13 +6,12 @@ import time
 import pytest
 
 from harness.appservices import add_service, registration, rotate_tokens
+from harness.backups import restore, wait_for_backup
+from harness.defaults import FEW
 from harness.matrix import Client
 from harness.raft_snapshots import SHORT_SNAPSHOTS, await_snapshots
+from harness.refusals import refusal
 from harness.remote_cli import PASSWORD
-
-from .test_backups import _shipped
-from .test_console_people import refusal
-from .test_snapshots import FEW, restore
 
 pytestmark = pytest.mark.timeout(120)
 
@@ -48,11 +47,11 @@ class Timelines:
 
     def start_backup(self):
         self.node.cli("backup", "start", str(self.target), "--recovery-file", str(self.key))
-        _shipped(self.node)
+        wait_for_backup(self.node)
 
     def restore(self, moment, lost=()):
         """Starts a new timeline after deleting the objects in `lost`, and returns the messages of the restore."""
-        _shipped(self.node)
+        wait_for_backup(self.node)
         self.node.stop()
         for path in lost:
             path.unlink()
@@ -122,7 +121,7 @@ def test_integrations_are_paused_if_a_later_rotation_may_be_lost(context):
 
     def ship_account(name):
         server.register(name)
-        _shipped(server.node)
+        wait_for_backup(server.node)
         return set((server.target / "log").iterdir())
 
     earlier = ship_account("bob")

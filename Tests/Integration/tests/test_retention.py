@@ -4,47 +4,29 @@ import time
 
 import pytest
 
+from harness.admin_commands import call_as_root, cli_json, wait_for_audit_entry
+from harness.backups import restore, wait_for_backup
 from harness.clock import ahead, restart_with_skew
 from harness.cluster import Cluster
 from harness.eventually import eventually
-from harness.history import page_to_start
 from harness.matrix import Client, Refused
-from harness.remote_cli import PUBLIC, RemoteUser
-
-from .test_access_table import _as_root
-from .test_backups import _shipped
-from .test_roles import _json, _wait_for_audit_entry
-from .test_snapshots import restore
-
-SETTINGS = {"partitions": {"count": 4}, "server": PUBLIC, "testing": {"expiry_interval_seconds": 1}}
-
-
-def _bodies(client, room):
-    return {event["content"]["body"] for event in page_to_start(client, room) if "body" in event["content"]}
-
-
-def _wait_for_expiry(client, room):
-    eventually(lambda: not _bodies(client, room), "the room's messages have expired")
+from harness.remote_cli import RemoteUser
+from harness.retention import RETENTION_SETTINGS, message_bodies, short_lived_room, wait_for_expiry
 
 
 def _wait_for_preview(node, count, *options):
     """Waits until `count` messages are old enough to be deleted by a change of the policy."""
     eventually(
-        lambda: _json(node, "retention", "set", *options, "--dry-run")["deletes"]["messages"],
+        lambda: cli_json(node, "retention", "set", *options, "--dry-run")["deletes"]["messages"],
         f"{count} messages are old enough", until=lambda found: found == count,
     )  # fmt: skip
 
 
-def _short_lived_room(client, **options):
-    state = [{"type": "m.room.retention", "content": {"max_lifetime": 1}}]
-    return client.create_room(initial_state=state, **options)
-
-
 @pytest.mark.ci
 def test_room_lifetime_takes_effect_once_bounds_are_set(context):
-    node = context.node(settings=SETTINGS).start()
+    node = context.node(settings=RETENTION_SETTINGS).start()
     anna, bert = (Client.register(node.port, name) for name in ("anna", "bert"))
-    short, kept = _short_lived_room(anna, name="Short", invite=[bert.user]), anna.create_room()
+    short, kept = short_lived_room(anna, name="Short", invite=[bert.user]), anna.create_room()
     bert.join(short)
     since = bert.sync()["next_batch"]
     anna.send(kept, "kept", "kept")
@@ -54,28 +36,28 @@ def test_room_lifetime_takes_effect_once_bounds_are_set(context):
     bert.post(bert.room_path(short, f"report/{root}"), {"reason": "spam"})
     unread = bert.sync(since)
     assert unread["rooms"]["join"][short]["unread_notifications"]["notification_count"] == 2
-    assert _json(node, "retention", "status") == {"default_lifetime": "forever", "paused": False}
+    assert cli_json(node, "retention", "status") == {"default_lifetime": "forever", "paused": False}
     _wait_for_preview(node, 2, "--room-min", "1s")
     assert node.cli("retention", "set", "--room-min", "1s", input="no\n", check=False).returncode == 1
-    assert not _as_root(node, "retention.set", {"room_min": "1s"})["ok"]
-    assert _bodies(anna, short) == {"root", "reply"}
+    assert not call_as_root(node, "retention.set", {"room_min": "1s"})["ok"]
+    assert message_bodies(anna, short) == {"root", "reply"}
 
     assert "2 messages" in node.cli("retention", "set", "--room-min", "1s", "--yes").stderr
     woken = bert.sync(unread["next_batch"], timeout=20_000)
     assert woken["rooms"]["join"][short]["unread_notifications"]["notification_count"] == 0
-    assert not _bodies(anna, short) and _bodies(anna, kept) == {"kept"}
+    assert not message_bodies(anna, short) and message_bodies(anna, kept) == {"kept"}
     assert bert.sync(since)["rooms"]["join"][short].get("timeline", {}).get("events", []) == []
     assert anna.state(short, "m.room.name") == {"name": "Short"}
     with pytest.raises(Refused, match="404"):
         anna.get(anna.room_path(short, f"event/{root}"))
     bert.post(bert.room_path(short, f"receipt/m.read/{last}"), {})
     assert short in bert.slide({"lists": {"all": {"ranges": [[0, 9]], "timeline_limit": 5, "required_state": []}}})["rooms"]
-    assert [report["event_id"] for report in _json(node, "report", "list")["reports"]] == [root]
+    assert [report["event_id"] for report in cli_json(node, "report", "list")["reports"]] == [root]
 
 
 @pytest.mark.timeout(300)
 def test_shortening_needs_approval_and_spares_held_rooms(context):
-    nodes = list(Cluster(context, 3, SETTINGS).nodes.values())
+    nodes = list(Cluster(context, 3, RETENTION_SETTINGS).nodes.values())
     anna = Client.register(nodes[0].port, "anna")
     held, *rooms = (anna.create_room() for _ in range(6))
     for room in (held, *rooms):
@@ -93,27 +75,27 @@ def test_shortening_needs_approval_and_spares_held_rooms(context):
     assert olga.cli("approval", "approve", request["id"], "retention", check=False).returncode == 1
     otto.cli("approval", "approve", request["id"], "retention")
     assert olga.json("retention", "set", "--default", "2s", "--yes")["state"] == "pending"
-    assert _json(nodes[0], "retention", "status")["default_lifetime"] == "forever"
+    assert cli_json(nodes[0], "retention", "status")["default_lifetime"] == "forever"
 
     assert olga.json(*shorten)["deletes"]["messages"] == len(rooms)
     for node in nodes:
         with anna.clone(node.port) as reader:
             for room in rooms:
-                _wait_for_expiry(reader, room)
-            assert _bodies(reader, held) == {"old"}
+                wait_for_expiry(reader, room)
+            assert message_bodies(reader, held) == {"old"}
     nodes[2].cli("hold", "lift", held, "--yes")
-    _wait_for_expiry(anna, held)
+    wait_for_expiry(anna, held)
     assert olga.json("retention", "set", "--default", "forever")["default_lifetime"] == "forever"
-    _wait_for_audit_entry(nodes[0], action="retention.set", actor=olga.user, approver=otto.user)
+    wait_for_audit_entry(nodes[0], action="retention.set", actor=olga.user, approver=otto.user)
 
 
 @pytest.mark.timeout(300)
 @pytest.mark.parametrize("count", [1, 3])
 def test_clock_that_is_ahead_on_one_node_expires_nothing_early(context, count):
-    cluster = Cluster(context, count, SETTINGS)
+    cluster = Cluster(context, count, RETENTION_SETTINGS)
     node = cluster.nodes["a"]
     anna = Client.register(node.port, "anna")
-    rooms, short = [anna.create_room() for _ in range(8)], _short_lived_room(anna)
+    rooms, short = [anna.create_room() for _ in range(8)], short_lived_room(anna)
     for room in (*rooms, short):
         anna.send(room, "1", "recent")
     node.cli("retention", "set", "--default", "30d", "--yes")
@@ -127,17 +109,17 @@ def test_clock_that_is_ahead_on_one_node_expires_nothing_early(context, count):
     # The expiry of one room shows that the others were examined too.
     node.cli("retention", "set", "--room-min", "1s", "--yes")
     anna = anna.clone(node.port)
-    eventually(lambda: not _bodies(anna, short), "the short-lived room has expired", 120)
-    assert all(_bodies(anna, room) == {"recent"} for room in rooms)
+    eventually(lambda: not message_bodies(anna, short), "the short-lived room has expired", 120)
+    assert all(message_bodies(anna, room) == {"recent"} for room in rooms)
 
 
 @pytest.mark.timeout(300)
 def test_restore_pauses_expiry_and_ignores_later_changes_of_the_policy(context):
-    node = context.node("old", settings=SETTINGS).start()
+    node = context.node("old", settings=RETENTION_SETTINGS).start()
     key = context.scratch / "recovery"
     node.cli("backup", "start", str(context.scratch / "target"), "--recovery-file", str(key))
     anna = Client.register(node.port, "anna")
-    room, short = anna.create_room(), _short_lived_room(anna)
+    room, short = anna.create_room(), short_lived_room(anna)
     node.cli("retention", "set", "--default", "30d", "--yes")
     for one in (room, short):
         anna.send(one, "1", "wanted")
@@ -145,19 +127,19 @@ def test_restore_pauses_expiry_and_ignores_later_changes_of_the_policy(context):
     # Restore points have a resolution of one second.
     time.sleep(1.1 - time.time() % 1)
     node.cli("retention", "set", "--default", "1s", "--yes")
-    _wait_for_expiry(anna, room)
-    _shipped(node)
+    wait_for_expiry(anna, room)
+    wait_for_backup(node)
     node.kill()
 
-    new = context.node("new", settings=SETTINGS)
+    new = context.node("new", settings=RETENTION_SETTINGS)
     result = restore(new, key, moment=moment)
     assert result.returncode == 0, result.stderr
     anna = anna.clone(new.start().port)
     new.cli("retention", "set", "--room-min", "1s", "--yes")
     eventually(lambda: "expiry is paused" in new.log_text(), "the node reports the pause")
-    status = _json(new, "retention", "status")
+    status = cli_json(new, "retention", "status")
     assert (status["default_lifetime"], status["paused"], status["deletes"]["messages"]) == ("30d", True, 1)
-    assert _bodies(anna, short) == {"wanted"}
-    assert not _json(new, "retention", "resume")["paused"]
-    _wait_for_expiry(anna, short)
-    assert _bodies(anna, room) == {"wanted"}
+    assert message_bodies(anna, short) == {"wanted"}
+    assert not cli_json(new, "retention", "resume")["paused"]
+    wait_for_expiry(anna, short)
+    assert message_bodies(anna, room) == {"wanted"}

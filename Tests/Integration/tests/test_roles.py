@@ -7,58 +7,21 @@ import time
 import pytest
 
 from harness import clock
-from harness.browser import Browser
+from harness.admin_commands import assert_command_refused, cli_json, wait_for_audit_entry
+from harness.backups import restore, wait_for_backup
 from harness.cluster import Cluster
-from harness.remote_cli import PASSWORD, PREFIX, PUBLIC, RemoteUser
-from harness.ldap_server import LDAPServer
+from harness.defaults import FEW, REMOTE_ADMIN_SETTINGS
 from harness.eventually import eventually
+from harness.ldap_server import ADA, BOB, LDAPServer
+from harness.login_pages import open_my_account
 from harness.matrix import Client
+from harness.messages import wait_for_notice
 from harness.node import binary
-
-from .test_backups import _shipped
-from .test_ldap import ADA, BOB
-from .test_notices import notices
-from .test_snapshots import FEW, restore
-
-SETTINGS = {**FEW, "server": PUBLIC}
-
-
-def _json(node, *words):
-    return json.loads(node.cli(*words, "--json").stdout)
+from harness.remote_cli import PASSWORD, PUBLIC, RemoteUser
 
 
 def _roles(node):
-    return {one["user_id"][1:].split(":")[0]: one["role"] for one in _json(node, "role", "list")["roles"]}
-
-
-def _assert_refused(remote_user, *words, message):
-    done = remote_user.cli(*words, check=False)
-    assert done.returncode == 1 and message in done.stderr, (words, done.stdout, done.stderr)
-
-
-def _wait_for_audit_entry(node, **wanted):
-    """Waits for a matching audit entry, which the outbox delivers asynchronously."""
-    eventually(
-        lambda: any(wanted.items() <= entry.items() for entry in _json(node, "audit", "list", "--count", "500")["entries"]),
-        f"the audit log contains {wanted}", 90,
-    )  # fmt: skip
-
-
-def _wait_for_notice(client, words):
-    eventually(
-        lambda: notices(client.sync()), f"a notice contains {words!r}", 90,
-        until=lambda rooms: any(words in text for texts in rooms.values() for text in texts),
-    )  # fmt: skip
-
-
-def _my_account(node, name, password, recovery=None):
-    browser = Browser([node.port])
-    browser.open(PUBLIC["public_base_url"] + PREFIX + "account")
-    browser.fill(user=name, password=password)
-    if recovery:
-        browser.fill(recovery=recovery)
-    assert browser.follow("").status == 200
-    return browser
+    return {one["user_id"][1:].split(":")[0]: one["role"] for one in cli_json(node, "role", "list")["roles"]}
 
 
 @pytest.mark.ci
@@ -69,7 +32,7 @@ def test_erasure_needs_approval_by_an_independent_administrator(context):
     node.cli("role", "assign", "olga", "owner")
     olga = RemoteUser(context, node, "olga").log_in()
     adam = RemoteUser(context, node, "adam").create_with_role("administrator").log_in()
-    _wait_for_notice(phone, "run locally on a server node: “user.create (")
+    wait_for_notice(phone, "run locally on a server node: “user.create (")
     # Olga assigned the role of one administrator and reset the password of the other.
     puppet = RemoteUser(context, node, "puppet").create_with_role("user")
     olga.cli("role", "assign", "puppet", "administrator")
@@ -78,27 +41,31 @@ def test_erasure_needs_approval_by_an_independent_administrator(context):
 
     request, other = (olga.json("user", "deactivate", name, "--erase", "--yes") for name in ("anna", "ben"))
     assert request["approvers"] == [adam.user], request
-    _wait_for_notice(phone, f"approval show {request['id']}")
+    wait_for_notice(phone, f"approval show {request['id']}")
     approve = ("approval", "approve", request["id"], anna.user)
-    _assert_refused(olga, *approve, message="cannot approve your own request")
+    assert_command_refused(olga, *approve, message="cannot approve your own request")
     assert olga.json("user", "deactivate", "anna", "--erase", "--yes")["id"] == request["id"], "repeating the request created a second one"
     for account in (puppet, victim):
-        _assert_refused(account.log_in(), *approve, message="not an independent approver")
-    _assert_refused(adam, "approval", "approve", other["id"], anna.user, message="does not match the request")
+        assert_command_refused(account.log_in(), *approve, message="not an independent approver")
+    assert_command_refused(adam, "approval", "approve", other["id"], anna.user, message="does not match the request")
     adam.cli("approval", "cancel", other["id"])
-    _assert_refused(adam, "approval", "approve", other["id"], ben.user, message="no pending request")
+    assert_command_refused(adam, "approval", "approve", other["id"], ben.user, message="no pending request")
     anna.sync()
     assert adam.json(*approve)["erasure"] == "unrecoverable"
-    assert _json(node, "user", "show", "anna")["deactivated"]
-    _wait_for_audit_entry(node, action="user.deactivate", outcome="succeeded", actor=olga.user, approver=adam.user)
-    _wait_for_audit_entry(node, action="approval.approve", outcome="denied", actor=puppet.user)
+    assert cli_json(node, "user", "show", "anna")["deactivated"]
+    wait_for_audit_entry(node, action="user.deactivate", outcome="succeeded", actor=olga.user, approver=adam.user)
+    wait_for_audit_entry(node, action="approval.approve", outcome="denied", actor=puppet.user)
     assert olga.json("approval", "list")["approvals"] == []
 
     adams_request = adam.json("user", "deactivate", "ben", "--erase", "--yes")
     olga.cli("role", "assign", "adam", "support")
-    _assert_refused(olga, "approval", "approve", adams_request["id"], ben.user, message="no longer has permission")
+    assert_command_refused(
+        olga, "approval", "approve", adams_request["id"], ben.user, message="no longer has permission"
+    )
     ben.sync()
-    _wait_for_audit_entry(node, action="role.assign", actor=olga.user, subject=adam.user, before="administrator", after="support")
+    wait_for_audit_entry(
+        node, action="role.assign", actor=olga.user, subject=adam.user, before="administrator", after="support"
+    )
     explanation = olga.json("access", "explain", "adam", "user", "unlock", "--target", "olga")
     assert explanation["allowed"] == "no" and "role owner" in explanation["reason"], explanation
     assert olga.json("access", "explain", "adam", "users.support", "--target", "ben")["allowed"] == "yes"
@@ -106,7 +73,7 @@ def test_erasure_needs_approval_by_an_independent_administrator(context):
 
 @pytest.mark.timeout(180)
 def test_erasure_without_a_second_administrator_waits_a_day(context):
-    node = context.node(settings=SETTINGS).start()
+    node = context.node(settings=REMOTE_ADMIN_SETTINGS).start()
     anna = Client.register(node.port, "anna")
     room = anna.create_room()
     anna.send(room, "1", "a secret")
@@ -119,7 +86,7 @@ def test_erasure_without_a_second_administrator_waits_a_day(context):
         mona.log_in()
         assert "a secret" in json.dumps(anna.clone().sync())
         if hours < 24:
-            _assert_refused(mona, *approve, message="only after 24 hours")
+            assert_command_refused(mona, *approve, message="only after 24 hours")
     mona.cli(*approve)
     assert "a secret" not in json.dumps(anna.clone().sync())
 
@@ -140,16 +107,16 @@ def test_ldap_groups_assign_roles_but_neither_make_an_owner_nor_lock_the_last(co
         for name in ("ada", "bob"):
             directory.set_active(name, False)
         eventually(
-            lambda: _roles(node) == {"ada": "owner"} and _json(node, "user", "show", "bob")["locked"],
+            lambda: _roles(node) == {"ada": "owner"} and cli_json(node, "user", "show", "bob")["locked"],
             "bob is locked and has no role", 90,
         )  # fmt: skip
         ada.sync()
-        _wait_for_audit_entry(node, action="role.sync", subject=bob.user, before="support", after="user")
+        wait_for_audit_entry(node, action="role.sync", subject=bob.user, before="support", after="user")
 
 
 @pytest.mark.timeout(120)
 def test_password_reset_does_not_allow_erasing_the_account_as_its_user(context):
-    node = context.node(settings={**SETTINGS, "approvals": {"self_service_erasure": False}}).start()
+    node = context.node(settings={**REMOTE_ADMIN_SETTINGS, "approvals": {"self_service_erasure": False}}).start()
     olga = RemoteUser(context, node, "olga").create_with_role("owner").log_in()
     sam = RemoteUser(context, node, "sam").create_with_role("support").log_in()
     anna, ben, carl = (RemoteUser(context, node, name).create_with_role("user") for name in ("anna", "ben", "carl"))
@@ -160,9 +127,9 @@ def test_password_reset_does_not_allow_erasing_the_account_as_its_user(context):
         body = {"erase": True, "auth": {"type": "m.login.password", "user": one.name, "password": one.password}}
         with Client.login(node.port, one.name, one.password) as app:
             app.connection.request("POST", "/_matrix/client/v3/account/deactivate", body)
-    page = _my_account(node, "ben", ben.password).send(do="close", sure=ben.user, erase="on")
+    page = open_my_account(node, "ben", ben.password).send(do="close", sure=ben.user, erase="on")
     request = otto.log_in().ask("user.deactivate", {"name": "otto", "erase": True})[1]
-    deactivated = [one["user_id"] for one in _json(node, "user", "list")["users"] if one["deactivated"]]
+    deactivated = [one["user_id"] for one in cli_json(node, "user", "list")["users"] if one["deactivated"]]
     assert deactivated == [carl.user], deactivated
     assert b"cannot be erased yet" in page.body and request["result"]["state"] == "pending", (page.body, request)
 
@@ -171,15 +138,15 @@ def test_password_reset_does_not_allow_erasing_the_account_as_its_user(context):
 def test_ldap_group_role_is_neither_duplicated_nor_made_permanent_by_relinking(context):
     with LDAPServer(context.scratch / "directory", [BOB]) as directory:
         ldap = directory.settings(roles=["administrator=(uid=bob)"])
-        node = context.node(settings={**SETTINGS, "ldap": ldap}).start()
+        node = context.node(settings={**REMOTE_ADMIN_SETTINGS, "ldap": ldap}).start()
         room = Client.register(node.port, "anna").create_room()
         bob, puppet, again = (RemoteUser(context, node, name) for name in ("bob", "puppet", "again"))
         for one in (puppet, again):
             node.create_account(one.name, PASSWORD)
         bob.password = again.password = BOB["password"]
         bob.log_in().cli("role", "assign", "puppet", "moderator")
-        _my_account(node, "bob", bob.password, bob.recovery_codes.pop()).send(do="close", sure=bob.user)
-        linked = _my_account(node, "again", PASSWORD).send(do="linkDirectory", user="bob", password=bob.password)
+        open_my_account(node, "bob", bob.password, bob.recovery_codes.pop()).send(do="close", sure=bob.user)
+        linked = open_my_account(node, "again", PASSWORD).send(do="linkDirectory", user="bob", password=bob.password)
         assert linked.status == 200, linked.body
         again.name = "bob"
         again.log_in()
@@ -193,7 +160,7 @@ def test_ldap_group_role_is_neither_duplicated_nor_made_permanent_by_relinking(c
 
 @pytest.mark.timeout(240)
 def test_restore_keeps_later_role_revocations_and_is_audited(context):
-    three = Cluster(context, 3, SETTINGS)
+    three = Cluster(context, 3, REMOTE_ADMIN_SETTINGS)
     node = three.nodes["a"]
     key = context.scratch / "recovery"
     node.cli("backup", "start", str(context.scratch / "target"), "--recovery-file", str(key))
@@ -208,12 +175,12 @@ def test_restore_keeps_later_role_revocations_and_is_audited(context):
     time.sleep(1.1 - time.time() % 1)
     for name, role in [("adam", "user"), ("founder", "support"), ("anna", "auditor")]:
         olga.cli("role", "assign", name, role)
-    _wait_for_audit_entry(node, action="role.assign", after="auditor")
-    _shipped(node)
+    wait_for_audit_entry(node, action="role.assign", after="auditor")
+    wait_for_backup(node)
     for one in three.running():
         one.kill()
 
-    new = context.node("new", settings=SETTINGS)
+    new = context.node("new", settings=REMOTE_ADMIN_SETTINGS)
     done = restore(new, key, moment=moment)
     assert done.returncode == 0, done.stderr
     olga.node = adam.node = new.start()
@@ -221,5 +188,5 @@ def test_restore_keeps_later_role_revocations_and_is_audited(context):
     assert adam.ask("status")[0] == 401
     assert olga.json("access", "explain", "adam", "status")["allowed"] == "no"
     assert olga.json("approval", "list")["approvals"] == []
-    _wait_for_audit_entry(olga, action="cluster.restore", outcome="succeeded")
-    _wait_for_audit_entry(olga, action="role.assign", subject=adam.user, after="user")
+    wait_for_audit_entry(olga, action="cluster.restore", outcome="succeeded")
+    wait_for_audit_entry(olga, action="role.assign", subject=adam.user, after="user")

@@ -5,19 +5,18 @@ import subprocess
 
 import pytest
 
+from harness.backups import control_leader, restore, wait_for_backup
 from harness.cluster import Cluster
+from harness.directories import directory_contents
 from harness.eventually import eventually
 from harness.haproxy import Balancer
 from harness.matrix import Client, Refused
+from harness.messages import read_messages
 from harness.node import Release, free_port
 from harness.raft_snapshots import await_snapshots, data_partitions
 from harness.traffic import Traffic
+from harness.upgrades import MARKER_PATH, wait_for_upgrade
 
-from .test_backups import _leader, _shipped
-from .test_older_formats import _contents
-from .test_snapshots import read_messages, restore
-
-MARKER = "/_warbler/test/v1/marker"
 RATE = 200
 SNAPSHOT_INTERVAL_SECONDS = 3
 #: A partition that has changed needs a snapshot every few seconds. Truncation waits for replicas and the backup.
@@ -34,30 +33,24 @@ def _replace(node, release):
     node.cli("cluster", "check", "--timeout", "60", "--observe", "3", timeout=90)
 
 
-def _wait_for_upgrade(cluster, **fields):
-    """Waits until every running node reports these fields of the upgrade."""
-    for node in cluster.running():
-        cluster.wait_until(lambda status: fields.items() <= status["upgrade"].items(), node)
-
-
 def _finalize(cluster, *flags):
-    _wait_for_upgrade(cluster, state="pending", feature_level=2)
+    wait_for_upgrade(cluster, state="pending", feature_level=2)
     assert json.loads(cluster.running()[0].cli("cluster", "finalize", *flags, "--json").stdout)["finalized"]
-    _wait_for_upgrade(cluster, state="none", feature_level=3, snapshots_paused=False)
+    wait_for_upgrade(cluster, state="none", feature_level=3, snapshots_paused=False)
 
 
 def _check_marker_is_refused(client, node):
     with client.clone(node.port) as there, pytest.raises(Refused, match="400 M_UNRECOGNIZED .*cluster finalize"):
-        there.put(MARKER, {"value": 1})
+        there.put(MARKER_PATH, {"value": 1})
 
 
 def _check_marker_works(client, cluster):
     for value, writer in enumerate(cluster.running(), 1):
         with client.clone(writer.port) as there:
-            there.put(MARKER, {"value": value})
+            there.put(MARKER_PATH, {"value": value})
         for reader in cluster.running():
             with client.clone(reader.port) as there:
-                assert there.get(MARKER) == {"value": value}
+                assert there.get(MARKER_PATH) == {"value": value}
 
 
 def _snapshots(node):
@@ -77,7 +70,7 @@ def _upgrade_all(cluster, traffic):
         _replace(node, Release.NEXT)
         snapshots[node] = _snapshots(node)
         state = "pending" if len(snapshots) == len(cluster.nodes) else "mixed"
-        _wait_for_upgrade(cluster, state=state, feature_level=2, snapshots_paused=True)
+        wait_for_upgrade(cluster, state=state, feature_level=2, snapshots_paused=True)
         _check_marker_is_refused(traffic.clients[0], node)
         traffic.wait_for(2 * SNAPSHOT_INTERVAL_SECONDS * RATE)
         assert {one: _snapshots(one) for one in snapshots} == snapshots
@@ -98,7 +91,7 @@ def test_upgrade_rollback_and_finalization_do_not_disturb_clients(context):
         _upgrade_all(cluster, traffic)
         for node in reversed(nodes):
             _replace(node, Release.CURRENT)
-        _wait_for_upgrade(cluster, state="none", feature_level=2, snapshots_paused=False)
+        wait_for_upgrade(cluster, state="none", feature_level=2, snapshots_paused=False)
         _wait_for_truncation(cluster)
 
         _upgrade_all(cluster, traffic)
@@ -120,7 +113,7 @@ def test_cluster_is_upgraded_and_finalized_while_clients_chat(context):
     for node in others:
         node.cli("cluster", "can-stop", "--wait")
         node.restart_as(Release.NEXT)
-    _wait_for_upgrade(cluster, state="mixed")
+    wait_for_upgrade(cluster, state="mixed")
     _check_marker_is_refused(traffic.clients[0], others[0])
     assert not traffic.failures
     # Without a load balancer, the clients repeat their requests until their own node is back.
@@ -151,9 +144,9 @@ def test_backup_of_a_mixed_cluster_restores_with_the_old_release(context):
     for node in upgraded:
         _replace(node, Release.NEXT)
     # The leader of partition 0 writes the backup, so the old node must not lead from here on.
-    _wait_for_upgrade(cluster, state="mixed")
+    wait_for_upgrade(cluster, state="mixed")
     old.stop()
-    shipper = _leader(cluster)
+    shipper = control_leader(cluster)
     anna = anna.clone(shipper.port)
     shipper.cli("backup", "start", str(started), "--recovery-file", str(key))
     messages = _chat(anna, room, "mixed")
@@ -187,10 +180,10 @@ def test_old_release_refuses_a_finalized_cluster_and_changes_nothing(context):
     messages = _chat(anna, room, "before")
     for node in nodes:
         _replace(node, Release.NEXT)
-    _shipped(nodes[0])
+    wait_for_backup(nodes[0])
     _finalize(cluster)
     _check_marker_works(anna, cluster)
-    _shipped(nodes[0])
+    wait_for_backup(nodes[0])
 
     newcomer = cluster.make("d")
     done = cluster.join(newcomer, cluster.token("d"))
@@ -203,11 +196,11 @@ def test_old_release_refuses_a_finalized_cluster_and_changes_nothing(context):
     for node, stop in ((nodes[1], nodes[1].stop), (nodes[2], nodes[2].kill)):
         stop()
         node.release = Release.CURRENT
-        before = _contents(node.data)
+        before = directory_contents(node.data)
         command = [*node.release.command("warblerd"), "--config", node.config]
         for done in (subprocess.run(command, capture_output=True, text=True, timeout=60), node.offline("log.verify")):
             assert done.returncode == 78 and "E-NODE-VERSION" in done.stderr, done
-        assert _contents(node.data) == before
+        assert directory_contents(node.data) == before
         node.restart_as(Release.NEXT)
         assert read_messages(anna.clone(node.port), room) == messages
 
@@ -227,7 +220,7 @@ def test_old_node_that_missed_a_truncation_catches_up_from_upgraded_nodes(contex
 
     behind.start()
     behind.cli("cluster", "check", "--observe", "1", timeout=120)
-    _wait_for_upgrade(cluster, state="mixed")
+    wait_for_upgrade(cluster, state="mixed")
     assert read_messages(anna.clone(behind.port), room) == messages
     assert _snapshots(behind) == _snapshots(others[0]), "the old node did not receive the snapshots"
     behind.cli("rebuild")

@@ -10,11 +10,11 @@ import pytest
 
 from harness.audit_log import line
 from harness.cluster import Cluster
+from harness.defaults import FEW
 from harness.matrix import Client
+from harness.messages import read_messages
 from harness.node import NotReady, binary
 from harness.wire import Transport
-
-from .test_snapshots import FEW, read_messages
 
 KILLS = 10
 

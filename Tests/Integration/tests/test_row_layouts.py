@@ -3,14 +3,14 @@
 import json
 import time
 
+from harness.backups import backup_status, restore, wait_for_backup
 from harness.cluster import Cluster
+from harness.defaults import FEW
 from harness.eventually import eventually
 from harness.matrix import Client
+from harness.messages import read_messages
 from harness.node import Release
 from harness.raft_snapshots import await_snapshots
-
-from .test_backups import _shipped, _status
-from .test_snapshots import FEW, read_messages, restore
 
 #: Truncation still waits for the backup, because a restore across missing entries ends all sessions.
 SETTINGS = {**FEW, "testing": {"snapshot_interval_seconds": 1}}
@@ -25,7 +25,7 @@ def _start_chat(context, node):
     await_snapshots(node)
     key, target = context.scratch / "recovery", context.scratch / "target"
     node.cli("backup", "start", str(target), "--recovery-file", str(key))
-    _shipped(node)
+    wait_for_backup(node)
     return anna, room, key
 
 
@@ -35,9 +35,9 @@ def test_checks_pass_on_both_releases_in_a_mixed_cluster(context):
     anna, room, key = _start_chat(context, old)
     new.restart_as(Release.NEXT)
     anna.send(room, "mixed", "written while versions are mixed")
-    _shipped(old)
+    wait_for_backup(old)
     for node in (old, new):
-        eventually(lambda: "delayed_until" in _status(node)["content_removal"], "the status reports the pause")
+        eventually(lambda: "delayed_until" in backup_status(node)["content_removal"], "the status reports the pause")
         node.cli("rebuild")
         node.cli("log", "verify")
         node.cli("backup", "drill")
@@ -62,13 +62,13 @@ def test_backup_after_finalization_needs_the_new_release(context):
     moment = time.strftime("%Y-%m-%d %H:%M:%S", time.gmtime())
     # Restore points have a resolution of one second.
     time.sleep(1.1 - time.time() % 1)
-    _shipped(node)
+    wait_for_backup(node)
     node.cli("cluster", "finalize")
     anna = anna.clone(node.port)
     anna.send(room, "new", "written after finalization")
     after = read_messages(anna, room)
     await_snapshots(node)
-    _shipped(node)
+    wait_for_backup(node)
     exported = context.scratch / "snapshot"
     node.cli("snapshot", "export", str(exported), "--recovery-file", str(key))
     node.stop()

@@ -10,21 +10,9 @@ from harness.compiler import compile_c
 from harness.matrix import Client, Refused
 from harness.media import download, png, png_of, png_size, thumbnail, upload
 from harness.prerequisites import program
+from harness.sandbox import WITHOUT_LANDLOCK
 
 _PROBE = Path(__file__).parent.parent / "harness" / "sandbox_probe.c"
-
-#: Runs a command as if the kernel had no Landlock.
-WITHOUT_LANDLOCK = r"""
-#include <errno.h>
-#include <seccomp.h>
-#include <unistd.h>
-
-int main(int argc, char **argv) {
-    scmp_filter_ctx filter = seccomp_init(SCMP_ACT_ALLOW);
-    seccomp_rule_add(filter, SCMP_ACT_ERRNO(ENOSYS), SCMP_SYS(landlock_create_ruleset), 0);
-    return seccomp_load(filter) || execv(argv[1], argv + 1);
-}
-"""
 
 
 def _start(context, wrapper):

@@ -8,12 +8,20 @@ import pytest
 from harness.audit_log import lines
 from harness.browser import Browser
 from harness.cluster import Cluster
+from harness.defaults import FEW, PASSWORD
 from harness.eventually import eventually
 from harness.matrix import Client
-
-from .test_oauth import PASSWORD, App, totp_code
-from .test_snapshots import FEW
-from .test_stolen_credentials import ACCOUNT, BASE, _log_in, _refresh, _request, _restart_later, _with_password
+from harness.oauth import App
+from harness.remote_cli import totp_code
+from harness.sessions import (
+    ACCOUNT,
+    BASE,
+    browser_after_password,
+    client_request,
+    log_in_device,
+    refresh_tokens,
+    restart_later,
+)
 
 HOUR = 60
 ANNA = {"username": "anna", "password": PASSWORD}
@@ -26,12 +34,12 @@ def _start(context, **server):
 
 
 def _whoami(port, tokens):
-    return _request(port, "GET", "v3/account/whoami", token=tokens.json()["access_token"])
+    return client_request(port, "GET", "v3/account/whoami", token=tokens.json()["access_token"])
 
 
 def _renew(port, tokens):
     """Refreshes and then uses the new tokens. Returns the response to the refresh."""
-    new = _refresh(port, tokens)
+    new = refresh_tokens(port, tokens)
     if new.status == 200:
         assert _whoami(port, new).status == 200
     return new
@@ -60,25 +68,25 @@ def _add_totp(browser):
 
 def test_two_holders_cannot_refresh_in_parallel_beyond_the_grace_period(context):
     node = _start(context)
-    user = thief = _log_in(node.port, "PHONE")
+    user = thief = log_in_device(node.port, "PHONE")
     for hours in (0, 13):
-        _restart_later(context, node, hours * HOUR)
+        restart_later(context, node, hours * HOUR)
         for _ in range(2):
             user, thief = _renew(node.port, user), _renew(node.port, thief)
             assert (user.status, thief.status) == (200, 200)
-    _restart_later(context, node, 26 * HOUR)
-    assert _refresh(node.port, user).status == 401, "two holders still refresh after 26 hours"
-    assert _refresh(node.port, thief).status == 401
+    restart_later(context, node, 26 * HOUR)
+    assert refresh_tokens(node.port, user).status == 401, "two holders still refresh after 26 hours"
+    assert refresh_tokens(node.port, thief).status == 401
     for reason in ("grace period", "parallel use"):
         eventually(lambda: reason in str(lines(node, "token.reuse")), f"the audit log shows: {reason}")
 
 
 def test_app_resumes_hours_after_its_notification_process_refreshed(context):
     node = _start(context)
-    app = _log_in(node.port, "PHONE")
+    app = log_in_device(node.port, "PHONE")
     for day in range(1, 4):
         assert _renew(node.port, app).status == 200, "the notification process refreshes"
-        _restart_later(context, node, day * 20 * HOUR)
+        restart_later(context, node, day * 20 * HOUR)
         assert _is_soft_logout(_whoami(node.port, app))
         app = _renew(node.port, app)
         assert app.status == 200, f"the app is logged out on day {day}"
@@ -86,26 +94,30 @@ def test_app_resumes_hours_after_its_notification_process_refreshed(context):
 
 def test_without_a_grace_period_a_refresh_token_ends_when_its_successor_is_used(context):
     port = _start(context, refresh_token_grace_seconds=0).port
-    first = _log_in(port, "PHONE")
-    assert _refresh(port, first).status == 200, "this response is lost"
+    first = log_in_device(port, "PHONE")
+    assert refresh_tokens(port, first).status == 200, "this response is lost"
     assert _renew(port, _renew(port, first)).status == 200
-    first = _log_in(port, "PHONE")
+    first = log_in_device(port, "PHONE")
     _renew(port, first)
-    assert _refresh(port, first).json()["errcode"] == "M_UNKNOWN_TOKEN"
+    assert refresh_tokens(port, first).json()["errcode"] == "M_UNKNOWN_TOKEN"
 
 
 def test_sessions_end_softly_at_their_maximum_age_and_a_new_login_restarts_it(context):
     node = _start(context, max_session_age_seconds=10 * 3_600)
-    phone = _log_in(node.port, "PHONE")
-    plain = _request(node.port, "POST", "v3/login", {"type": "m.login.password", "user": "anna", "password": PASSWORD})
-    _restart_later(context, node, 10 * HOUR - 20)
+    phone = log_in_device(node.port, "PHONE")
+    plain = client_request(
+        node.port, "POST", "v3/login", {"type": "m.login.password", "user": "anna", "password": PASSWORD}
+    )
+    restart_later(context, node, 10 * HOUR - 20)
     phone = _renew(node.port, phone)
     assert _whoami(node.port, plain).status == 200
-    _restart_later(context, node, 10 * HOUR + 1)
-    for response in (_whoami(node.port, plain), _whoami(node.port, phone), _refresh(node.port, phone)):
+    restart_later(context, node, 10 * HOUR + 1)
+    for response in (_whoami(node.port, plain), _whoami(node.port, phone), refresh_tokens(node.port, phone)):
         assert _is_soft_logout(response), response.body
-    again = _log_in(node.port, "PHONE")
-    assert len(_request(node.port, "GET", "v3/devices", token=again.json()["access_token"]).json()["devices"]) == 2
+    again = log_in_device(node.port, "PHONE")
+    assert (
+        len(client_request(node.port, "GET", "v3/devices", token=again.json()["access_token"]).json()["devices"]) == 2
+    )
 
 
 def test_use_at_one_node_keeps_a_session_alive_at_all_nodes_while_an_idle_one_ends(context):
@@ -113,27 +125,29 @@ def test_use_at_one_node_keeps_a_session_alive_at_all_nodes_while_an_idle_one_en
     ports = [node.port for node in cluster.nodes.values()]
     Client.register(ports[0], "anna", PASSWORD).close()
     # Only the idle session has never been used, and it is the younger one.
-    active = _log_in(ports[0], "ACTIVE")
+    active = log_in_device(ports[0], "ACTIVE")
     assert [_whoami(port, active).status for port in ports] == [200] * 3
-    idle = _log_in(ports[0], "IDLE")
+    idle = log_in_device(ports[0], "IDLE")
     since = ""
     for _ in range(14):
-        page = _request(ports[0], "GET", f"v3/sync?timeout=1000{since}", token=active.json()["access_token"])
+        page = client_request(ports[0], "GET", f"v3/sync?timeout=1000{since}", token=active.json()["access_token"])
         since = "&since=" + page.json()["next_batch"]
     for port in ports:
         assert _whoami(port, active).status == 200
-        assert _is_soft_logout(_whoami(port, idle)) and _is_soft_logout(_refresh(port, idle))
+        assert _is_soft_logout(_whoami(port, idle)) and _is_soft_logout(refresh_tokens(port, idle))
 
 
 def test_registration_returns_no_token_before_mandatory_mfa(context):
     port = context.node(settings={**FEW, "server": {"public_base_url": BASE, "mfa_required_for": "all"}}).start().port
-    response = _request(port, "POST", "v3/register", ANNA | {"auth": {"type": "m.login.dummy"}, "refresh_token": True})
+    response = client_request(
+        port, "POST", "v3/register", ANNA | {"auth": {"type": "m.login.dummy"}, "refresh_token": True}
+    )
     assert response.status == 200 and set(response.json()) == {"user_id", "home_server"}, set(response.json())
-    assert b"<svg" in _with_password([port]).page.body, "the login page offers enrolment"
+    assert b"<svg" in browser_after_password([port]).page.body, "the login page offers enrolment"
 
 
 def test_changing_a_second_factor_ends_the_other_browser_sessions(context):
-    owner = _with_password([_start(context).port])
+    owner = browser_after_password([_start(context).port])
     _add_totp(owner)
     thief = _copy(owner)
     _add_totp(owner)
@@ -145,12 +159,12 @@ def test_changing_a_second_factor_ends_the_other_browser_sessions(context):
 
 def test_confirmation_in_the_browser_is_valid_once_and_for_one_request_body(context):
     port = _start(context).port
-    token = _log_in(port, "PHONE").json()["access_token"]
-    browser = _with_password([port])
+    token = log_in_device(port, "PHONE").json()["access_token"]
+    browser = browser_after_password([port])
     _add_totp(browser)
 
     def delete(device, **auth):
-        return _request(port, "POST", "v3/delete_devices", {"devices": [device], **auth}, token)
+        return client_request(port, "POST", "v3/delete_devices", {"devices": [device], **auth}, token)
 
     challenge = delete("OLD").json()
     auth = {"session": challenge["session"]}
@@ -172,7 +186,7 @@ def test_login_replaces_a_planted_browser_secret(context):
 def test_signing_out_ends_copies_of_the_cookies_on_every_node(context):
     ports = [node.port for node in Cluster(context, 3, {**FEW, "server": {"public_base_url": BASE}}).nodes.values()]
     Client.register(ports[0], "anna", PASSWORD).close()
-    browser, other = _with_password(ports), _with_password(ports)
+    browser, other = browser_after_password(ports), browser_after_password(ports)
     copy, form = _copy(browser), _copy(browser)
     form.open(App(ports, "THIEF").address())
     assert browser.post("account", do="leave").status == 200
@@ -205,19 +219,22 @@ def test_password_matches_in_every_unicode_normalisation_form(context):
     password = "très long pässword 71"
     Client.register(port, "anna", unicodedata.normalize("NFD", password)).close()
     for typed in (password, unicodedata.normalize("NFD", password), password.replace("71", "\uff17\uff11")):
-        assert _log_in(port, "PHONE", typed).status == 200
+        assert log_in_device(port, "PHONE", typed).status == 200
     # In full-width letters, this is one of the most common passwords.
     wide = "".join(chr(ord(letter) + 0xFEE0) for letter in "password")
-    assert _request(port, "POST", "v3/register", {"username": "ben", "password": wide}).json()["errcode"] == "M_WEAK_PASSWORD"
+    assert (
+        client_request(port, "POST", "v3/register", {"username": "ben", "password": wide}).json()["errcode"]
+        == "M_WEAK_PASSWORD"
+    )
 
 
 @pytest.mark.parametrize("url, expected", [("https://chat.example.org", "max-age=31536000"), (BASE, None)])
 def test_responses_carry_hsts_only_if_the_public_url_uses_https(context, url, expected):
     port = context.node(settings={**FEW, "server": {"public_base_url": url}}).start().port
     for path in ("versions", "unstable/warbler/account", "v3/unknown"):
-        assert _request(port, "GET", path).headers.get("strict-transport-security") == expected
+        assert client_request(port, "GET", path).headers.get("strict-transport-security") == expected
 
 
 def test_error_for_a_token_in_the_url_names_the_setting(context):
-    response = _request(context.node(settings=FEW).start().port, "GET", "v3/account/whoami?access_token=x")
+    response = client_request(context.node(settings=FEW).start().port, "GET", "v3/account/whoami?access_token=x")
     assert response.status == 401 and "network.token_in_query" in response.json()["error"]

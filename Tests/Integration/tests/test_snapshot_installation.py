@@ -9,6 +9,7 @@ from concurrent.futures import ThreadPoolExecutor
 import pytest
 
 from harness.cluster import Cluster
+from harness.corruption import corrupt_snapshot
 from harness.eventually import eventually
 from harness.matrix import Client, Refused
 from harness.media import digest, download, upload
@@ -48,15 +49,6 @@ def _sync_until_logged_out(client, since):
 
     eventually(lambda: _status(sync) == 401, "the token is refused", 150)
     return repr(bodies)
-
-
-def _corrupt_snapshot(node):
-    """Flips a bit in the largest table of a truncated log, which holds the snapshot. Returns the table."""
-    table = max((node.data / "log").glob("*.sst"), key=lambda path: path.stat().st_size)
-    content = bytearray(table.read_bytes())
-    content[len(content) // 2] ^= 1
-    table.write_bytes(content)
-    return table
 
 
 @pytest.mark.ci
@@ -158,7 +150,7 @@ def test_node_replaces_a_snapshot_with_a_corrupt_block(context, count):
         anna.send(room, str(number), body)
     await_snapshots(node)
     node.stop()
-    table = _corrupt_snapshot(node)
+    table = corrupt_snapshot(node)
 
     def is_repaired():
         # A compaction that reaches the block stops the node, and the next start drops the block.
@@ -179,7 +171,7 @@ def test_node_replaces_a_snapshot_with_a_corrupt_block(context, count):
     # Without its rows, the node needs the snapshot of another node.
     await_snapshots(node)
     node.stop()
-    table = _corrupt_snapshot(node)
+    table = corrupt_snapshot(node)
     shutil.rmtree(node.data / "state")
     eventually(is_repaired, "the corrupt table is gone")
     eventually(lambda: _status(lambda: _messages(anna.clone(), room)) == 200, "the partition is served again")

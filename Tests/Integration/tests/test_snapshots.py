@@ -7,40 +7,15 @@ import time
 
 import pytest
 
+from harness.backups import export_snapshot, restore
 from harness.cluster import Cluster
+from harness.cluster_chat import start_chat
 from harness.corruption import with_flipped_bit
+from harness.defaults import FEW
 from harness.history import History, check_room, page_to_start
 from harness.matrix import Client
+from harness.messages import read_messages
 from harness.node import binary
-from harness.cluster_chat import start_chat
-
-FEW = {"partitions": {"count": 8}}
-
-
-def _export(node, file, key, *more):
-    """Exports a snapshot and returns the command's JSON output."""
-    done = node.cli("snapshot", "export", str(file), "--recovery-file", str(key), "--json", *more)
-    return json.loads(done.stdout)
-
-
-def restore(node, key, place=None, moment=None, keys_of=None, accept_loss=False):
-    words = ["--restore", str(key)]
-    if place:
-        words += ["--from", str(place)]
-    if moment:
-        words += ["--to", moment]
-    if keys_of:
-        words += ["--restore-keys-as-of", keys_of]
-    if accept_loss:
-        words.append("--accept-loss")
-    return subprocess.run(
-        [*node.release.command("warblerd"), "--config", str(node.config), *words],
-        capture_output=True, text=True, timeout=120,
-    )  # fmt: skip
-
-
-def read_messages(client, room):
-    return [(event["event_id"], event.get("content")) for event in page_to_start(client, room)]
 
 
 @pytest.mark.ci
@@ -57,7 +32,7 @@ def test_snapshot_restores_a_server_with_its_sessions(context):
     since = anna.sync()["next_batch"]
     messages = read_messages(anna, room)
     key, file = context.scratch / "recovery", context.scratch / "snapshot"
-    exported = _export(node, file, key)
+    exported = export_snapshot(node, file, key)
     assert key.stat().st_mode & 0o777 == 0o600 and file.stat().st_mode & 0o777 == 0o600
     assert secret.encode() not in file.read_bytes()
     again = node.cli("snapshot", "export", str(file), "--recovery-file", str(key), check=False)
@@ -68,7 +43,7 @@ def test_snapshot_restores_a_server_with_its_sessions(context):
     Client.register(node.port, "carol")
     # They are not in a snapshot that is exported now for the same point in time either.
     moment = time.strftime("%Y-%m-%d %H:%M:%S UTC", time.gmtime(exported["timestamp"] // 1000))
-    earlier = _export(node, context.scratch / "earlier", key, "--to", moment)
+    earlier = export_snapshot(node, context.scratch / "earlier", key, "--to", moment)
     assert earlier["entries"] - exported["entries"] in range(5), (earlier, exported)
     node.stop()
     # The displayed end of a snapshot is a valid restore point.
@@ -110,7 +85,7 @@ def test_snapshot_restores_a_server_with_its_sessions(context):
     assert len(read_messages(anna.clone(new.port), room)) == len(messages) + 1
     # The restored server can export a snapshot too.
     file.unlink()
-    assert _export(new, file, key)["entries"] > exported["entries"]
+    assert export_snapshot(new, file, key)["entries"] > exported["entries"]
 
 
 def _check_refusals(context, new, old, file, key):
@@ -154,7 +129,7 @@ def test_snapshot_of_a_busy_cluster_restores_to_one_node_that_grows_again(contex
     assert history.wait_for(200, 60), "too few sends were acknowledged"
     acknowledged = history.snapshot()
     key, file = context.scratch / "recovery", context.scratch / "snapshot"
-    _export(three.nodes["b"], file, key)
+    export_snapshot(three.nodes["b"], file, key)
     for sender in senders:
         sender.end()
     for node in three.running():
@@ -204,7 +179,7 @@ def test_node_seeded_from_a_snapshot_receives_only_the_missing_data(context):
     for number in range(2_000):
         anna.send(room, f"t{number}", f"{number} " + random.randbytes(400).hex())
     key, file = context.scratch / "recovery", context.scratch / "snapshot"
-    _export(node, file, key)
+    export_snapshot(node, file, key)
     anna.send(room, "last", "behind the snapshot")
     new = one.make("b")
     token = one.token("b")

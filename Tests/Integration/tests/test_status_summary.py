@@ -9,8 +9,7 @@ import pytest
 
 from harness.cluster import Cluster
 from harness.eventually import eventually
-
-from .test_backup_remotes import _serve
+from harness.rclone import serve_webdav
 
 SIZE = r"(\d+ B|\d+\.\d [KMGT]iB)"
 DURATION = r"(\d+m)? ?(\d+s)?"
@@ -82,11 +81,11 @@ def test_status_reports_a_failed_node_and_a_lost_quorum(context):
 
 def test_hung_backup_targets_do_not_hide_the_state_of_another_target(context):
     node = context.node(settings=SETTINGS).start()
-    _serve(context, context.scratch / "responsive")
+    serve_webdav(context, context.scratch / "responsive")
     configuration = context.scratch / "rclone.conf"
     # The targets are listed by name, so the responsive one is checked last.
     near = configuration.read_text().replace("[away]", "[near]")
-    server = _serve(context, context.scratch / "remote")
+    server = serve_webdav(context, context.scratch / "remote")
     configuration.write_text(configuration.read_text() + near)
     for target in ("away:a", "away:b", "near:c"):
         node.cli("backup", "start", target, "--recovery-file", str(context.scratch / "recovery"))

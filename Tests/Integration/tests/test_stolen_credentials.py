@@ -5,18 +5,23 @@ from contextlib import contextmanager
 
 import pytest
 
-from harness import clock
-from harness.browser import Browser
 from harness.cluster import Cluster
+from harness.defaults import FEW, PASSWORD
 from harness.matrix import Client
+from harness.messages import notices
+from harness.oauth import App
+from harness.remote_cli import totp_code
+from harness.sessions import (
+    ACCOUNT,
+    BASE,
+    browser_after_password,
+    client_request,
+    log_in_device,
+    refresh_tokens,
+    restart_later,
+)
 from harness.wire import Connection
 
-from .test_notices import notices
-from .test_oauth import PASSWORD, App, totp_code
-from .test_snapshots import FEW
-
-BASE = "http://127.0.0.1:8008"
-ACCOUNT = f"{BASE}/_matrix/client/unstable/warbler/account"
 SETTINGS = {**FEW, "server": {"public_base_url": BASE}}
 
 
@@ -25,27 +30,6 @@ def _start_cluster(context, **settings):
     ports = [node.port for node in Cluster(context, 3, SETTINGS | settings).nodes.values()]
     Client.register(ports[0], "anna", PASSWORD).close()
     return ports
-
-
-def _request(port, method, path, body=None, token=None):
-    with Connection(port) as connection:
-        return connection.request(method, f"/_matrix/client/{path}", body, token=token)
-
-
-def _log_in(port, device, password=PASSWORD):
-    body = {"type": "m.login.password", "user": "anna", "password": password}
-    return _request(port, "POST", "v3/login", body | {"device_id": device, "refresh_token": True})
-
-
-def _refresh(port, tokens):
-    return _request(port, "POST", "v3/refresh", {"refresh_token": tokens.json()["refresh_token"]})
-
-
-def _with_password(ports):
-    browser = Browser(ports)
-    browser.open(ACCOUNT)
-    assert browser.fill(user="anna", password=PASSWORD).status in (200, 303), browser.page.body
-    return browser
 
 
 def _set_up_totp(browser):
@@ -73,28 +57,30 @@ def test_stolen_device_cannot_survive_logout_through_a_unicode_equivalent_id(con
     kelvin, survived = "\u212a", []
 
     def note_survivors(what, *logins):
-        survived.extend(what for tokens in logins if tokens.status == 200 and _refresh(c, tokens).status != 401)
+        survived.extend(what for tokens in logins if tokens.status == 200 and refresh_tokens(c, tokens).status != 401)
 
-    browser = _with_password(ports)
+    browser = browser_after_password(ports)
     password = _app_password(browser)
-    bots = [_log_in(a, f"BOT{letter}", password) for letter in ("K", kelvin)]
+    bots = [log_in_device(a, f"BOT{letter}", password) for letter in ("K", kelvin)]
     assert bots[0].status == 200, bots[0].body
     _remove_app_password(browser)
     note_survivors("the revocation of its app password", *bots)
 
-    own = _log_in(a, "OWNK").json()["access_token"]
-    thief = _log_in(b, f"OWN{kelvin}")
+    own = log_in_device(a, "OWNK").json()["access_token"]
+    thief = log_in_device(b, f"OWN{kelvin}")
     change = {"auth": {"type": "m.login.password", "user": "anna", "password": PASSWORD}, "new_password": PASSWORD}
-    assert _request(a, "POST", "v3/account/password", change, own).status == 200
+    assert client_request(a, "POST", "v3/account/password", change, own).status == 200
     note_survivors("a new password", thief)
 
-    thief = _log_in(b, "THIEFK")
+    thief = log_in_device(b, "THIEFK")
     for name in ("ASLEEP", f"THIEF{kelvin}"):
         keys = {"user_id": thief.json()["user_id"], "device_id": name, "algorithms": [], "keys": {}, "signatures": {}}
         body = {"device_id": name, "device_data": {}, "device_keys": keys}
-        response = _request(b, "PUT", "unstable/org.matrix.msc3814.v1/dehydrated_device", body, thief.json()["access_token"])
+        response = client_request(
+            b, "PUT", "unstable/org.matrix.msc3814.v1/dehydrated_device", body, thief.json()["access_token"]
+        )
         assert response.status == 200 or name != "ASLEEP", response.body
-    assert _request(a, "POST", "v3/logout/all", {}, own).status == 200
+    assert client_request(a, "POST", "v3/logout/all", {}, own).status == 200
     note_survivors("logging out everywhere", thief)
     assert not survived, f"a device has survived {survived}"
 
@@ -112,7 +98,7 @@ def _coming_from(address):
 def test_totp_guesses_are_limited_across_addresses_without_blocking_recovery(context):
     allowed = 3
     ports = _start_cluster(context, limits={"unknown_network_logins_per_user_per_day": allowed})
-    owner = _with_password(ports)
+    owner = browser_after_password(ports)
     password = _app_password(owner)
     owner.post("account", do="beginAuthenticator")
     recovery_codes = _set_up_totp(owner)
@@ -121,13 +107,13 @@ def test_totp_guesses_are_limited_across_addresses_without_blocking_recovery(con
         login = re.findall(r'name="login" value="([^"]+)"', browser.page.body.decode())[0]
         return browser.post("login", login=login, **fields).status
 
-    thief, owner = _with_password(ports), _with_password(ports)
+    thief, owner = browser_after_password(ports), browser_after_password(ports)
     passed = {"abroad": 0, "at home": 0}
     for number in range(2, 14):
         with _coming_from(f"127.0.0.{number}"):
             passed["abroad"] += [submit(thief, code="wrong") for _ in ports].count(403)
             # After this login, the address is a known network for the account.
-            assert _log_in(ports[0], "BOT", password).status == 200
+            assert log_in_device(ports[0], "BOT", password).status == 200
             passed["at home"] += [submit(thief, code="wrong") for _ in ports].count(403)
     with _coming_from("127.0.0.99"):
         recovered = submit(owner, recovery=recovery_codes[0])
@@ -139,10 +125,10 @@ def test_totp_guesses_are_limited_across_addresses_without_blocking_recovery(con
 @pytest.mark.timeout(180)
 def test_stolen_app_password_is_bound_by_the_write_quota_and_can_be_revoked(context):
     ports = _start_cluster(context, limits={"written_mebibytes_per_user_per_day": 1})
-    owner = _with_password(ports[:1])
+    owner = browser_after_password(ports[:1])
     password = _app_password(owner)
     logins = 0
-    while (response := _log_in(ports[0], f"{logins:0255}", password)).status == 200:
+    while (response := log_in_device(ports[0], f"{logins:0255}", password)).status == 200:
         logins += 1
     assert response.status == 429, response.body
     context.note(f"{logins} logins")
@@ -154,46 +140,39 @@ def test_stolen_app_password_is_bound_by_the_write_quota_and_can_be_revoked(cont
 @pytest.mark.timeout(120)
 def test_refresh_flood_from_a_stolen_device_does_not_block_other_devices(context):
     port = _start_cluster(context, rate_limits={"login_per_account_per_second": 0.001, "login_per_account_burst": 4})[0]
-    phone, thief = _log_in(port, "PHONE"), _log_in(port, "THIEF")
+    phone, thief = log_in_device(port, "PHONE"), log_in_device(port, "THIEF")
     while thief.status == 200:
-        thief = _refresh(port, thief)
+        thief = refresh_tokens(port, thief)
     assert thief.status == 503, thief.body
-    assert _refresh(port, phone).status == 200, "the flood prevents the phone from refreshing its token"
-
-
-def _restart_later(context, node, minutes):
-    """Restarts the node with its clock `minutes` ahead of real time."""
-    node.stop()
-    node.wrapper = clock.ahead(context, minutes * 60)
-    node.start()
+    assert refresh_tokens(port, phone).status == 200, "the flood prevents the phone from refreshing its token"
 
 
 @pytest.mark.timeout(120)
 def test_concurrent_refreshes_are_not_treated_as_token_theft_days_later(context):
     node = context.node(settings=SETTINGS).start()
     Client.register(node.port, "anna", PASSWORD).close()
-    first = _log_in(node.port, "PHONE")
-    both = [_refresh(node.port, first) for _ in range(2)]
+    first = log_in_device(node.port, "PHONE")
+    both = [refresh_tokens(node.port, first) for _ in range(2)]
     for tokens in both:
-        assert _request(node.port, "GET", "v3/account/whoami", token=tokens.json()["access_token"]).status == 200
-    _restart_later(context, node, 48 * 60)
-    assert _refresh(node.port, both[-1]).status == 200, "the most recently issued refresh token was rejected"
-    assert _refresh(node.port, first).status == 401
+        assert client_request(node.port, "GET", "v3/account/whoami", token=tokens.json()["access_token"]).status == 200
+    restart_later(context, node, 48 * 60)
+    assert refresh_tokens(node.port, both[-1]).status == 200, "the most recently issued refresh token was rejected"
+    assert refresh_tokens(node.port, first).status == 401
 
 
 @pytest.mark.timeout(180)
 def test_unattended_browser_allows_no_changes_after_15_minutes_and_no_logins_after_12_hours(context):
     node = context.node(settings=SETTINGS).start()
     Client.register(node.port, "anna", PASSWORD).close()
-    browser = _with_password([node.port])
-    _restart_later(context, node, 16)
+    browser = browser_after_password([node.port])
+    restart_later(context, node, 16)
     assert b"Sign out of all devices" in browser.open(ACCOUNT).body
     for change in ("addAppPassword", "changePassword", "beginAuthenticator", "allowReset", "close"):
         assert b"current-password" in browser.post("account", do=change, name="bot", new=PASSWORD).body, change
-    _restart_later(context, node, 12 * 60 - 10)
+    restart_later(context, node, 12 * 60 - 10)
     assert b'value="allow"' in browser.open(App([node.port], "THIEF").address()).body
     # Each form is valid for half an hour and leads to the next form.
-    _restart_later(context, node, 12 * 60 + 10)
+    restart_later(context, node, 12 * 60 + 10)
     assert b"current-password" in browser.fill().body, f"a form outlives the login: {browser.page.status}"
 
 
@@ -201,9 +180,9 @@ def test_unattended_browser_allows_no_changes_after_15_minutes_and_no_logins_aft
 def test_administrator_without_mfa_cannot_log_in_by_password_and_is_listed(context):
     node = context.node(settings=SETTINGS).start()
     node.cli("user", "create", "anna", "--admin", "--json", input=PASSWORD + "\n")
-    assert _log_in(node.port, "THIEF").status == 403
+    assert log_in_device(node.port, "THIEF").status == 403
     assert "@anna:" in node.cli("user", "list", "--without-mfa", "--json").stdout
-    _set_up_totp(_with_password([node.port]))
+    _set_up_totp(browser_after_password([node.port]))
     assert "@anna:" not in node.cli("user", "list", "--without-mfa", "--json").stdout
 
 
@@ -212,11 +191,11 @@ def test_administrator_without_mfa_cannot_log_in_by_password_and_is_listed(conte
 def test_user_is_notified_of_token_reuse_a_new_factor_and_an_account_recovery(context):
     node = context.node(settings={**FEW, "server": {"public_base_url": BASE, "notices": True}}).start()
     with Client.register(node.port, "anna", PASSWORD) as anna:
-        first = last = _log_in(node.port, "PHONE")
+        first = last = log_in_device(node.port, "PHONE")
         for _ in range(3):
-            last = _refresh(node.port, last)
-        assert _refresh(node.port, first).status == 401
-        browser = _with_password([node.port])
+            last = refresh_tokens(node.port, last)
+        assert refresh_tokens(node.port, first).status == 401
+        browser = browser_after_password([node.port])
         browser.post("account", do="beginAuthenticator")
         _set_up_totp(browser)
         node.cli("user", "recover", "anna")

@@ -11,15 +11,15 @@ from harness import agents, file_encryption, webhooks, write_ahead
 from harness.admin_api import AdminAPI
 from harness.browser import Browser
 from harness.cluster import Cluster
+from harness.corruption import flip_bit_in_file
 from harness.eventually import eventually
+from harness.log_tools import run_log_command, verify_log
 from harness.matrix import Client, Refused
 from harness.node import Release
 from harness.push_gateway import PushGateway
 from harness.remote_cli import PASSWORD, PREFIX, PUBLIC, RemoteUser, recovery_codes_on, totp_code
 from harness.thief import Thief
 from harness.wire import Connection, Transport
-
-from .test_accept_loss import _flip, _log, _verify
 
 SETTINGS = {"server": PUBLIC, "partitions": {"count": 2}}
 PAGES = PUBLIC["public_base_url"] + PREFIX
@@ -334,10 +334,10 @@ def _lose_newest_keys(node):
     wal, _ = write_ahead.largest(node)
     writes = [write for write in write_ahead.writes(node, wal) if "keys" in dict(write.records)]
     for write in writes:
-        _flip(wal, write.end - 1)
-    loss_ids = [row["loss_id"] for row in _verify(node, status=2)["corrupt"]]
+        flip_bit_in_file(wal, write.end - 1)
+    loss_ids = [row["loss_id"] for row in verify_log(node, status=2)["corrupt"]]
     assert any(word.startswith("keys:") for word in loss_ids), loss_ids
-    _log(node, "accept-loss", "--confirm-loss", *loss_ids, status=0)
+    run_log_command(node, "accept-loss", "--confirm-loss", *loss_ids, status=0)
     node.start()
 
 

@@ -10,16 +10,16 @@ import pytest
 
 from harness import content_encryption, file_encryption
 from harness.audit_log import audit, line
+from harness.backups import restore, wait_for_backup
 from harness.cluster import Cluster
 from harness.cluster_chat import check_everywhere, start_chat
+from harness.defaults import FEW
 from harness.eventually import eventually
 from harness.history import History, check_room, page_to_start
 from harness.matrix import Client, Refused
+from harness.messages import read_messages
 from harness.remote_cli import PUBLIC
 from harness.thief import Thief
-
-from .test_backups import _shipped
-from .test_snapshots import FEW, read_messages, restore
 
 KILLS = 10
 
@@ -189,7 +189,7 @@ def test_kills_during_rotations_lose_nothing_and_backups_still_restore(context):
     check_everywhere(cluster, accounts, room, history)
 
     # The recovery file and the sessions date from before the rotations.
-    _shipped(nodes[0])
+    wait_for_backup(nodes[0])
     for name, source, sends in (("backup", None, history.sends), ("early", snapshot, early)):
         new = context.node(name, settings=FEW)
         result = restore(new, recovery, source)

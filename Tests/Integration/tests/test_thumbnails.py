@@ -8,12 +8,11 @@ import time
 import pytest
 
 from harness.compiler import compile_c
+from harness.defaults import FEW
 from harness.matrix import Client, Refused
 from harness.media import png, png_of, png_size, thumbnail, upload
 from harness.prerequisites import program
 from harness.wire import Connection
-
-from .test_snapshots import FEW
 
 #: A decoder that rejects every image after two seconds.
 _SLOW_FAILURE = "#include <unistd.h>\nint main(void) { sleep(2); return 1; }"

@@ -2,49 +2,13 @@
 
 import pytest
 
+from harness.backups import restore
 from harness.cluster import Cluster
+from harness.defaults import FEW
+from harness.devices import KEY_ALGORITHM, Device, Phone
 from harness.eventually import eventually
-from harness.matrix import Client, Refused
-
-from .test_devices import USUAL, Device
-from .test_snapshots import FEW, restore
-
-LOGIN = {"type": "m.login.password", "password": "a long password", "device_id": "PHONE"}
-
-
-class Phone(Device):
-    """A device that refreshes its tokens on any of the given nodes."""
-
-    def __init__(self, user, ports):
-        super().__init__(Client(ports[0], user, device="PHONE"), ports)
-
-    def use_tokens(self, response_body):
-        """Switches to the tokens in a login or refresh response."""
-        for client in (self.account, *self.clients.values()):
-            client.connection.token = response_body["access_token"]
-        self.refresh_token = response_body.get("refresh_token")
-        return response_body
-
-    def login(self, **more):
-        identifier = {"type": "m.id.user", "user": self.user}
-        return self.use_tokens(self.call("POST", "/login", {**LOGIN, "identifier": identifier, **more}))
-
-    def refresh(self, token=None):
-        return self.call("POST", "/refresh", {"refresh_token": token or self.refresh_token})
-
-    def refusal(self, token):
-        """Returns the error for an invalid refresh token. Its `soft_logout` lets the client keep local data."""
-        return refusal(lambda: self.refresh(token))
-
-
-def refusal(request):
-    """Returns the error body if the request fails with M_UNKNOWN_TOKEN, or None if it succeeds."""
-    try:
-        request()
-    except Refused as refused:
-        assert (refused.status, refused.errcode) == (401, "M_UNKNOWN_TOKEN"), refused
-        return refused.response_body
-    return None
+from harness.matrix import Client
+from harness.refusals import token_refusal
 
 
 def numbers(response_body):
@@ -96,7 +60,7 @@ def test_tokens_refresh_on_every_node_despite_a_node_kill(context):
     phone.ports = ports
 
     def rejection():
-        return refusal(lambda: phone.call("GET", "/account/whoami"))
+        return token_refusal(lambda: phone.call("GET", "/account/whoami"))
 
     error = eventually(rejection, "the access token expires", 30)
     assert error["soft_logout"] is True, error
@@ -106,7 +70,7 @@ def test_tokens_refresh_on_every_node_despite_a_node_kill(context):
     phone.login(refresh_token=True)
     response_body = phone.sync(since)
     assert numbers(response_body) == [0, 1, 2], response_body.get("to_device")
-    assert response_body["device_one_time_keys_count"][USUAL] == 2
+    assert response_body["device_one_time_keys_count"][KEY_ALGORITHM] == 2
     assert "soft_logout" not in phone.refusal(last["refresh_token"]), "a token from before the latest login caused a soft logout"
     phone.use_tokens(phone.refresh())
     assert numbers(phone.sync(response_body["next_batch"])) == []

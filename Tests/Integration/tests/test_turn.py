@@ -7,12 +7,11 @@ import subprocess
 from pathlib import Path
 
 from harness.clock import ahead
+from harness.defaults import FEW
 from harness.eventually import eventually
 from harness.matrix import Client
 from harness.node import free_port
 from harness.prerequisites import unpacked_command
-
-from .test_snapshots import FEW
 
 PAGE = Path(__file__).resolve().parents[3] / "Specs" / "HowTo" / "SetUpCalls.md"
 LIFETIME_SECONDS = 600

@@ -9,15 +9,14 @@ from harness.appservices import add_service, as_user, registration, write_regist
 from harness.assistant import Assistant
 from harness.browser import Browser
 from harness.cluster import Cluster
+from harness.directories import directory_contents
 from harness.history import page_to_start
 from harness.language_model import ScriptedModel
 from harness.matrix import Client
 from harness.node import Release, free_port
+from harness.oauth import App
 from harness.traffic import Traffic
-
-from .test_oauth import App
-from .test_older_formats import _contents
-from .test_rolling_upgrade import _wait_for_upgrade
+from harness.upgrades import wait_for_upgrade
 
 VERSIONS = {Release.PREVIOUS: "0.9.0", Release.CURRENT: "0.10.0"}
 
@@ -114,12 +113,12 @@ def test_integrations_are_refused_until_the_upgrade_from_the_previous_release_is
     for node, state in zip(nodes, ("mixed", "mixed", "pending")):
         _replace(cluster, node, Release.CURRENT)
         # The release keeps the row layout, so Raft snapshots continue.
-        _wait_for_upgrade(cluster, state=state, feature_level=1, rollback_possible=True, snapshots_paused=False)
+        wait_for_upgrade(cluster, state=state, feature_level=1, rollback_possible=True, snapshots_paused=False)
         _check_integrations_are_refused(context, node, room, model)
 
     for node in reversed(nodes):
         _replace(cluster, node, Release.PREVIOUS)
-    _wait_for_upgrade(cluster, state="none", feature_level=1)
+    wait_for_upgrade(cluster, state="none", feature_level=1)
     traffic.wait_for(10)
     # The previous release decodes every log entry again, and derives the rows that the new release has written.
     for node in nodes:
@@ -136,7 +135,7 @@ def test_integrations_are_refused_until_the_upgrade_from_the_previous_release_is
 
     c.stop()
     c.release = Release.PREVIOUS
-    before = _contents(c.data)
+    before = directory_contents(c.data)
     c.launch()
     assert c.wait_exit() == 78 and "E-NODE-VERSION" in c.log_tail(), c.log_tail()
-    assert _contents(c.data) == before
+    assert directory_contents(c.data) == before

@@ -21,8 +21,8 @@ from harness.matrix import Client, Refused
 from harness.media import content, download, png, png_of, png_size, thumbnail
 from harness.node import NotReady
 from harness.prerequisites import program
-
-from .test_sandbox import WITHOUT_LANDLOCK
+from harness.sandbox import WITHOUT_LANDLOCK
+from harness.url_previews import preview, preview_settings
 
 SITE = "http://site.test"
 NO_PREVIEW = (404, {"errcode": "M_NOT_FOUND", "error": "No preview is available for this URL"})
@@ -44,20 +44,10 @@ INTERNAL_NAMES = {
 }  # fmt: skip
 
 
-def settings(media=None, **sections):
-    program("xmllint", "libxml2-utils")
-    program("vipsthumbnail", "libvips-tools")
-    return {"partitions": {"count": 8}, "media": {"url_previews": True, **(media or {})}, **sections}
-
-
 def start(context, internet, **sections):
-    node = context.node(settings=settings(**sections))
+    node = context.node(settings=preview_settings(**sections))
     internet.attach(node)
     return node.start(), Client.register(node.port, "anna")
-
-
-def preview(client, url):
-    return client.get("/_matrix/client/v1/media/preview_url?ts=1&url=" + quote(url, safe=""))
 
 
 def legacy_preview(client, url):
@@ -394,7 +384,7 @@ def test_every_node_serves_the_image_and_nothing_is_stored_or_logged(context):
         "/b/plantedimage": page(png(900, 900), "application/octet-stream"),
     }
     logging = {"level": "debug", "access_log": True}
-    cluster = Cluster(context, 3, settings(logging=logging), network=internet)
+    cluster = Cluster(context, 3, preview_settings(logging=logging), network=internet)
     nodes = cluster.running()
     anna = Client.register(nodes[0].port, "anna")
     clients = [anna.clone(node.port) for node in nodes]
@@ -432,7 +422,7 @@ def test_every_node_serves_the_image_and_nothing_is_stored_or_logged(context):
 
 @pytest.mark.parametrize("missing", ["sandbox", "program", "working program"])
 def test_node_with_previews_does_not_start_without_a_sandboxed_parser(context, missing):
-    node = context.node(settings=settings())
+    node = context.node(settings=preview_settings())
     if missing == "sandbox":
         node.wrapper = [str(compile_c(context, "without-landlock", WITHOUT_LANDLOCK, "-lseccomp"))]
     else:

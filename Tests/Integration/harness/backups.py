@@ -1,0 +1,82 @@
+"""Backup status, drills, snapshot exports and restores."""
+
+import json
+import subprocess
+import time
+
+from .defaults import FEW
+from .eventually import eventually
+from .node import binary
+
+#: Settings for a node that retries a failed backup target after one second.
+FAST_RETRY = {**FEW, "testing": {"backup_retry_seconds": 1}}
+
+
+def backup_status(node):
+    """Returns the output of `warbler backup status`, even if the backup is unhealthy."""
+    return json.loads(node.cli("backup", "status", "--json", check=False).stdout)
+
+
+def control_leader(cluster):
+    """Returns the leader of the control partition, which is the node that runs the backup."""
+    (leader,) = (
+        node for node in cluster.running()
+        if any(
+            one["leader"] and one["partition"] == "0"
+            for one in json.loads(node.cli("status", "--json").stdout)["partitions"]
+        )
+    )  # fmt: skip
+    return leader
+
+
+def wait_for_backup(node):
+    """Waits until the backup is healthy and complete, and returns the status of its first target."""
+    return eventually(
+        lambda: backup_status(node), "the backup is complete",
+        until=lambda status: status["healthy"] and not status["targets"][0]["pending_entries"],
+    )["targets"][0]  # fmt: skip
+
+
+def verify_backup(key):
+    """Runs `warbler backup verify` with the recovery file `key` and returns the completed process."""
+    command = [binary("warbler"), "backup", "verify", "--recovery-file", str(key)]
+    return subprocess.run(command, capture_output=True, text=True, timeout=120)
+
+
+def wait_for_drill(node, result):
+    """Waits until the latest drill has this result, and returns the backup status."""
+    return eventually(
+        lambda: backup_status(node),
+        f"the drill's result is {result}",
+        until=lambda status: status["drills"][0]["result"] == result,
+    )
+
+
+def export_snapshot(node, file, key, *more):
+    """Exports a snapshot and returns the command's JSON output."""
+    done = node.cli("snapshot", "export", str(file), "--recovery-file", str(key), "--json", *more)
+    return json.loads(done.stdout)
+
+
+def restore(node, key, place=None, moment=None, keys_of=None, accept_loss=False):
+    """Restores `node` with the recovery file `key`, optionally from `place` and to the time `moment`."""
+    words = ["--restore", str(key)]
+    if place:
+        words += ["--from", str(place)]
+    if moment:
+        words += ["--to", moment]
+    if keys_of:
+        words += ["--restore-keys-as-of", keys_of]
+    if accept_loss:
+        words.append("--accept-loss")
+    return subprocess.run(
+        [*node.release.command("warblerd"), "--config", str(node.config), *words],
+        capture_output=True, text=True, timeout=120,
+    )  # fmt: skip
+
+
+def take_restore_point():
+    """Returns the current second as a restore point, after waiting until it has passed."""
+    now = time.time()
+    time.sleep(1.05 - now % 1)
+    return time.strftime("%Y-%m-%d %H:%M:%S", time.gmtime(now))

@@ -1,0 +1,7 @@
+"""The node settings and the password that many tests share."""
+
+from .remote_cli import PUBLIC
+
+FEW = {"partitions": {"count": 8}}
+REMOTE_ADMIN_SETTINGS = {**FEW, "server": PUBLIC}
+PASSWORD = "correct horse battery"

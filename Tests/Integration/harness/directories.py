@@ -1,0 +1,19 @@
+"""The contents of a node's directories, for comparisons."""
+
+
+def blob_names(directory):
+    """Returns the names of the completely written media files in a directory."""
+    return {
+        file.parent.name + file.name if len(file.parent.name) == 2 else file.name
+        for file in directory.rglob("*")
+        if file.is_file() and "incoming" not in file.parts and file.suffix != ".part"
+    }
+
+
+def directory_contents(*directories):
+    """Returns the modification time of every file and directory, and the bytes of every file."""
+    return {
+        path: (path.stat().st_mtime_ns, path.is_file() and path.read_bytes())
+        for directory in directories
+        for path in (directory, *directory.rglob("*"))
+    }
