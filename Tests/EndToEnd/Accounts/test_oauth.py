@@ -29,7 +29,7 @@ from harness.remote_cli import totp_code
 from harness.window import Window
 from harness.wire import Connection
 
-PROGRAM = Path(__file__).resolve().parent.parent / "clients" / "element_x_oauth.py"
+PROGRAM = Path(__file__).resolve().parents[2] / "Support/clients/element_x_oauth.py"
 #: The SDK notices an expired token only when a long poll returns, which takes 30 s by default.
 SHORT_POLLS = {"long_poll_timeout_seconds": 1}
 

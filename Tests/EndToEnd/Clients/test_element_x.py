@@ -15,7 +15,7 @@ from harness.element_x import sdk_environment
 from harness.matrix import Client
 
 PASSWORD = "correct horse battery"
-PROGRAM = Path(__file__).resolve().parent.parent / "clients" / "element_x.py"
+PROGRAM = Path(__file__).resolve().parents[2] / "Support/clients/element_x.py"
 
 
 @pytest.mark.ci

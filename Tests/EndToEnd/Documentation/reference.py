@@ -9,9 +9,9 @@ from pathlib import Path
 
 from harness.node import binary
 
-ROOT = Path(__file__).resolve().parents[2]
+ROOT = Path(__file__).resolve().parents[3]
 DIRECTORY = ROOT / "Specs" / "Reference"
-COMMAND = "Tests/Documentation/write-reference"
+COMMAND = "Tests/EndToEnd/Documentation/write-reference"
 
 
 def output(program, *arguments):

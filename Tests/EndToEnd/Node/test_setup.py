@@ -1,4 +1,4 @@
-"""`Deploy/run` and `warbler setup` for an ordinary user. Tests/Deployment covers root and systemd."""
+"""`Deploy/run` and `warbler setup` for an ordinary user. Tests/EndToEnd/Deployment covers root and systemd."""
 
 import fcntl
 import os

@@ -10,7 +10,7 @@ import pytest
 
 pytestmark = [pytest.mark.ci, pytest.mark.timeout(60)]
 
-ROOT = Path(__file__).resolve().parents[2]
+ROOT = Path(__file__).resolve().parents[3]
 # Replaces the Swift toolchain. It links the real CBuildInfo into a program that prints the commit.
 SWIFT = """#!/bin/sh
 [ "$1" = build ] || exit 0

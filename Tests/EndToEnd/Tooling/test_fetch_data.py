@@ -16,7 +16,7 @@ import pytest
 
 pytestmark = pytest.mark.ci
 
-SCRIPT = Path(__file__).resolve().parents[1] / "fetch-data"
+SCRIPT = Path(__file__).resolve().parents[2] / "fetch-data"
 FILES = {"LICENSE": b"terms\n", "data/a.txt": b"first\n", "data/nested/b.txt": b"second\n"}
 ARCHIVE_PATH = "/owner/project/archive/1234.tar.gz"
 

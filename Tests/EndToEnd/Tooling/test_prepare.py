@@ -9,7 +9,7 @@ import pytest
 
 pytestmark = pytest.mark.ci
 
-ROOT = Path(__file__).resolve().parents[2]
+ROOT = Path(__file__).resolve().parents[3]
 SERVICE_FILE = re.compile(r"^(?:(?:/usr)?/lib/systemd/system|/etc/init\.d|/etc/cron\.\w+)/.+", re.MULTILINE)
 SERVICE_TOOLS = ("invoke-rc.d", "update-rc.d", "deb-systemd-helper", "deb-systemd-invoke")
 

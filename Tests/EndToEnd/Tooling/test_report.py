@@ -8,7 +8,7 @@ import pytest
 
 pytestmark = pytest.mark.ci
 
-REPORT = Path(__file__).resolve().parents[1] / "report"
+REPORT = Path(__file__).resolve().parents[2] / "report"
 PASSED = '<testsuite><testcase name="a"/></testsuite>'
 FAILED = '<testsuite><testcase name="b"><failure message="wrong"/></testcase></testsuite>'
 SKIPPED = '<testsuite><testcase name="c"><skipped>Install it.</skipped></testcase></testsuite>'

@@ -8,7 +8,7 @@ from . import openapi
 
 ROOT = Path(__file__).resolve().parents[3]
 PAGE = ROOT / "Specs/Reference/MatrixCoverage.md"
-COMMAND = "Tests/Integration/write-coverage"
+COMMAND = "Tests/Support/write-coverage"
 SERVER = ROOT / "Sources/Server"
 #: The modules that declare endpoints or their path prefixes.
 MODULES = ("GatewayCore", "ClientAPI", "WebUI")
@@ -70,7 +70,7 @@ on a supported path, it returns status 405.
 
 Further tests cover many endpoints at once. `BadInputTests` sends invalid field values,
 `RoutingTests` checks that a write succeeds only if its command is accepted, and
-`Tests/Integration/tests/test_schemas.py` validates responses against the OpenAPI schemas.
+`Tests/EndToEnd/Messaging/test_schemas.py` validates responses against the OpenAPI schemas.
 `CoverageTests` compares this page with the router and calls each unsupported operation.
 
 `{command}` regenerates this page, and `Deploy/test` fails if the page is

@@ -13,7 +13,7 @@ from .node import binary
 from .prerequisites import needs_root, not_installed, program
 
 REPOSITORY = Path(__file__).resolve().parents[3]
-#: The output of Tests/Deployment/build-roots.
+#: The output of Tests/EndToEnd/Deployment/build-roots.
 ROOTS = REPOSITORY / ".build-cache" / "roots"
 _ENVIRONMENT = {"PATH": "/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin", "HOME": "/root", "LANG": "C.UTF-8"}
 _CLONE_NEWNET = 0x40000000

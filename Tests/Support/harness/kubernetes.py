@@ -95,7 +95,7 @@ class Kubernetes:
         pause = self.directory / "pause.tar"
         pause.write_bytes(_pause_image())
         command = ["unshare", "--net", "--mount", "--pid", "--uts", "--ipc", "--fork", "--kill-child", "--mount-proc"]
-        command += [REPOSITORY / "Tests/Deployment/kubernetes-node", self.directory]
+        command += [REPOSITORY / "Tests/EndToEnd/Deployment/kubernetes-node", self.directory]
         command += [unpacked_file("usr/lib/cni", "containernetworking-plugins"), pause, self._image_archive]
         log = self.directory / "node.log"
         with log.open("w") as errors:

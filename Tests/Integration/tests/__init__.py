@@ -1,1 +1,0 @@
-"""The integration tests, with one file per feature or guarantee."""
