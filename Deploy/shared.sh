@@ -21,7 +21,7 @@ BUILD_PACKAGES=(git g++ librocksdb-dev libargon2-dev libssl-dev liblz4-dev zlib1
 
 # The packages that the linters, the unit tests and the report need beyond the build.
 # shellcheck disable=SC2034
-CHECK_PACKAGES=(python3 shellcheck curl openssl)
+CHECK_PACKAGES=(python3 python3-venv shellcheck curl openssl)
 
 # Prints the given Debian packages that are not installed.
 missing_packages() {

@@ -31,8 +31,8 @@ stage() {
     return "$status"
 }
 
-# Checks the Swift formatting and the shell scripts. If a single test target is selected, it checks
-# only the files that differ from HEAD or are untracked.
+# Checks the Swift formatting, the Python code and the shell scripts. If a single test target is selected,
+# it checks only the Swift files and shell scripts that differ from HEAD or are untracked.
 lint_stages() {
     local sources=(Package.swift Sources Tests) scripts changed
     mapfile -t scripts < <(grep -rlE '^#!.*\b(ba)?sh\b' Deploy Tests .ci | sort)
@@ -45,6 +45,12 @@ lint_stages() {
     [ "${#sources[@]}" -eq 0 ] ||
         stage format swift format lint --strict --parallel --recursive --configuration .swift-format \
             "${sources[@]}"
+    if Tests/lint --install; then
+        stage ruff Tests/lint
+    else
+        stage ruff Tests/report --skip ruff "$RESULTS/ruff.xml" \
+            'ruff is not installed. Run Tests/lint with access to PyPI.'
+    fi
     [ "${#scripts[@]}" -gt 0 ] || return 0
     if command -v shellcheck >/dev/null; then
         stage scripts shellcheck -x "${scripts[@]}"

@@ -10,6 +10,7 @@ import subprocess
 from pathlib import Path
 
 import pytest
+
 from harness.node import Release
 
 #: The simulator also checks that a run contains enough faults, which holds on average and not for every seed.

@@ -13,8 +13,9 @@ from pathlib import Path
 
 import pytest
 
-from abuser import Abuser
 from harness.wire import Transport
+
+from abuser import Abuser
 from kinds import KINDS
 from neighbour import Neighbour
 from world import World

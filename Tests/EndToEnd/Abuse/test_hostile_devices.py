@@ -179,7 +179,7 @@ def test_signatures_of_a_device_are_deleted_with_the_device(context):
     try:
         from Crypto.Signature import eddsa
     except ImportError:
-        raise not_installed("The Python package pycryptodome")
+        raise not_installed("The Python package pycryptodome") from None
 
     def encode_base64(data):
         return base64.b64encode(data).decode().rstrip("=")

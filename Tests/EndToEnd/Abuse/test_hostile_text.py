@@ -14,8 +14,8 @@ import pytest
 from harness import hostile
 from harness.cluster import Cluster
 from harness.compiler import compile_c
-from harness.remote_cli import PREFIX, PUBLIC
 from harness.matrix import Client, Refused
+from harness.remote_cli import PREFIX, PUBLIC
 from harness.wire import Connection, Transport
 
 #: Size limits keep their defaults. Only the limits on rates and daily totals are lifted.

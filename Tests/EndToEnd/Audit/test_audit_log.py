@@ -15,12 +15,12 @@ from pathlib import Path
 
 import pytest
 
+from harness.audit_log import Rsyslog, audit, line, lines, verify_with_go
 from harness.clock import ahead, restart_with_skew
 from harness.cluster import Cluster
 from harness.eventually import eventually
 from harness.matrix import Client
 from harness.node import binary
-from harness.audit_log import Rsyslog, audit, line, lines, verify_with_go
 from harness.sites import Certificate
 from harness.wire import is_listening
 

@@ -4,12 +4,12 @@ import json
 
 import pytest
 
+from harness.audit_log import line, lines
 from harness.browser import Browser
 from harness.clock import ahead
 from harness.cluster import Cluster
-from harness.remote_cli import PASSWORD, PUBLIC, RemoteUser
 from harness.matrix import Client
-from harness.audit_log import line, lines
+from harness.remote_cli import PASSWORD, PUBLIC, RemoteUser
 
 
 @pytest.mark.timeout(120)

@@ -16,9 +16,6 @@ from harness.messages import ENCRYPTED
 from harness.nio_clients import expect_ok, nio
 from harness.nio_encryption import RecordingDevice, sync_until
 
-if nio:
-    pass
-
 
 @pytest.mark.timeout(180)
 def test_nio_devices_verify_by_emoji_and_exchange_encrypted_relations(context):

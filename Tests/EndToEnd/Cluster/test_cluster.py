@@ -5,10 +5,10 @@ import random
 import pytest
 
 from harness.cluster import Cluster
+from harness.cluster_chat import check_everywhere, finish, start_chat
 from harness.eventually import eventually
 from harness.history import History
 from harness.matrix import Client, Refused, now
-from harness.cluster_chat import check_everywhere, finish, start_chat
 
 FEW = {"partitions": {"count": 8}}
 

@@ -9,13 +9,13 @@ import pytest
 
 from harness import clock
 from harness.cluster import Cluster
+from harness.cluster_chat import finish, start_chat
 from harness.eventually import eventually
-from harness.history import History, page_to_start
 from harness.file_encryption import written
+from harness.history import History, page_to_start
 from harness.loop_disk import LoopDisk, require
 from harness.matrix import Client, now
 from harness.network import Network
-from harness.cluster_chat import finish, start_chat
 
 FEW = {"partitions": {"count": 8}}
 #: The size in bytes of an encrypted file's header.

@@ -3,10 +3,10 @@
 import pytest
 
 from harness.cluster import Cluster
+from harness.cluster_chat import finish, start_chat
 from harness.haproxy import Balancer
 from harness.history import History
 from harness.node import free_port
-from harness.cluster_chat import finish, start_chat
 
 
 @pytest.mark.timeout(120)

@@ -1,6 +1,7 @@
 """Fixtures of the tests that install Warbler in the ways that administrators do."""
 
 import pytest
+
 from harness.container import cached_image
 from harness.debian import Machine, cached_root, package
 from harness.later_releases import write_images

@@ -6,6 +6,7 @@ import shlex
 import subprocess
 
 import pytest
+
 from harness import media
 from harness.browser import Browser
 from harness.container import Podman, Project

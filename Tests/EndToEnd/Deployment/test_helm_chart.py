@@ -7,6 +7,7 @@ from pathlib import Path
 
 import pytest
 import yaml
+
 from harness.debian import package
 from harness.kubernetes import kubernetes_program
 from harness.node import binary

@@ -3,8 +3,9 @@
 import functools
 import re
 
-import reference
 from harness.node import binary
+
+import reference
 from reference import ROOT
 
 #: A command ends at the end of a line or code span, at a shell operator or comment, or with its sentence.

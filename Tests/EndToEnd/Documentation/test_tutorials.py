@@ -9,9 +9,10 @@ import subprocess
 
 import pytest
 
-import pages
 from harness.checkout import Checkout
 from harness.prerequisites import needs_root, program
+
+import pages
 from reference import ROOT
 
 TUTORIALS = [ROOT / "README.md", *sorted((ROOT / "Specs" / "Tutorials").glob("*.md"))]

@@ -92,7 +92,7 @@ def test_responses_conform_to_the_matrix_openapi_schemas(context):
         "eventId": anna.send(room, "first", "first"),
     }  # fmt: skip
     count = 0
-    for name, methods, operation in operations(document):
+    for _, methods, operation in operations(document):
         count += 1
         for status in COMMON:
             operation["responses"].setdefault(status, {"description": "an error that is common"})

@@ -78,7 +78,8 @@ class Watched:
 
     def notifier(self):
         """Returns the notifying node's name, once all running nodes agree on it."""
-        names = lambda: {alert_list(node).get("notifying_node") for node in self.cluster.running()}
+        def names():
+            return {alert_list(node).get("notifying_node") for node in self.cluster.running()}
         return eventually(names, "one node notifies", until=lambda found: len(found) == 1 and None not in found).pop()
 
     def expect(self, status, kind, target=""):
@@ -269,7 +270,9 @@ def test_detection_alert_names_no_user_and_is_hidden_from_operators(context):
     for _ in range(25):
         with pytest.raises(Refused):
             Client.login(node.port, "victim", "a wrong password")
-    detections = lambda: json.loads(node.cli("detection", "list", "--json").stdout)["detections"]
+
+    def detections():
+        return json.loads(node.cli("detection", "list", "--json").stdout)["detections"]
     detection = eventually(detections, "the attack is detected")[0]["id"]
     eventually(lambda: ("firing", detection) in _events(webhook, "detection"), "the webhook receives the detection")
     assert "victim" not in json.dumps(webhook.accepted) and "127.0.0" not in json.dumps(webhook.accepted)

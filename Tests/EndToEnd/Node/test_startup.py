@@ -6,8 +6,8 @@ import subprocess
 
 import pytest
 
-from harness.remote_cli import PUBLIC
 from harness.node import binary
+from harness.remote_cli import PUBLIC
 
 pytestmark = [pytest.mark.ci, pytest.mark.timeout(60)]
 

@@ -8,7 +8,7 @@ from urllib.parse import quote
 
 import pytest
 
-from harness import file_encryption, content_encryption
+from harness import content_encryption, file_encryption
 from harness.eventually import eventually
 from harness.load import Load
 from harness.matrix import Client

@@ -2,8 +2,8 @@
 
 import pytest
 
-from harness.remote_cli import PUBLIC
 from harness.node import NotReady
+from harness.remote_cli import PUBLIC
 
 
 @pytest.mark.ci

@@ -55,7 +55,7 @@ class Commander:
             output, errors = await asyncio.wait_for(process.communicate(), seconds)
         except asyncio.TimeoutError:
             process.kill()
-            raise AssertionError(f"matrix-commander {words[0]} is not done after {seconds} s")
+            raise AssertionError(f"matrix-commander {words[0]} is not done after {seconds} s") from None
         assert process.returncode == 0, (
             f"matrix-commander {' '.join(words)} ended with {process.returncode}\n"
             f"{output.decode()}{errors.decode()}"

@@ -125,7 +125,7 @@ def served():
         for file in sorted((SERVER / module).rglob("*.swift"))
     }
     lists = {}
-    for name, text in sources.items():
+    for text in sources.values():
         for match in re.finditer(r"let (\w+)(?:: \[String\])? =\s*(\[\s*\"[^\]]*\][^\n]*)", text):
             lists.setdefault(match[1], match[2])
 
@@ -396,7 +396,7 @@ def write(present=""):
                 lines.append(f"| `{operation}` | {', '.join(versions)} | `{endpoint.file}` | {cell} |")
         lines.append("")
     lines += [UNSUPPORTED, "| Operation | Version | Status | Reason |", "|---|---|---|---|"]
-    for section, method, path in sorted(missing):
+    for _, method, path in sorted(missing):
         state, why = next(
             ((state, why) for fits, state, why in REASONS if re.search(fits, path)), ("missing", "")
         )

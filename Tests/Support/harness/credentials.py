@@ -143,7 +143,8 @@ class Issuer:
         self.node.cli("role", "assign", "anna", "operator")
         return RemoteUser(self.context, self.node, "anna")
 
-    def _of_operator(self, headers, request=Request("POST", admin_api.PREFIX + "token.list", {})):
+    def _of_operator(self, headers, request=None):
+        request = request or Request("POST", admin_api.PREFIX + "token.list", {})
         return Credential(self.anna.user, "operator", headers, request, self._command("role", "assign", "anna", "user"))
 
     def console(self):

@@ -95,7 +95,8 @@ class Machine:
 
         def has_booted():
             assert self._nspawn.poll() is None, (self.directory / "console.log").read_text()
-            for self.pid in child_pids(self._nspawn.pid):
+            for pid in child_pids(self._nspawn.pid):
+                self.pid = pid
                 with suppress(OSError):
                     status = Path(f"/proc/{self.pid}/status").read_text()
                     if "\t1\nNSpgid" in status and self._has_own_root() and self.path(marker).exists():

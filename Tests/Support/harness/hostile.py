@@ -12,10 +12,10 @@ from urllib.parse import quote, urlencode
 
 from . import coverage, routes
 from .browser import Browser
-from .remote_cli import PASSWORD, PREFIX
 from .matrix import Client
 from .media import png, upload
 from .node import SERVER_NAME
+from .remote_cli import PASSWORD, PREFIX
 
 #: Sizes in bytes. Each leaves room for the rest of the request below a default limit.
 IDENTIFIER, EVENT, URL, HEADER = 230, 60_000, 5_000, 30_000

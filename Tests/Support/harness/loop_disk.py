@@ -49,7 +49,7 @@ class LoopDisk:
             _run("mount", "-o", "noatime", self.device, str(self.mount_point))
         except RuntimeError as problem:
             self.unmount()
-            raise needs_root("mount a loop device", problem)
+            raise needs_root("mount a loop device", problem) from problem
         self.mounted = True
         return self
 

@@ -69,7 +69,7 @@ async def sync_until(what, holds, *devices, seconds=30):
             while not holds():
                 await asyncio.gather(*(one.listen(timeout=300) for one in devices))
     except TimeoutError:
-        raise AssertionError(f"timed out waiting until: {what}")
+        raise AssertionError(f"timed out waiting until: {what}") from None
 
 
 class RecordingDevice(EncryptingClient):
@@ -135,7 +135,7 @@ class RecordingDevice(EncryptingClient):
         """Downloads a received file and returns its plaintext."""
         event = self.files[name]
         response = expect_ok(await self.client.download(event.url), nio.DownloadResponse)
-        return decrypt_attachment(response.body, event.key["k"], event.hashes["sha256"], event.iv)
+        return nio.crypto.decrypt_attachment(response.body, event.key["k"], event.hashes["sha256"], event.iv)
 
     @property
     def name(self):

@@ -275,7 +275,7 @@ class Node:
         try:
             status = self.process.wait(seconds)
         except subprocess.TimeoutExpired:
-            raise AssertionError(f"warblerd still runs after {seconds} s\n{self.log_tail()}")
+            raise AssertionError(f"warblerd still runs after {seconds} s\n{self.log_tail()}") from None
         _started.discard(self.process)
         return status
 
@@ -351,7 +351,7 @@ class Node:
         try:
             text = Path(f"/proc/{self.pid}/smaps_rollup").read_text()
         except PermissionError:
-            raise Missing("Cannot read the memory statistics of warblerd. Run the tests as root.")
+            raise Missing("Cannot read the memory statistics of warblerd. Run the tests as root.") from None
         for line in text.splitlines():
             if line.startswith("Pss:"):
                 return int(line.split()[1]) * 1024

@@ -11,7 +11,6 @@ import ssl
 from enum import Enum
 from functools import cache
 
-
 #: Port → host, for nodes that do not listen on this machine's loopback interface.
 hosts = {}
 #: A node's plain port → (transport, TLS port), for nodes that clients reach through TLS instead.
