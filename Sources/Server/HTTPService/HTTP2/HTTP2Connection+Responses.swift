@@ -42,9 +42,7 @@ extension HTTP2Connection: ExchangeCarrier, Flushable {
         else { return }
         intake.resume(context)
         armTimeout(stream)
-        guard stream.window <= settings.streamWindowBytes / 2 else { return }
-        let more = settings.streamWindowBytes - stream.window
-        context.batch { write(.windowUpdate(windowSizeIncrement: more), id) }
+        context.batch { replenishWindow(of: stream, intake) }
     }
 
     func abandon(_ exchange: Exchange) {

@@ -28,8 +28,8 @@ final class HTTP2Connection: WheelEntry {
         var pieces: ResponseChunks?
         /// Whether all available data has been written and the source has not yet produced more.
         var isWaitingForSource = false
-        /// The number of bytes that the client may send before it needs a window update.
-        var window = Int.max
+        /// The number of bytes of the receive window that the client has used.
+        var usedWindow = 0
         /// The length of the request body, if the client declared it.
         var contentLength: Int?
 
@@ -232,7 +232,9 @@ final class HTTP2Connection: WheelEntry {
             exchange?.disconnect()
             return refuse(error, id, hasMore: !data.endStream, template: intake.request.template)
         }
-        guard data.endStream else { return }
+        // Padding and its length field count against the window (RFC 9113 §6.9.1).
+        stream.usedWindow += buffer.readableBytes + (data.paddingBytes.map { $0 + 1 } ?? 0)
+        guard data.endStream else { return replenishWindow(of: stream, intake) }
         if let exchange { endBody(intake, stream, for: exchange) } else { endBody(intake, stream) }
     }
 
@@ -270,23 +272,20 @@ final class HTTP2Connection: WheelEntry {
 
     // MARK: Flow control
 
-    /// Restores a receive window to its full size once half of it has been used.
-    private func replenishWindow(_ event: NIOHTTP2WindowUpdatedEvent) {
-        guard let size = event.inboundWindowSize else { return }
-        let isRoot = event.streamID == .rootStream
-        let target = isRoot ? settings.connectionWindowBytes : settings.streamWindowBytes
-        guard size <= target / 2 else { return }
-        if !isRoot {
-            guard let stream = streams[event.streamID] else { return }
-            switch stream.stage {
-            case .body: break
-            case .receiving(_, let intake):
-                stream.window = size
-                guard !intake.isBackpressured else { return }
-            case .responding, .writing: return
-            }
-        }
-        write(.windowUpdate(windowSizeIncrement: target - size), event.streamID)
+    /// Restores a stream's receive window once half of it has been used, unless the handler's
+    /// buffer is full. The buffer therefore exceeds its limit by at most one window.
+    func replenishWindow(of stream: Stream, _ intake: RequestBodyReader) {
+        guard stream.usedWindow >= settings.streamWindowBytes / 2, !intake.isBackpressured
+        else { return }
+        write(.windowUpdate(windowSizeIncrement: exchange(&stream.usedWindow, with: 0)), stream.id)
+    }
+
+    /// Restores the connection's receive window once half of it has been used.
+    private func replenishConnectionWindow(_ event: NIOHTTP2WindowUpdatedEvent) {
+        let target = settings.connectionWindowBytes
+        guard event.streamID == .rootStream, let size = event.inboundWindowSize, size <= target / 2
+        else { return }
+        write(.windowUpdate(windowSizeIncrement: target - size), .rootStream)
     }
 
     // MARK: Timeouts
@@ -423,7 +422,7 @@ extension HTTP2Connection: ChannelInboundHandler {
     func userInboundEventTriggered(context channelContext: ChannelHandlerContext, event: Any) {
         switch event {
         case let event as NIOHTTP2WindowUpdatedEvent:
-            context.batch { replenishWindow(event) }
+            context.batch { replenishConnectionWindow(event) }
         case let event as StreamClosedEvent:
             guard let stream = streams.removeValue(forKey: event.streamID) else { return }
             context.batch {
