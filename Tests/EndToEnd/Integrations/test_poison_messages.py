@@ -135,6 +135,24 @@ def test_hanging_request_delays_no_other_room(context):
     assert recorder.bodies() == ["before", "other room", "poison", "same room"]
 
 
+@pytest.mark.timeout(240)
+def test_hanging_events_of_one_user_in_many_rooms_delay_no_other_user(context):
+    node, anna, recorder, ghost, rooms = start_recorder(context, rooms=300)
+    bert = Client.register(node.port, "bert")
+    other = bert.create_room(invite=[ghost.user])
+    ghost.join(other)
+    wait_until_idle(node)
+    released = threading.Event()
+    context.cleanup.callback(released.set)
+    recorder.status_for = lambda body: (b"poison" not in body or released.wait()) and 200
+    for number, room in enumerate(rooms):
+        anna.send(room, str(number), "poison")
+    bert.send(other, "1", "other user")
+    # A request times out after 60 seconds, so no hanging event has left the queue by itself.
+    recorder.wait_until(lambda: "other user" in recorder.arrivals, 45)
+    assert {one["sender"] for one in integration_status(node)["set_aside_events"]} == {anna.user}
+
+
 @pytest.mark.timeout(180)
 def test_administrator_skips_and_discards_a_blocked_event_in_the_console(context):
     console = ConsoleCluster(context, nodes=1)

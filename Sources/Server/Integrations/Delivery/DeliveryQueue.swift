@@ -59,6 +59,8 @@ package struct DeliveryQueue: Sendable {
     /// The transaction that is sent before any other.
     private var urgent: ByteString?
     private var needsProbe = false
+    /// Whether a probe has been requested since the queue became full.
+    private var hasProbedFullQueue = false
     /// The end of the delay that the receiver has requested.
     private var pausedUntil = MonotonicTime.zero
     private var failedAt = MonotonicTime.zero
@@ -116,6 +118,10 @@ package struct DeliveryQueue: Sendable {
 
     private var isFull: Bool { cursor.pendingEventCount >= DeliveryCursor.pendingEventsMax }
 
+    private var sendsProbes: Bool {
+        if case .sequential(let size) = order { size > 1 } else { false }
+    }
+
     private var slowTimes: [MonotonicTime] {
         inFlight.values.map { $0.adding(milliseconds: Self.slowMilliseconds) }
     }
@@ -136,6 +142,7 @@ package struct DeliveryQueue: Sendable {
         if let id = exchange(&urgent, with: nil), let next = allowed.first(where: { $0.id == id }) {
             return next
         }
+        if isFull, sendsProbes, !exchange(&hasProbedFullQueue, with: true) { needsProbe = true }
         if exchange(&needsProbe, with: false), inFlight[Self.probe.id] == nil { return Self.probe }
         let first = allowed.first { attempts[$0.id] == nil }
         let retries = allowed.filter { attempts[$0.id] != nil }
@@ -203,7 +210,7 @@ package struct DeliveryQueue: Sendable {
     /// Returns whether an accepted probe counts as another transaction. A receiver whose database
     /// is down can accept probes, so after its errors they only split a batch or free a full queue.
     private func trustsProbe(for transaction: Pending, _ kind: DeliveryFailure.Kind) -> Bool {
-        guard case .sequential(let size) = order, size > 1, kind != .deferred else { return false }
+        guard sendsProbes, kind != .deferred else { return false }
         return kind == .refused || transaction.events.count > 1 || isFull
     }
 
@@ -225,8 +232,9 @@ package struct DeliveryQueue: Sendable {
             pausedUntil = max(pausedUntil, now.adding(milliseconds: delay))
         }
         guard let index = cursor.pending.firstIndex(where: { $0.id == id }) else {
-            if case .accepted = result { suspect(before: startedAt, afterProbe: true, now: now) }
-            return
+            guard case .accepted = result else { return }
+            suspect(before: startedAt, afterProbe: true, now: now)
+            return setAsideExcess(at: time)
         }
         switch result {
         case .accepted:
@@ -272,6 +280,27 @@ package struct DeliveryQueue: Sendable {
             }
             (tried.suspectedAt, tried.count, tried.dueAt) = (now, 0, now)
             attempts[id] = tried
+        }
+    }
+
+    /// Sets aside the newest events of a sender who holds more than half of a full queue.
+    ///
+    /// Events that hang leave the queue slowly, so one user could otherwise keep all other events
+    /// out. A webhook has too few rooms to fill its queue.
+    private mutating func setAsideExcess(at time: WallTime) {
+        let bySender = Dictionary(grouping: cursor.pending.flatMap(\.events)) { senders[$0] }
+        guard isFull, let heaviest = bySender.first(where: { $1.count > Self.sharedEventsMax })
+        else { return }
+        let waiting = cursor.pending.filter {
+            $0.events.count == 1 && inFlight[$0.id] == nil && sender(of: $0) == heaviest.key
+        }
+        let reason = "the undelivered events of this sender filled the queue"
+        for excess in waiting.suffix(heaviest.value.count - Self.sharedEventsMax) {
+            guard let index = cursor.pending.firstIndex(where: { $0.id == excess.id })
+            else { continue }
+            var transaction = remove(at: index)
+            transaction.failure = transaction.failure ?? .init(since: time, reason: reason)
+            newlySetAside += cursor.setAside(transaction)
         }
     }
 
@@ -325,7 +354,7 @@ package struct DeliveryQueue: Sendable {
     @discardableResult
     private mutating func remove(at index: Int) -> Pending {
         let transaction = cursor.pending.remove(at: index)
-        attempts[transaction.id] = nil
+        (attempts[transaction.id], hasProbedFullQueue) = (nil, false)
         for event in transaction.events { senders[event] = nil }
         return transaction
     }
