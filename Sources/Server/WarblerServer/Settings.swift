@@ -222,10 +222,10 @@ extension GatewaySettings.Rates {
             case .bytesPerDay: .init(perDay: configuration.limits.megabytesPerUserPerDay << 20)
             case .unknownNetworkLoginsPerDay:
                 .init(perDay: configuration.limits.unknownNetworkLoginsPerUserPerDay)
-            // The raw value is sent between nodes, so it differs from the name of the setting.
+            // The name is sent between nodes, so it differs from the name of the setting.
             case .unknownNetworkLogin: .init(configuration.rateLimits["unknown_network_login"])
             case .refused: .init(perSecond: 5, burst: 20)
-            default: .init(configuration.rateLimits[kind.rawValue])
+            default: .init(configuration.rateLimits[kind.name])
             }
         }
     }

@@ -1,21 +1,11 @@
+import Primitives
+
 /// The kinds of rate limit. Each kind has its own token bucket per principal.
-///
-/// The raw values are the configuration keys (`Configuration.RateLimits`), except for the daily
-/// limits and the cases that follow them.
-package enum RateKind: String, Sendable, CaseIterable {
+package enum RateKind: Int, Sendable, CaseIterable {
     case message, join, invite, profile, report, registration, typing, upload, download, other
-    case search
-    case createRoom = "create_room"
-    case deviceKeys = "device_keys"
-    case keyClaim = "key_claim"
-    case urlPreview = "url_preview"
-    case loginPerAddress = "login_per_address"
-    case loginPerAccount = "login_per_account"
-    case failedLogin = "failed_login"
-    case unknownNetworkLogin = "stranger_login"
-    case unknownToken = "unknown_token"
-    case roomsPerDay, invitesPerDay
-    case unknownNetworkLoginsPerDay = "strangerLoginsPerDay"
+    case search, createRoom, deviceKeys, keyClaim, urlPreview
+    case loginPerAddress, loginPerAccount, failedLogin, unknownNetworkLogin, unknownToken
+    case roomsPerDay, invitesPerDay, unknownNetworkLoginsPerDay
     /// The bytes that a user adds permanently to the log.
     case bytesPerDay
     /// The rate-limit rejections that are sent without a delay.
@@ -26,42 +16,28 @@ package enum RateKind: String, Sendable, CaseIterable {
     /// The other requests that a detection throttles.
     case throttledRequest
 
-    /// The position in `allCases`. Every request looks up its limits, and the default
-    /// implementations of `==` and `hash` would process the name each time.
-    fileprivate var index: Int {
+    /// The name in metrics and peer messages. It is also the key in `Configuration.RateLimits`,
+    /// except for the daily limits and the cases that follow them.
+    package var name: String {
         switch self {
-        case .message: 0
-        case .join: 1
-        case .invite: 2
-        case .profile: 3
-        case .report: 4
-        case .registration: 5
-        case .typing: 6
-        case .upload: 7
-        case .download: 8
-        case .other: 9
-        case .search: 10
-        case .createRoom: 11
-        case .deviceKeys: 12
-        case .keyClaim: 13
-        case .urlPreview: 14
-        case .loginPerAddress: 15
-        case .loginPerAccount: 16
-        case .failedLogin: 17
-        case .unknownNetworkLogin: 18
-        case .unknownToken: 19
-        case .roomsPerDay: 20
-        case .invitesPerDay: 21
-        case .unknownNetworkLoginsPerDay: 22
-        case .bytesPerDay: 23
-        case .refused: 24
-        case .throttledGuess: 25
-        case .throttledRequest: 26
+        case .createRoom: "create_room"
+        case .deviceKeys: "device_keys"
+        case .keyClaim: "key_claim"
+        case .urlPreview: "url_preview"
+        case .loginPerAddress: "login_per_address"
+        case .loginPerAccount: "login_per_account"
+        case .failedLogin: "failed_login"
+        case .unknownNetworkLogin: "stranger_login"
+        case .unknownToken: "unknown_token"
+        case .unknownNetworkLoginsPerDay: "strangerLoginsPerDay"
+        default: "\(self)"
         }
     }
 
-    package static func == (left: Self, right: Self) -> Bool { left.index == right.index }
-    package func hash(into hasher: inout Hasher) { hasher.combine(index) }
+    /// The kinds that nodes report to each other, by name.
+    static let clusterWide = Dictionary(
+        uniqueKeysWithValues: allCases.filter(\.isClusterWide).map { (ByteString($0.name), $0) }
+    )
 
     /// Whether the limit applies to all nodes together, as limits on guessing and on infrequent
     /// actions do. The other limits only stop one client from monopolising the node that it is
@@ -109,16 +85,12 @@ extension GatewaySettings {
         private var rates: [Rate]
 
         package init(_ rate: (RateKind) -> Rate) {
-            precondition(
-                RateKind.allCases.enumerated().allSatisfy { $0.offset == $0.element.index },
-                "RateKind.index must follow the order of the cases"
-            )
             rates = RateKind.allCases.map(rate)
         }
 
         package subscript(_ kind: RateKind) -> Rate {
-            get { rates[kind.index] }
-            set { rates[kind.index] = newValue }
+            get { rates[kind.rawValue] }
+            set { rates[kind.rawValue] = newValue }
         }
 
         /// For `--bench` only.

@@ -173,7 +173,7 @@ package final class RateLimiter: Sendable {
         guard kind.isClusterWide, !rates[kind].isUnlimited else { return }
         reportUsage(
             SpentLimit(
-                limit: ByteString(kind.rawValue),
+                limit: ByteString(kind.name),
                 principal: ByteString(principal),
                 cost: UInt64(cost.rounded(.up)),
                 isRefund: isRefund
@@ -183,7 +183,7 @@ package final class RateLimiter: Sendable {
 
     /// Applies usage or a refund that another node reported.
     package func applyPeerUsage(_ spent: SpentLimit, now: MonotonicTime) {
-        guard let kind = RateKind(rawValue: spent.limit.raw), kind.isClusterWide else { return }
+        guard let kind = RateKind.clusterWide[spent.limit] else { return }
         let cost = Double(min(spent.cost, 1 << 32))
         _ = change(kind, spent.principal, now: now) { bucket, rate in
             if spent.isRefund {

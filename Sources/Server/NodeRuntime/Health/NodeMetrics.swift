@@ -49,7 +49,7 @@ extension Metrics {
         }
         counter(.loginFailures) { Double(gateway.rejections.failedLogins) }
         family(.rateLimitRejections) {
-            gateway.rejections.rateLimited.map { Sample(Double($0.count), $0.kind.rawValue) }
+            gateway.rejections.rateLimited.map { Sample(Double($0.count), $0.kind.name) }
         }
         family(.auditSyslogHealthy) {
             guard let syslog = try? audit.status().syslog else { return [] }
