@@ -55,6 +55,33 @@ struct ReplayTests {
         }.sorted()
     }
 
+    @Test("A room's head is current after a batch with more rooms than the cache holds was taken")
+    func headAfterSnapshotCut() throws {
+        let entries = RandomFacts.entries(Self.count, seed: 1)
+        let manyRooms = (0..<5_000).map {
+            Fact.roomCreated(
+                RoomCreated(roomID: "!many\($0):t", version: "11", keyID: 7, creator: "@u:t")
+            )
+        }
+        func rows(isCut: Bool) throws -> [[UInt8]: [UInt8]] {
+            let store = makeStore()
+            var projector = Projector(space: .first(of: Self.partition), store: store)
+            var index = LogIndex.zero
+            func apply(_ facts: [Fact]) throws {
+                index = index.next
+                try projector.apply(facts, at: index, term: Term(1), clock: entries[0].clock)
+            }
+            for fact in manyRooms { try apply([fact]) }
+            for entry in entries.prefix(350) { try apply(entry.facts) }
+            // A Raft snapshot takes a batch, which is written only at the end of the iteration.
+            let cut = isCut ? [projector.takeBatch().0] : []
+            for entry in entries.dropFirst(350) { try apply(entry.facts) }
+            for batch in cut + [projector.takeBatch().0] { try store.write(batch, sync: false) }
+            return try self.rows(store)
+        }
+        #expect(try difference(rows(isCut: true), rows(isCut: false)).isEmpty)
+    }
+
     @Test("The applied rows do not depend on batch boundaries", arguments: UInt64(1)...4)
     func batches(seed: UInt64) throws {
         let entries = RandomFacts.entries(Self.count, seed: seed)

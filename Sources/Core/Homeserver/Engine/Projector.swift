@@ -93,12 +93,7 @@ package struct Projector: Sendable {
         flushDeviceCounts()
         if let applied, hasApplied { putBlind(keys.applied, applied) }
         hasApplied = false
-        defer {
-            changes = []
-            if heads.count > 4_096 { heads.removeAll() }
-            if rooms.count > 16_384 { rooms.removeAll() }
-            if threadCounts.count > 4_096 { threadCounts.removeAll() }
-        }
+        defer { changes = [] }
         #if TEST_FEATURE_LEVEL
         var rows = batch.take()
         layout.convert(&rows, from: .current)
@@ -113,6 +108,10 @@ package struct Projector: Sendable {
         batch.written()
         completedCommands.removeAll(keepingCapacity: true)
         unwrittenThreads.removeAll(keepingCapacity: true)
+        // Until now, the cache held the only readable copy of a changed head.
+        if heads.count > 4_096 { heads.removeAll() }
+        if rooms.count > 16_384 { rooms.removeAll() }
+        if threadCounts.count > 4_096 { threadCounts.removeAll() }
     }
 
     // MARK: Row access for facts
