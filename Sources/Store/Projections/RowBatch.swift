@@ -7,6 +7,9 @@ package import KeyValue
 package struct RowBatch: Sendable {
     package private(set) var writes = WriteBatch()
     private var pending: [[UInt8]: [UInt8]?] = [:]
+    /// The writes that `find` cannot see. They are recorded only if assertions are enabled.
+    private var unreadKeys: Set<[UInt8]> = []
+    private var unreadRanges: [(lower: [UInt8], upper: [UInt8])] = []
 
     package init() {}
 
@@ -16,26 +19,45 @@ package struct RowBatch: Sendable {
     package mutating func put(_ key: [UInt8], _ value: [UInt8]) {
         writes.put(key, value, in: .state)
         pending[key] = .some(value)
+        whenAsserting { unreadKeys.remove(key) }
     }
 
     /// Writes a row that is not read back within the same batch.
     package mutating func putUnread(_ key: [UInt8], _ value: [UInt8]) {
         writes.put(key, value, in: .state)
+        whenAsserting { unreadKeys.insert(key) }
     }
 
     package mutating func delete(_ key: [UInt8]) {
         writes.delete(key, in: .state)
         pending[key] = .some(nil)
+        whenAsserting { unreadKeys.remove(key) }
     }
 
     /// Deletes a range of rows that are not read back within the same batch.
     package mutating func deleteUnread(from lower: [UInt8], to upper: [UInt8]) {
         writes.deleteRange(from: lower, to: upper, in: .state)
+        whenAsserting {
+            unreadRanges.append((lower, upper))
+            unreadKeys.formUnion(pending.keys.filter { Self.contains((lower, upper), $0) })
+        }
     }
 
     /// Returns the pending value for a key. The result is nil if the batch does not contain the
     /// key, and `.some(nil)` if the batch deletes it.
-    package func find(_ key: [UInt8]) -> [UInt8]?? { pending[key] }
+    package func find(_ key: [UInt8]) -> [UInt8]?? {
+        assert(!isUnread(key), "a fact read the row \(key), which its batch wrote blindly")
+        return pending[key]
+    }
+
+    private func isUnread(_ key: [UInt8]) -> Bool {
+        unreadKeys.contains(key)
+            || pending[key] == nil && unreadRanges.contains { Self.contains($0, key) }
+    }
+
+    private static func contains(_ range: (lower: [UInt8], upper: [UInt8]), _ key: [UInt8]) -> Bool {
+        !key.lexicographicallyPrecedes(range.lower) && key.lexicographicallyPrecedes(range.upper)
+    }
 
     /// Returns the writes since the previous call. They continue to shadow the stored rows until
     /// `written` is called.
@@ -48,5 +70,15 @@ package struct RowBatch: Sendable {
     package mutating func written() {
         precondition(writes.isEmpty, "new rows were applied before the previous batch was written")
         pending.removeAll(keepingCapacity: true)
+        (unreadKeys, unreadRanges) = ([], [])
     }
+}
+
+/// Runs `body` only in a build with assertions.
+private func whenAsserting(_ body: () -> Void) {
+    func run() -> Bool {
+        body()
+        return true
+    }
+    assert(run())
 }

@@ -39,6 +39,7 @@ extension PartitionReplica {
 
     /// Moves the applied rows into the iteration's batch. Returns whether there were any.
     mutating func flushRows(_ output: inout SchedulerOutput) -> Bool {
+        assertInvariants()
         let (rows, later) = projector.takeBatch()
         var changes = later
         if let cut = snapshotting.cut.take() {
@@ -56,6 +57,25 @@ extension PartitionReplica {
             )
         )
         return true
+    }
+
+    /// Checks what must hold at the end of every iteration, in builds with assertions.
+    private func assertInvariants() {
+        assert(visible <= applied, "partition \(id) shows entries that it has not applied")
+        assert(applied <= raft.commitIndex, "partition \(id) has applied uncommitted entries")
+        assert(
+            pending.keys.allSatisfy { $0 > applied },
+            "partition \(id) has applied a command without responding to it"
+        )
+        assert(
+            reads.allSatisfy { $0.index > applied },
+            "partition \(id) holds back a read whose index is applied"
+        )
+        assert(
+            leaderTerm != nil || pending.isEmpty && locallyProposed.isEmpty && deferred.isEmpty,
+            "a follower of partition \(id) holds commands"
+        )
+        assert(hasOutbox || !isReady, "the leader of partition \(id) decides without its outbox")
     }
 
     /// Handles a change of Raft role. A leader starts deciding once its state store contains the
@@ -113,9 +133,17 @@ extension PartitionReplica {
         _ reading: ClockReading,
         into output: inout SchedulerOutput
     ) throws {
+        assert(
+            entry.index <= raft.commitIndex,
+            "entry \(entry.index) of partition \(id) was applied before it was committed"
+        )
         let input: ApplyInput
         if let made = locallyProposed.removeValue(forKey: entry.index), made.term == entry.term {
             input = ApplyInput(made.facts, at: entry.id, clock: made.clock)
+            assert(
+                (try? decode(entry))?.facts == made.facts,
+                "followers would decode other facts from entry \(entry.index) of partition \(id)"
+            )
         } else {
             input = try decode(entry)
         }

@@ -222,6 +222,7 @@ package struct ReplicaScheduler: Sendable {
         giveUpAbandonedRequests(about: seen, &output)
         settleRetired(&output)
         routeResponses(&output)
+        assert(output.respondsOncePerToken, "a request received two responses")
         reads.endIteration()
         if log.mustSync || (peerTracker.wantsFloor && inFlight.isEmpty) {
             writeFloor(&log, &batch, now: reading.wallTime)

@@ -143,6 +143,17 @@ package enum SchedulerResponse: Sendable {
     case read(token: UInt64, LogIndex?)
 }
 
+extension SchedulerOutput {
+    var respondsOncePerToken: Bool {
+        let tokens = responses.map {
+            switch $0 {
+            case .command(let token, _), .read(let token, _): token
+            }
+        }
+        return Set(tokens).count == tokens.count
+    }
+}
+
 /// The changes that a replica applied in one iteration.
 package struct AppliedChanges: Sendable {
     package var partition: PartitionID

@@ -135,7 +135,7 @@ package struct KeyLogBegun: FactPayload {
             // If the row exists, the fact that queued the message has already emitted the change
             // notification.
             guard try rows[key] == nil else { continue }
-            rows.putBlind(key, BareRow(each.message))
+            rows.put(key, BareRow(each.message))
             rows.notify(.outbox(target: target, sequence: each.sequence, message: each.message))
         }
     }

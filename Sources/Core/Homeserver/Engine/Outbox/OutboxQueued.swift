@@ -36,7 +36,13 @@ package struct OutboxQueued: FactPayload {
         let lastAssigned = try rows[rows.keys.outboxNext(target)]?.value ?? 0
         let sequence = max(lastAssigned, try rows.loadOutboxFloor()) + 1
         rows.put(rows.keys.outboxNext(target), Counter(sequence))
-        rows.putBlind(rows.keys.outboxRow(target, sequence), BareRow(message))
+        let key = rows.keys.outboxRow(target, sequence)
+        // `KeyLogBegun` reads the outbox of the key partition.
+        if rows.partition == .keys {
+            rows.put(key, BareRow(message))
+        } else {
+            rows.putBlind(key, BareRow(message))
+        }
         rows.notify(.outbox(target: target, sequence: sequence, message: message))
     }
 }
