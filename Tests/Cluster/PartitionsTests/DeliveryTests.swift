@@ -121,6 +121,40 @@ struct DeliveryTests {
         #expect(try members(of: remote, host) == 4, "the rejected command can be repeated")
     }
 
+    @Test("An account that has used up its share of a queue does not close the queue to others")
+    func share() throws {
+        let map = PartitionMap(count: 3)
+        let home = map.partition(of: RoomCreation.alice)
+        let target = try #require(map.all.first { $0 != home })
+        let neighbours = (0..<100).map { UserID(trusted: "@member\($0):\(RoomCreation.alice.server)") }
+        let bobID = try #require(neighbours.first { map.partition(of: $0) == home })
+        var settings = SchedulerSettings()
+        (settings.outboxMessagesMax, settings.outboxStalledTicks) = (3, 5)
+        settings.outboxMessagesPerAccountMax = 2
+        var host = try TestScheduler(Disks(), seed: 1, shared: target, settings: settings)
+        for user in [RoomCreation.alice, bobID] { try RoomCreation.account(user, on: &host) }
+        try host.settle()
+        let alice = try RoomCreation.member(RoomCreation.alice, host)
+        for number: UInt64 in 1...4 { _ = try create(number, by: alice, in: target, on: &host) }
+        let room = try create(5, by: try RoomCreation.member(bobID, host), in: target, on: &host)
+        try host.settle()
+        func rename(_ user: UserID, _ number: UInt64) throws -> CommandOutcome {
+            let profile = SetProfile(userID: user, displayName: "\(number)", avatarURL: nil)
+            return try host.perform(command(number, .setProfile(profile)), in: home)
+        }
+
+        host.peers = { $0.kind == .append ? nil : TestScheduler.agree($0) }
+        // This command alone queues more messages than the limit of the queue.
+        _ = try rename(alice.userID, 6)
+        guard case .rejected = try rename(alice.userID, 7), case .completed = try rename(bobID, 8)
+        else { throw TestScheduler.Stuck() }
+
+        host.peers = TestScheduler.agree
+        try host.settle()
+        #expect(try members(of: room, host) == 2, "the other account's name arrives")
+        guard case .completed = try rename(alice.userID, 7) else { throw TestScheduler.Stuck() }
+    }
+
     @Test("A new display name reaches many rooms a few at a time, and their updates are batched")
     func manyRooms() throws {
         var settings = SchedulerSettings()

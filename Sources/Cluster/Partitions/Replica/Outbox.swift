@@ -31,11 +31,17 @@ struct Outbox: Sendable {
         var after: UInt64?
     }
 
+    /// The number and the total size of queued messages.
+    private struct Usage: Sendable {
+        var count = 0
+        var bytes = 0
+    }
+
     /// The messages that one target has yet to apply. It must be mutated in place to avoid copying
     /// every message.
     private struct Queue: Sendable {
         /// The messages not known to be applied by the target, in order.
-        private var messages: [(sequence: UInt64, fact: [UInt8])] = []
+        private var messages: [(sequence: UInt64, fact: [UInt8], account: ByteString?)] = []
         /// The number of messages, from the first, that are in flight.
         private(set) var inFlight = 0
         /// The last sequence number that the target has applied since this replica became leader.
@@ -44,20 +50,21 @@ struct Outbox: Sendable {
         var acknowledged: UInt64 = 0
         /// The last message that contains a copy of room state, as an invitation does.
         private var lastWithRoomState: UInt64 = 0
-        /// The total size of `messages`.
-        private(set) var bytes = 0
+        /// The usage of each account. The key is nil for the messages of the server itself and of
+        /// earlier leaders.
+        private(set) var usage: [ByteString?: Usage] = [:]
         /// The tick at which the target last applied a message or the queue was last empty.
         private(set) var progressTick: UInt64 = 0
 
-        var count: Int { messages.count }
         var waiting: Int { messages.count - inFlight }
         var isEmpty: Bool { messages.isEmpty }
         var last: UInt64? { messages.last?.sequence }
 
-        mutating func add(_ sequence: UInt64, _ fact: [UInt8], tick: UInt64) {
+        mutating func add(_ sequence: UInt64, _ fact: [UInt8], of account: ByteString?, tick: UInt64) {
             if isEmpty { progressTick = tick }
-            messages.append((sequence, fact))
-            bytes += fact.count
+            messages.append((sequence, fact, account))
+            usage[account, default: Usage()].count += 1
+            usage[account]?.bytes += fact.count
             guard fact.first == MembershipChanged.kind else { return }
             var reader = ByteReader(fact)
             if case .membershipChanged(let change)? = try? Fact(from: &reader),
@@ -95,7 +102,11 @@ struct Outbox: Sendable {
 
         mutating func markApplied(upTo sequence: UInt64, tick: UInt64) {
             let count = messages.prefix { $0.sequence <= sequence }.count
-            bytes -= messages[..<count].reduce(0) { $0 + $1.fact.count }
+            for (_, fact, account) in messages[..<count] {
+                usage[account]?.count -= 1
+                usage[account]?.bytes -= fact.count
+                if usage[account]?.count == 0 { usage[account] = nil }
+            }
             progressTick = tick
             messages.removeFirst(count)
             inFlight = max(0, inFlight - count)
@@ -113,12 +124,23 @@ struct Outbox: Sendable {
     /// The targets that have applied none of their queued messages for several seconds.
     private var stalled: Set<PartitionID> = []
     /// The stalled targets whose queues have reached a limit.
-    private(set) var full: Set<PartitionID> = []
+    private var full: Set<PartitionID> = []
+    /// For each account, the targets in whose queues it had used up its share at the last tick.
+    private var exhausted: [ByteString: Set<PartitionID>] = [:]
     private var ticks: UInt64 = 0
 
-    mutating func add(_ target: PartitionID, _ sequence: UInt64, _ fact: [UInt8]) {
-        queues[target, default: Queue()].add(sequence, fact, tick: ticks)
-        waiting.insert(target)
+    /// Queues a message for a command of `account`, which is nil if it is unknown.
+    mutating func add(_ slot: OutboxSlot, _ fact: [UInt8], of account: ByteString?) {
+        queues[slot.target, default: Queue()].add(slot.sequence, fact, of: account, tick: ticks)
+        waiting.insert(slot.target)
+    }
+
+    /// Whether any command could be rejected because of a queue.
+    var hasClosedTargets: Bool { !full.isEmpty || !exhausted.isEmpty }
+
+    /// Returns the targets for which the commands of an account must queue no message.
+    func closedTargets(for account: ByteString?) -> Set<PartitionID> {
+        full.union(account.flatMap { exhausted[$0] } ?? [])
     }
 
     /// The last message for each target that has not applied all of its messages.
@@ -187,14 +209,27 @@ struct Outbox: Sendable {
         }
     }
 
-    /// Allows targets that did not accept a message to be retried, and finds the stalled targets.
+    /// Allows targets that did not accept a message to be retried, and applies the limits.
     mutating func tick(_ settings: SchedulerSettings) {
         ticks += 1
         backingOff.removeAll(keepingCapacity: true)
-        for (target, queue) in queues
-        where !queue.isEmpty && ticks - queue.progressTick >= settings.outboxStalledTicks {
+        exhausted = [:]
+        let share = Usage(
+            count: settings.outboxMessagesPerAccountMax,
+            bytes: settings.outboxBytesPerAccountMax
+        )
+        for (target, queue) in queues where !queue.isEmpty {
+            var total = Usage()
+            for (account, used) in queue.usage {
+                if let account, used.count >= share.count || used.bytes >= share.bytes {
+                    exhausted[account, default: []].insert(target)
+                }
+                total.count += account == nil ? used.count : min(used.count, share.count)
+                total.bytes += account == nil ? used.bytes : min(used.bytes, share.bytes)
+            }
+            guard ticks - queue.progressTick >= settings.outboxStalledTicks else { continue }
             stalled.insert(target)
-            if queue.count >= settings.outboxMessagesMax || queue.bytes >= settings.outboxBytesMax {
+            if total.count >= settings.outboxMessagesMax || total.bytes >= settings.outboxBytesMax {
                 full.insert(target)
             }
         }

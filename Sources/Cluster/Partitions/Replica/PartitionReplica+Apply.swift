@@ -173,8 +173,9 @@ extension PartitionReplica {
             switch change {
             case .outbox(let target, let sequence, let message):
                 guard hasOutbox else { continue }
-                outbox.add(target, sequence, message)
-                enqueued.insert(OutboxSlot(target: target, sequence: sequence))
+                let slot = OutboxSlot(target: target, sequence: sequence)
+                outbox.add(slot, message, of: pending[entry.index]?.account)
+                enqueued.insert(slot)
             case .delayedEvent(let event, let timing):
                 delayTimers?.set(event, timing, at: reading.tick)
             case .keyBlock:

@@ -15,6 +15,12 @@ struct Proposal: Sendable {
     var tokens: [UInt64]
     /// The outbox message of another partition that caused the proposal, if any.
     var origin: Delivery?
+    /// The account whose share of the outbox the proposal uses, if any.
+    var account: ByteString?
+}
+
+extension Fact {
+    fileprivate var queuesMessage: Bool { if case .outboxQueued = self { true } else { false } }
 }
 
 extension MatrixError {
@@ -107,29 +113,34 @@ extension PartitionReplica {
                 facts: facts,
                 result: known,
                 tokens: token.map { [$0] } ?? [],
-                origin: delivery
+                origin: delivery,
+                account: facts.contains(where: \.queuesMessage) ? command.action.payload.account : nil
             )
             try propose(proposal, at: next, reading, into: &output)
         }
     }
 
-    /// Decides a command, and rejects it if it would add a message to a full outbox queue.
+    /// Decides a command, and rejects it if it would add a message to a full outbox queue, or
+    /// beyond its account's share of a queue.
     ///
     /// Commands that may use the disk reserve may also exceed this limit. They revoke access, or
     /// they deliver a message that another partition has already committed.
     private mutating func decide(_ command: Command, _ context: DecisionContext) throws -> Decision
     {
-        guard !outbox.full.isEmpty else { return try decider.decide(command, context) }
+        guard outbox.hasClosedTargets else { return try decider.decide(command, context) }
         var action = command.action
         if case .audited(let audited) = action { action = audited.action }
-        guard !action.isAllowedOnLowDisk else { return try decider.decide(command, context) }
+        let closed = outbox.closedTargets(for: command.action.payload.account)
+        guard !closed.isEmpty, !action.isAllowedOnLowDisk else {
+            return try decider.decide(command, context)
+        }
         // Only the facts show the targets. Restoring a copy undoes the decision without the pause
         // that `discardSpeculativeState` would impose on all other commands.
         var before = decider
         let decision = try decider.decide(command, context)
         guard case .append(let facts, _) = decision else { return decision }
         for case .outboxQueued(let message) in facts
-        where outbox.full.contains(PartitionID(message.target)) {
+        where closed.contains(PartitionID(message.target)) {
             // Random bytes must not be used twice.
             before.random = decider.random
             decider = before
@@ -203,7 +214,8 @@ extension PartitionReplica {
                 tokens: proposal.tokens,
                 term: assigned.term,
                 result: proposal.result,
-                origin: proposal.origin
+                origin: proposal.origin,
+                account: proposal.account
             )
             locallyProposed[next] = (assigned.term, facts, stamp)
         } catch {

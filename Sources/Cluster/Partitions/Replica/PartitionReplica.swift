@@ -92,6 +92,7 @@ package struct PartitionReplica: Sendable {
         var term: Term
         var result: CommandResult
         var origin: Delivery?
+        var account: ByteString?
     }
 
     struct DeferredCommand: Sendable {
@@ -251,7 +252,7 @@ package struct PartitionReplica: Sendable {
             // added as their entries are applied.
             outbox = Outbox()
             try decider.rows.outbox { target, sequence, message in
-                outbox.add(target, sequence, message)
+                outbox.add(OutboxSlot(target: target, sequence: sequence), message, of: nil)
                 return true
             }
             hasOutbox = true

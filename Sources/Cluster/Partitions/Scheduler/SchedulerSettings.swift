@@ -32,6 +32,10 @@ package struct SchedulerSettings: Sendable {
     /// full queue are rejected.
     package var outboxMessagesMax = 10_000
     package var outboxBytesMax = 4 << 20
+    /// The share of one account in a queue, even if its target is not stalled. Further commands of
+    /// the account are rejected, and its excess does not count towards the limits of the queue.
+    package var outboxMessagesPerAccountMax = 1_000
+    package var outboxBytesPerAccountMax = 512 << 10
     /// The maximum number of requests from this node's clients in flight to remote leaders.
     package var requestsMax = 8_192
     /// The interval after which a read repeats its request to the leader (1 s). The read fails
