@@ -3,6 +3,8 @@
 
 # shellcheck disable=SC2034
 ROOT=$(cd "$(dirname "${BASH_SOURCE[0]}")/.." && pwd)
+# The calling script, which stays valid after a change of directory.
+SCRIPT=$(realpath -- "$0")
 
 # The program that SwiftPM links from all test targets.
 # shellcheck disable=SC2034
@@ -78,7 +80,7 @@ install_missing_packages() {
 
 # Prints the comment at the top of the calling script and exits: with status 0 if the argument is --help.
 show_help() {
-    sed -n '2,/^[^#]/s/^# \{0,1\}//p' "$ROOT/Deploy/${0##*/}"
+    sed -n '2,/^[^#]/s/^# \{0,1\}//p' "$SCRIPT"
     case ${1-} in -h | --help) exit 0 ;; *) exit 64 ;; esac
 }
 

@@ -55,7 +55,8 @@ package struct RowBatch: Sendable {
             || pending[key] == nil && unreadRanges.contains { Self.contains($0, key) }
     }
 
-    private static func contains(_ range: (lower: [UInt8], upper: [UInt8]), _ key: [UInt8]) -> Bool {
+    private static func contains(_ range: (lower: [UInt8], upper: [UInt8]), _ key: [UInt8]) -> Bool
+    {
         !key.lexicographicallyPrecedes(range.lower) && key.lexicographicallyPrecedes(range.upper)
     }
 

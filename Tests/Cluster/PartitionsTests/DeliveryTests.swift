@@ -126,7 +126,9 @@ struct DeliveryTests {
         let map = PartitionMap(count: 3)
         let home = map.partition(of: RoomCreation.alice)
         let target = try #require(map.all.first { $0 != home })
-        let neighbours = (0..<100).map { UserID(trusted: "@member\($0):\(RoomCreation.alice.server)") }
+        let neighbours = (0..<100).map {
+            UserID(trusted: "@member\($0):\(RoomCreation.alice.server)")
+        }
         let bobID = try #require(neighbours.first { map.partition(of: $0) == home })
         var settings = SchedulerSettings()
         (settings.outboxMessagesMax, settings.outboxStalledTicks) = (3, 5)

@@ -60,7 +60,12 @@ struct Outbox: Sendable {
         var isEmpty: Bool { messages.isEmpty }
         var last: UInt64? { messages.last?.sequence }
 
-        mutating func add(_ sequence: UInt64, _ fact: [UInt8], of account: ByteString?, tick: UInt64) {
+        mutating func add(
+            _ sequence: UInt64,
+            _ fact: [UInt8],
+            of account: ByteString?,
+            tick: UInt64
+        ) {
             if isEmpty { progressTick = tick }
             messages.append((sequence, fact, account))
             usage[account, default: Usage()].count += 1

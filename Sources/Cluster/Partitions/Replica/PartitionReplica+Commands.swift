@@ -114,7 +114,8 @@ extension PartitionReplica {
                 result: known,
                 tokens: token.map { [$0] } ?? [],
                 origin: delivery,
-                account: facts.contains(where: \.queuesMessage) ? command.action.payload.account : nil
+                account: facts.contains(where: \.queuesMessage)
+                    ? command.action.payload.account : nil
             )
             try propose(proposal, at: next, reading, into: &output)
         }
