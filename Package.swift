@@ -32,63 +32,96 @@ let settings: [SwiftSetting] = [
     .unsafeFlags(compilerFlags),
 ]
 
-/// A pure module, which uses no I/O, clock, randomness or `await`. See `Specs/Development/Modules.md`.
-func pure(_ name: String, in group: String, _ dependencies: [Target.Dependency] = []) -> Target {
+/// The package of each third-party module.
+let packages = [
+    "ArgumentParser": "swift-argument-parser", "Crypto": "swift-crypto", "Logging": "swift-log",
+    "NIOCore": "swift-nio", "NIOEmbedded": "swift-nio", "NIOHTTP1": "swift-nio",
+    "NIOPosix": "swift-nio", "NIOTLS": "swift-nio", "NIOSSL": "swift-nio-ssl",
+    "NIOHPACK": "swift-nio-http2", "NIOHTTP2": "swift-nio-http2",
+]
+
+// This file is the only list of the modules, and the architecture tests read it. A target may import
+// its dependencies and theirs. See `Specs/Development/Modules.md`.
+func dependencies(_ names: [String]) -> [Target.Dependency] {
+    names.map { name in
+        packages[name].map { .product(name: name, package: $0) } ?? .target(name: name)
+    }
+}
+
+func name(at path: String) -> String { String(path.split(separator: "/")[1]) }
+
+/// A module that may use threads, files, sockets and clocks.
+func effectful(_ path: String, _ names: [String]) -> Target {
     .target(
-        name: name,
-        dependencies: dependencies,
-        path: "Sources/\(group)/\(name)",
+        name: name(at: path),
+        dependencies: dependencies(names),
+        path: "Sources/\(path)",
         swiftSettings: settings
     )
 }
 
-/// An effectful module, which may use threads, files, sockets and clocks.
-func effectful(_ name: String, in group: String, _ dependencies: [Target.Dependency] = []) -> Target
+/// A module that uses no I/O, clock, randomness or `await`.
+func pure(_ path: String, _ names: [String]) -> Target { effectful(path, names) }
+
+/// A C or C++ module, which usually wraps system libraries.
+func library(_ path: String, linking libraries: [String] = []) -> Target {
+    .target(
+        name: name(at: path),
+        path: "Sources/\(path)",
+        linkerSettings: libraries.map { .linkedLibrary($0) }
+    )
+}
+
+func program(_ path: String, _ names: [String], named: String? = nil) -> Target {
+    .executableTarget(
+        name: named ?? name(at: path),
+        dependencies: dependencies(names),
+        path: "Sources/\(path)",
+        swiftSettings: settings
+    )
+}
+
+/// The settings of most test code. Optimizing it takes longer than running it unoptimized.
+let unoptimized = settings + [.unsafeFlags(["-Onone"])]
+
+func support(_ name: String, at path: String, _ names: [String], optimized: Bool = false) -> Target
 {
-    pure(name, in: group, dependencies)
+    .target(
+        name: name,
+        dependencies: dependencies(names),
+        path: "Tests/\(path)",
+        swiftSettings: optimized ? settings : unoptimized
+    )
+}
+
+func supportProgram(
+    _ name: String,
+    at path: String,
+    _ names: [String],
+    optimized: Bool = false
+) -> Target {
+    .executableTarget(
+        name: name,
+        dependencies: dependencies(names),
+        path: "Tests/\(path)",
+        swiftSettings: optimized ? settings : unoptimized
+    )
 }
 
 func tests(
     _ name: String,
-    at path: String,
-    _ dependencies: [Target.Dependency],
+    at path: String? = nil,
+    _ names: [String],
     excluding: [String] = []
 ) -> Target {
     .testTarget(
         name: name,
-        dependencies: dependencies + ["CTestParallelism"],
-        path: "Tests/\(path)",
+        dependencies: dependencies(names + ["CTestParallelism"]),
+        path: "Tests/\(path ?? "Unit/\(name)")",
         exclude: excluding,
-        // Optimizing the tests takes longer than running them unoptimized.
-        swiftSettings: settings + [.unsafeFlags(["-Onone"])]
+        swiftSettings: unoptimized
     )
 }
-
-let crypto = Target.Dependency.product(name: "Crypto", package: "swift-crypto")
-let logging = Target.Dependency.product(name: "Logging", package: "swift-log")
-let arguments = Target.Dependency.product(
-    name: "ArgumentParser",
-    package: "swift-argument-parser"
-)
-let tls = Target.Dependency.product(name: "NIOSSL", package: "swift-nio-ssl")
-let sockets: [Target.Dependency] = [
-    .product(name: "NIOCore", package: "swift-nio"),
-    .product(name: "NIOPosix", package: "swift-nio"),
-    .product(name: "NIOTLS", package: "swift-nio"),
-    .product(name: "NIOSSL", package: "swift-nio-ssl"),
-]
-/// Dependencies for outbound HTTP requests.
-let outgoing: [Target.Dependency] = [
-    .product(name: "NIOCore", package: "swift-nio"),
-    .product(name: "NIOPosix", package: "swift-nio"),
-    .product(name: "NIOHTTP1", package: "swift-nio"),
-    .product(name: "NIOSSL", package: "swift-nio-ssl"),
-]
-let nio: [Target.Dependency] =
-    sockets + [
-        .product(name: "NIOHTTP2", package: "swift-nio-http2"),
-        .product(name: "NIOHPACK", package: "swift-nio-http2"),
-    ]
 
 let package = Package(
     name: "warbler",
@@ -108,762 +141,263 @@ let package = Package(
     ],
     targets: [
         // MARK: Core
-        pure("Primitives", in: "Core"),
-        pure("Raft", in: "Core", ["Primitives"]),
-        pure("MatrixModel", in: "Core", ["Primitives", crypto]),
-        pure("MatrixRules", in: "Core", ["Primitives", "MatrixModel"]),
-        pure(
-            "Homeserver",
-            in: "Core",
-            [
-                "Primitives", "MatrixModel", "MatrixRules", "KeyValue", "Keyspace", "Encryption",
-                "Projections", "AuditLog",
-            ]
-        ),
-        pure("AuditLog", in: "Core", ["Primitives", "MatrixModel", "Encryption"]),
-        pure("Alerting", in: "Core", ["Primitives", "MatrixModel", "Homeserver", "Encryption"]),
-        pure("Detectors", in: "Core", ["Primitives", "MatrixModel", "Homeserver"]),
-        pure("Sync", in: "Core", ["Primitives", "MatrixModel", "MatrixRules"]),
-        .target(
-            name: "CICU",
-            path: "Sources/Core/CICU",
-            linkerSettings: [.linkedLibrary("icuuc"), .linkedLibrary("icui18n")]
-        ),
-        .target(
-            name: "CStemmer",
-            path: "Sources/Core/CStemmer",
-            linkerSettings: [.linkedLibrary("stemmer")]
-        ),
-        pure("UnicodeText", in: "Core", ["CICU", "CStemmer"]),
-
-        // MARK: System
-        .target(name: "CSemaphore", path: "Sources/System/CSemaphore"),
-        effectful("Platform", in: "System", ["Primitives", "CSemaphore"]),
-        .target(
-            name: "CLibYAML",
-            path: "Sources/System/CLibYAML",
-            linkerSettings: [.linkedLibrary("yaml")]
-        ),
-        effectful("Configuration", in: "System", ["Primitives", "Platform", "CLibYAML"]),
-        effectful("AdminProtocol", in: "System", ["MatrixModel"]),
-        effectful(
-            "AdminDefinitions",
-            in: "System",
-            ["AdminProtocol", "Configuration", "Homeserver"]
-        ),
-        .target(name: "CBuildInfo", path: "Sources/System/CBuildInfo"),
-        effectful("Observability", in: "System", ["CBuildInfo", "Primitives", logging]),
+        library("Core/CICU", linking: ["icuuc", "icui18n"]),
+        library("Core/CStemmer", linking: ["stemmer"]),
+        pure("Core/Primitives", []),
+        pure("Core/Raft", ["Primitives"]),
+        pure("Core/MatrixModel", ["Crypto", "Primitives"]),
+        pure("Core/UnicodeText", ["CICU", "CStemmer"]),
+        pure("Core/MatrixRules", ["MatrixModel"]),
+        pure("Core/Sync", ["MatrixRules"]),
+        pure("Core/AuditLog", ["Encryption", "MatrixModel"]),
+        pure("Core/Homeserver", ["AuditLog", "MatrixRules", "Projections"]),
+        pure("Core/Alerting", ["Homeserver"]),
+        pure("Core/Detectors", ["Homeserver"]),
 
         // MARK: Store
-        pure("KeyValue", in: "Store", ["Primitives"]),
-        pure("Keyspace", in: "Store", ["Primitives"]),
-        .target(
-            name: "CCipher",
-            path: "Sources/Store/CCipher",
-            linkerSettings: [.linkedLibrary("crypto"), .linkedLibrary("argon2")]
-        ),
-        pure("Encryption", in: "Store", ["Primitives", "CCipher"]),
-        pure("MessageLog", in: "Store", ["Primitives", "KeyValue", "Encryption"]),
-        pure("Projections", in: "Store", ["Primitives", "KeyValue", "Keyspace"]),
-        pure(
-            "RaftSnapshots",
-            in: "Store",
-            ["Primitives", "KeyValue", "Keyspace", "Encryption", "MessageLog", "Projections"]
-        ),
-        .target(
-            name: "CRocksDB",
-            path: "Sources/Store/CRocksDB",
-            linkerSettings: [.linkedLibrary("rocksdb"), .linkedLibrary("crypto")]
-        ),
-        effectful("RocksKeyValue", in: "Store", ["Primitives", "KeyValue", "CRocksDB"]),
-        effectful("Blobs", in: "Store", ["Primitives", "Encryption"]),
-        effectful(
-            "KeyFiles",
-            in: "Store",
-            ["Primitives", "Encryption", "KeyValue", "MessageLog", "CCipher", "Platform"]
-        ),
+        library("Store/CCipher", linking: ["crypto", "argon2"]),
+        library("Store/CRocksDB", linking: ["rocksdb", "crypto"]),
+        pure("Store/KeyValue", ["Primitives"]),
+        pure("Store/Keyspace", ["Primitives"]),
+        pure("Store/Encryption", ["CCipher", "Primitives"]),
+        effectful("Store/Blobs", ["Encryption"]),
+        pure("Store/Projections", ["KeyValue", "Keyspace"]),
+        effectful("Store/RocksKeyValue", ["CRocksDB", "KeyValue"]),
+        pure("Store/MessageLog", ["Encryption", "KeyValue"]),
+        effectful("Store/KeyFiles", ["MessageLog", "Platform"]),
+        pure("Store/RaftSnapshots", ["MessageLog", "Projections"]),
 
         // MARK: Cluster
-        pure(
-            "Partitions",
-            in: "Cluster",
-            [
-                "RaftSnapshots",
-                "Primitives", "Raft", "MatrixModel", "Homeserver", "Keyspace", "KeyValue",
-                "Encryption", "MessageLog", "Projections",
-            ]
-        ),
-        pure(
-            "ChangeFeeds",
-            in: "Cluster",
-            ["Primitives", "MatrixModel", "Homeserver", "Keyspace", "Partitions"]
-        ),
+        library("Cluster/CLZ4", linking: ["lz4"]),
+        pure("Cluster/Partitions", ["Homeserver", "Raft", "RaftSnapshots"]),
+        pure("Cluster/ChangeFeeds", ["Partitions"]),
+        effectful("Cluster/MultiRaft", ["ChangeFeeds", "Platform"]),
         effectful(
-            "MultiRaft",
-            in: "Cluster",
-            [
-                "RaftSnapshots",
-                "Primitives", "Raft", "MatrixModel", "Homeserver", "Keyspace", "KeyValue",
-                "Encryption", "MessageLog", "Projections", "Partitions", "Platform", "ChangeFeeds",
-            ]
-        ),
-        .target(
-            name: "CLZ4",
-            path: "Sources/Cluster/CLZ4",
-            linkerSettings: [.linkedLibrary("lz4")]
-        ),
-        effectful(
-            "PeerLinks",
-            in: "Cluster",
-            ["Primitives", "Raft", "Encryption", "Partitions", "CLZ4", crypto] + sockets
+            "Cluster/PeerLinks",
+            ["CLZ4", "NIOCore", "NIOPosix", "NIOSSL", "NIOTLS", "Partitions"]
         ),
 
+        // MARK: System
+        library("System/CBuildInfo"),
+        library("System/CLibYAML", linking: ["yaml"]),
+        library("System/CSemaphore"),
+        effectful("System/Platform", ["CSemaphore", "Primitives"]),
+        effectful("System/AdminProtocol", ["MatrixModel"]),
+        effectful("System/Observability", ["CBuildInfo", "Logging", "Primitives"]),
+        effectful("System/Configuration", ["CLibYAML", "Platform"]),
+        effectful("System/AdminDefinitions", ["AdminProtocol", "Configuration", "Homeserver"]),
+
         // MARK: Server
+        library("Server/CCMark", linking: ["cmark"]),
+        library("Server/CFido", linking: ["fido2", "crypto"]),
+        library("Server/CLDAP", linking: ["ldap", "lber"]),
+        library("Server/CQRCode", linking: ["qrencode"]),
+        library("Server/CRE2", linking: ["re2"]),
+        library("Server/CSandbox", linking: ["seccomp"]),
+        library("Server/CZlib", linking: ["z"]),
+        effectful("Server/Egress", ["NIOCore", "NIOHTTP1", "NIOPosix", "NIOSSL", "Platform"]),
         effectful(
-            "AuditTrail",
-            in: "Server",
+            "Server/HTTPService",
             [
-                "Primitives", "Encryption", "KeyFiles", "AuditLog", "AdminProtocol", "Platform",
-                "AdminDefinitions",
-            ]
-        ),
-        .target(
-            name: "CZlib",
-            path: "Sources/Server/CZlib",
-            linkerSettings: [.linkedLibrary("z")]
-        ),
-        .target(
-            name: "CRE2",
-            path: "Sources/Server/CRE2",
-            linkerSettings: [.linkedLibrary("re2")]
-        ),
-        .target(
-            name: "CCMark",
-            path: "Sources/Server/CCMark",
-            linkerSettings: [.linkedLibrary("cmark")]
-        ),
-        .target(
-            name: "CQRCode",
-            path: "Sources/Server/CQRCode",
-            linkerSettings: [.linkedLibrary("qrencode")]
-        ),
-        effectful("HTTPService", in: "Server", ["Primitives", "CZlib", logging] + nio),
-        effectful("Egress", in: "Server", ["Platform", "Primitives"] + outgoing),
-        .target(
-            name: "CFido",
-            path: "Sources/Server/CFido",
-            linkerSettings: [.linkedLibrary("fido2"), .linkedLibrary("crypto")]
-        ),
-        effectful(
-            "Identity",
-            in: "Server",
-            ["Primitives", "MatrixModel", "Encryption", "Platform", "CFido", "UnicodeText"]
-        ),
-        effectful(
-            "Providers",
-            in: "Server",
-            ["Primitives", "MatrixModel", "Encryption", "Egress", "Platform", "CLDAP"]
-        ),
-        .target(
-            name: "CLDAP",
-            path: "Sources/Server/CLDAP",
-            linkerSettings: [.linkedLibrary("ldap"), .linkedLibrary("lber")]
-        ),
-        effectful(
-            "Queries",
-            in: "Server",
-            [
-                "Primitives", "MatrixModel", "MatrixRules", "Homeserver", "Keyspace", "KeyValue",
-                "Encryption", "Projections", "MultiRaft", "Sync", "Platform", "ChangeFeeds",
-                "UnicodeText",
-            ]
-        ),
-        .target(
-            name: "CSandbox",
-            path: "Sources/Server/CSandbox",
-            linkerSettings: [.linkedLibrary("seccomp")]
-        ),
-        effectful(
-            "Media",
-            in: "Server",
-            [
-                "Primitives", "Encryption", "Blobs", "Partitions", "Platform", "CSandbox",
-                "MatrixModel",
+                "CZlib", "Logging", "NIOCore", "NIOHPACK", "NIOHTTP2", "NIOPosix", "NIOSSL",
+                "NIOTLS", "Primitives",
             ]
         ),
         effectful(
-            "URLPreviews",
-            in: "Server",
-            [
-                "Primitives", "CICU", "Egress", "Encryption", "MatrixModel", "Media", "Platform",
-                "Queries",
-            ]
+            "Server/Identity",
+            ["CFido", "Encryption", "MatrixModel", "Platform", "UnicodeText"]
         ),
+        effectful("Server/Providers", ["CLDAP", "Egress", "Encryption", "MatrixModel"]),
+        effectful("Server/Doctor", ["AdminDefinitions", "NIOSSL"]),
+        effectful("Server/AuditTrail", ["AdminDefinitions", "KeyFiles"]),
+        effectful("Server/Media", ["Blobs", "CSandbox", "Partitions", "Platform"]),
+        effectful("Server/Commands", ["HTTPService", "Homeserver"]),
+        effectful("Server/LogFiles", ["MultiRaft", "RocksKeyValue"]),
+        effectful("Server/Queries", ["MultiRaft", "Sync", "UnicodeText"]),
         effectful(
-            "GatewayCore",
-            in: "Server",
+            "Server/Backups",
             [
-                "CRE2",
-                "AuditLog", "Blobs", "ChangeFeeds", "Egress",
-                "Encryption", "HTTPService", "Homeserver",
-                "Identity", "KeyValue", "Keyspace", "MatrixModel", "MatrixRules", "Media",
-                "MultiRaft", "Observability", "Partitions", "Platform", "Primitives", "Providers",
-                "Queries",
-            ]
-        ),
-        effectful(
-            "Accounts",
-            in: "Server",
-            [
-                "AuditLog", "Encryption", "GatewayCore", "HTTPService", "Homeserver", "Identity",
-                "Keyspace", "MatrixModel", "MatrixRules", "Platform", "Primitives", "Providers",
-                "Queries", "UnicodeText",
-            ]
-        ),
-        effectful(
-            "ClientAPI",
-            in: "Server",
-            [
-                "AuditLog",
-                "URLPreviews",
-                "Accounts", "Blobs", "ChangeFeeds", "Egress", "Encryption", "GatewayCore",
-                "HTTPService", "Homeserver", "Identity", "Keyspace", "MatrixModel", "MatrixRules",
-                "Media", "MultiRaft", "Platform", "Primitives", "Queries", "Sync",
-            ]
-        ),
-        effectful(
-            "WebUI",
-            in: "Server",
-            [
-                "Accounts", "AuditLog", "CQRCode", "Encryption", "GatewayCore", "HTTPService",
-                "Homeserver", "Identity", "Keyspace", "MatrixModel", "Platform", "Primitives",
-                "Providers", "Queries",
-            ]
-        ),
-        effectful(
-            "PushDelivery",
-            in: "Server",
-            [
-                "Primitives", "MatrixModel", "Homeserver", "Keyspace", "Queries",
-                "Egress", "Platform", "ChangeFeeds",
-            ]
-        ),
-        effectful(
-            "Integrations",
-            in: "Server",
-            [
-                "Identity",
-                "Accounts", "AuditLog", "CCMark", "ChangeFeeds", "GatewayCore", "Homeserver",
-                "Keyspace", "MatrixModel", "MatrixRules", "Observability", "Platform", "Primitives",
-                "Queries", "Egress", logging,
-            ]
-        ),
-        effectful(
-            "Webhooks",
-            in: "Server",
-            [
-                "AuditLog", "Egress", "Encryption", "GatewayCore", "HTTPService", "Homeserver",
-                "Identity", "Integrations", "MatrixModel", "Platform", "Primitives", "Queries",
-            ]
-        ),
-        effectful(
-            "Assistant",
-            in: "Server",
-            [
-                "Accounts", "AuditLog", "Egress", "GatewayCore", "Homeserver",
-                "Integrations", "Keyspace", "MatrixModel", "MatrixRules", "Platform", "Primitives",
-                "Queries",
-            ]
-        ),
-        effectful(
-            "MCP",
-            in: "Server",
-            [
-                "Accounts", "AuditLog", "GatewayCore", "HTTPService", "Homeserver", "MatrixModel",
-                "MatrixRules", "Observability", "Platform", "Primitives", "Queries",
-            ]
-        ),
-        effectful(
-            "LogFiles",
-            in: "Server",
-            ["Primitives", "KeyValue", "MessageLog", "RocksKeyValue", "MultiRaft", "Platform"]
-        ),
-        effectful(
-            "Backups",
-            in: "Server",
-            [
+                "AdminProtocol", "Blobs", "Egress", "Homeserver", "KeyFiles", "Observability",
                 "RaftSnapshots",
-                "Primitives", "Encryption", "KeyFiles", "MessageLog", "AdminProtocol", "Platform",
-                "Blobs", "Homeserver", "AuditLog", "Egress", "Keyspace", "MatrixModel",
-                "Observability", "Projections", crypto,
             ]
         ),
+        effectful("Server/PushDelivery", ["Egress", "Queries"]),
+        effectful("Server/URLPreviews", ["Egress", "Media", "Queries"]),
         effectful(
-            "NodeRuntime",
-            in: "Server",
-            [
-                "URLPreviews",
-                "RaftSnapshots", "Identity",
-                "Primitives", "Accounts", "AdminProtocol", "AuditLog", "AuditTrail", "Backups",
-                "Blobs", "ChangeFeeds", "Configuration", "Egress", "Encryption", "GatewayCore",
-                "HTTPService", "Homeserver", "KeyFiles", "KeyValue", "Keyspace", "LogFiles",
-                "MatrixModel", "Media", "MessageLog", "MultiRaft", "Observability", "Partitions",
-                "PeerLinks", "Platform", "Projections", "Providers", "Queries", "RocksKeyValue",
-                "AdminDefinitions", logging,
-            ]
+            "Server/GatewayCore",
+            ["CRE2", "HTTPService", "Identity", "Media", "Observability", "Providers", "Queries"]
         ),
+        effectful("Server/Accounts", ["GatewayCore"]),
+        effectful("Server/MCP", ["Accounts"]),
+        effectful("Server/ClientAPI", ["Accounts", "URLPreviews"]),
+        effectful("Server/Integrations", ["Accounts", "CCMark"]),
+        effectful("Server/WebUI", ["Accounts", "CQRCode"]),
+        effectful("Server/Assistant", ["Integrations"]),
+        effectful("Server/Webhooks", ["Integrations"]),
         effectful(
-            "BackupService",
-            in: "Server",
-            [
-                "RaftSnapshots",
-                "Primitives", "AdminProtocol", "AuditLog", "Backups", "Blobs", "Configuration",
-                "Encryption", "Homeserver", "KeyFiles", "KeyValue", "Keyspace", "MatrixModel",
-                "MessageLog", "MultiRaft", "NodeRuntime", "Observability", "Partitions", "Platform",
-                "Projections", "Queries", "RocksKeyValue", "AdminDefinitions", logging,
-            ]
+            "Server/NodeRuntime",
+            ["Accounts", "AuditTrail", "Backups", "LogFiles", "PeerLinks", "URLPreviews"]
         ),
+        effectful("Server/BackupService", ["NodeRuntime"]),
+        effectful("Server/AlertService", ["Alerting", "NodeRuntime"]),
+        effectful("Server/DetectionService", ["Detectors", "NodeRuntime"]),
         effectful(
-            "Doctor",
-            in: "Server",
-            ["Primitives", "Platform", "Configuration", "AdminProtocol", "AdminDefinitions", tls]
+            "Server/AdminAPI",
+            ["AlertService", "Assistant", "BackupService", "Doctor", "Webhooks"]
         ),
-        effectful(
-            "AlertService",
-            in: "Server",
-            [
-                "Primitives", "Accounts", "AdminDefinitions", "AdminProtocol", "Alerting",
-                "Configuration", "Egress", "GatewayCore", "Homeserver", "KeyFiles", "MatrixModel",
-                "MultiRaft", "NodeRuntime", "Observability", "Partitions", "Platform", "Queries",
-                logging,
-            ]
-        ),
-        effectful(
-            "DetectionService",
-            in: "Server",
-            [
-                "AuditLog", "Configuration", "Detectors", "GatewayCore", "HTTPService",
-                "Homeserver", "Identity", "Keyspace", "MatrixModel", "NodeRuntime", "Observability",
-                "Partitions", "Primitives", "Queries", logging,
-            ]
-        ),
-        effectful(
-            "AdminAPI",
-            in: "Server",
-            [
-                "AlertService", "Alerting", logging,
-                "Integrations", "Webhooks", "Assistant", "MatrixRules", "Egress",
-                "Primitives", "Accounts", "AdminProtocol", "AuditLog", "AuditTrail", "Blobs",
-                "BackupService", "Backups", "Configuration", "Doctor", "Encryption", "GatewayCore",
-                "HTTPService", "Homeserver", "Identity", "KeyFiles", "KeyValue", "Keyspace",
-                "LogFiles", "MatrixModel", "Media", "MessageLog", "MultiRaft", "NodeRuntime",
-                "Observability", "Partitions", "PeerLinks", "Platform", "Projections", "Providers",
-                "Queries", "RocksKeyValue", "AdminDefinitions",
-            ]
-        ),
-        effectful(
-            "Console",
-            in: "Server",
-            [
-                "Accounts", "AdminAPI", "AdminDefinitions", "AdminProtocol", "GatewayCore",
-                "HTTPService", "Homeserver", "Identity", "MatrixModel", "NodeRuntime", "Platform",
-                "Primitives", "WebUI",
-            ]
-        ),
-        .executableTarget(
-            name: "warblerd",
-            dependencies: [
-                "URLPreviews",
-                "AlertService",
-                "Integrations", "Webhooks", "Assistant", "MCP",
-                "Console",
-                "Primitives", "MatrixModel", "Homeserver", "Keyspace", "KeyValue", "Encryption",
-                "KeyFiles", "Projections", "RocksKeyValue", "Partitions", "MultiRaft",
-                "Configuration", "AdminProtocol", "Observability", "HTTPService", "Identity",
-                "Queries", "GatewayCore", "Accounts", "ClientAPI", "WebUI", "Platform", "Blobs",
-                "Media", "Egress", "PushDelivery", "Providers", "AdminAPI", "BackupService",
-                "ChangeFeeds", "NodeRuntime", "DetectionService", arguments, logging,
-            ],
-            path: "Sources/Server/WarblerServer",
-            swiftSettings: settings
+        effectful("Server/Console", ["AdminAPI", "WebUI"]),
+        program(
+            "Server/WarblerServer",
+            ["ArgumentParser", "ClientAPI", "Console", "DetectionService", "MCP", "PushDelivery"],
+            named: "warblerd"
         ),
 
         // MARK: Tools
-        .executableTarget(
-            name: "warbler",
-            dependencies: [
-                "AuditLog", "AuditTrail", "AdminProtocol", "Backups", "Configuration", "Doctor",
-                "Encryption",
-                "KeyFiles", "Observability", "Primitives", "Platform", "Egress", "AdminDefinitions",
-                arguments,
-            ],
-            path: "Sources/Tools/WarblerCLI",
-            swiftSettings: settings
+        pure("Tools/DetectionSimulator", ["Detectors"]),
+        pure("Tools/Simulator", ["Identity", "Queries"]),
+        program(
+            "Tools/WarblerSim",
+            ["ArgumentParser", "DetectionSimulator", "Simulator"],
+            named: "warbler-sim"
         ),
-        pure(
-            "Simulator",
-            in: "Tools",
-            [
-                "RaftSnapshots",
-                "Primitives", "Raft", "MatrixModel", "Homeserver", "Keyspace", "KeyValue",
-                "Encryption", "MessageLog", "Projections", "Partitions", "MultiRaft", "Identity",
-                "Queries", "AuditLog", "ChangeFeeds",
-            ]
-        ),
-        pure(
-            "DetectionSimulator",
-            in: "Tools",
-            ["Primitives", "MatrixModel", "Homeserver", "Detectors"]
-        ),
-        .executableTarget(
-            name: "warbler-sim",
-            dependencies: ["Simulator", "DetectionSimulator", arguments],
-            path: "Sources/Tools/WarblerSim",
-            swiftSettings: settings
+        program(
+            "Tools/WarblerCLI",
+            ["ArgumentParser", "AuditTrail", "Backups", "Doctor"],
+            named: "warbler"
         ),
 
-        // MARK: Benchmarks
-        .executableTarget(
-            name: "micro-benchmarks",
-            dependencies: [
-                "Primitives", "Raft", "MatrixModel", "KeyValue", "RocksKeyValue", "MessageLog",
-                "AuditLog", "AuditTrail", "Encryption", "KeyFiles",
+        // MARK: Test support
+        .target(name: "CTestParallelism", path: "Tests/Parallelism", publicHeadersPath: "."),
+        support(
+            "FuzzTargets",
+            at: "Fuzz/Targets",
+            [
+                "Backups", "HTTPService", "Identity", "NIOEmbedded", "PeerLinks", "Providers",
+                "Sync",
             ],
-            path: "Tests/Benchmarks/Micro",
-            swiftSettings: settings
+            optimized: true
+        ),
+        support(
+            "GatewayTestSupport",
+            at: "Support/GatewayTestSupport",
+            ["ClientAPI", "PushDelivery", "WebUI"]
+        ),
+        support("Programs", at: "Programs", ["Platform"], optimized: true),
+        support("TestLiterals", at: "Support/TestLiterals", ["MatrixModel"], optimized: true),
+        supportProgram(
+            "audit-forger",
+            at: "Integration/AuditForger",
+            ["ArgumentParser", "KeyFiles", "MultiRaft", "RocksKeyValue"]
+        ),
+        supportProgram(
+            "micro-benchmarks",
+            at: "Benchmarks/Micro",
+            ["AuditTrail", "Raft", "RocksKeyValue"],
+            optimized: true
+        ),
+        supportProgram(
+            "reference-data",
+            at: "Documentation/ReferenceData",
+            ["AdminDefinitions", "Observability"]
         ),
 
         // MARK: Tests
-        .target(name: "CTestParallelism", path: "Tests/Parallelism", publicHeadersPath: "."),
-        .target(
-            name: "TestLiterals",
-            dependencies: ["Primitives", "MatrixModel"],
-            path: "Tests/Support/TestLiterals",
-            swiftSettings: settings
-        ),
-        .target(
-            name: "GatewayTestSupport",
-            dependencies: [
-                "Primitives", "Accounts", "Blobs", "ChangeFeeds", "ClientAPI", "Egress",
-                "Encryption", "GatewayCore", "HTTPService", "Homeserver", "Identity", "KeyValue",
-                "Keyspace", "MatrixModel", "Media", "MessageLog", "MultiRaft", "Partitions",
-                "Platform", "Projections", "Providers", "PushDelivery", "Queries", "WebUI", logging,
-            ],
-            path: "Tests/Support/GatewayTestSupport",
-            swiftSettings: settings + [.unsafeFlags(["-Onone"])]
-        ),
-        .target(
-            name: "Programs",
-            dependencies: ["Platform"],
-            path: "Tests/Programs",
-            swiftSettings: settings
-        ),
-        .executableTarget(
-            name: "audit-forger",
-            dependencies: [
-                "Primitives", "AuditLog", "Homeserver", "Keyspace", "KeyValue", "Encryption",
-                "KeyFiles",
-                "MessageLog", "Projections", "RocksKeyValue", "Partitions", "MultiRaft", arguments,
-            ],
-            path: "Tests/Integration/AuditForger",
-            swiftSettings: settings + [.unsafeFlags(["-Onone"])]
-        ),
-        .executableTarget(
-            name: "reference-data",
-            dependencies: [
-                "AdminProtocol", "Configuration", "Homeserver", "Observability", "AdminDefinitions",
-            ],
-            path: "Tests/Documentation/ReferenceData",
-            swiftSettings: settings + [.unsafeFlags(["-Onone"])]
-        ),
-        .target(
-            name: "FuzzTargets",
-            dependencies: [
-                "Primitives", "MatrixModel", "Sync", "Encryption", "Homeserver", "Partitions",
-                "PeerLinks", "AdminProtocol", "HTTPService", "Identity", "Providers",
-                "Backups", "KeyFiles",
-                .product(name: "NIOCore", package: "swift-nio"),
-                .product(name: "NIOEmbedded", package: "swift-nio"),
-                .product(name: "NIOHTTP1", package: "swift-nio"),
-            ],
-            path: "Tests/Fuzz/Targets",
-            swiftSettings: settings
-        ),
-        tests("FuzzCorpusTests", at: "Fuzz/Replay", ["FuzzTargets"]),
-        tests("PrimitivesTests", at: "Core/PrimitivesTests", ["Primitives"]),
-        tests("MatrixModelTests", at: "Core/MatrixModelTests", ["MatrixModel", "Primitives"]),
         tests(
-            "MatrixRulesTests",
-            at: "Core/MatrixRulesTests",
-            ["MatrixRules", "MatrixModel", "Primitives"]
+            "AccountsTests",
+            at: "Server/AccountsTests",
+            ["AdminAPI", "GatewayTestSupport", "TestLiterals"]
         ),
-        tests("RaftTests", at: "Core/RaftTests", ["Raft", "Primitives"]),
+        tests("AdminAPITests", at: "Server/AdminAPITests", ["AdminAPI"]),
+        tests("AdminProtocolTests", at: "System/AdminProtocolTests", ["AdminProtocol"]),
+        tests("AlertingTests", at: "Core/AlertingTests", ["Alerting"]),
+        tests("ArchitectureTests", at: "Architecture", []),
+        tests("AssistantTests", at: "Server/AssistantTests", ["Assistant"]),
+        tests("AuditTrailTests", at: "Server/AuditTrailTests", ["AuditTrail"]),
+        tests("BackupServiceTests", at: "Server/BackupServiceTests", ["BackupService"]),
+        tests("BackupsTests", at: "Server/BackupsTests", ["Backups", "TestLiterals"]),
+        tests("BlobsTests", at: "Store/BlobsTests", ["Blobs"]),
+        tests("ChangeFeedsTests", at: "Cluster/ChangeFeedsTests", ["ChangeFeeds", "TestLiterals"]),
         tests(
-            "RaftClusterTests",
-            at: "Cluster/RaftClusterTests",
-            [
-                "Primitives", "Raft", "Homeserver", "Keyspace", "KeyValue", "Encryption",
-                "MessageLog", "Projections", "Partitions", "MatrixModel",
-            ]
-        ),
-        tests(
-            "RaftInteractionTests",
-            at: "Conformance/RaftInteraction",
-            ["Raft", "Primitives"],
-            excluding: ["Scenarios"]
-        ),
-        tests(
-            "KeyValueConformanceTests",
-            at: "Conformance/KeyValueConformance",
-            ["KeyValue", "RocksKeyValue", "Primitives"]
-        ),
-        tests(
-            "RocksKeyValueTests",
-            at: "Store/RocksKeyValueTests",
-            ["KeyValue", "RocksKeyValue", "CRocksDB", "Primitives", "Programs"]
-        ),
-        tests("BlobsTests", at: "Store/BlobsTests", ["Blobs", "Encryption", "Primitives"]),
-        tests(
-            "MediaTests",
-            at: "Server/MediaTests",
-            [
-                "Media", "Blobs", "Encryption", "Partitions", "Primitives", "Platform",
-                "MatrixModel", "TestLiterals",
-            ]
-        ),
-        tests(
-            "URLPreviewsTests",
-            at: "Server/URLPreviewsTests",
-            ["URLPreviews", "Egress", "Encryption", "Primitives"]
-        ),
-        tests("EncryptionTests", at: "Store/EncryptionTests", ["Encryption", "Primitives"]),
-        tests(
-            "KeyFilesTests",
-            at: "Store/KeyFilesTests",
-            ["KeyFiles", "Encryption", "KeyValue", "MessageLog", "Primitives"]
-        ),
-        tests(
-            "MessageLogTests",
-            at: "Store/MessageLogTests",
-            ["MessageLog", "KeyValue", "Encryption", "Primitives"]
-        ),
-        tests(
-            "EgressTests",
-            at: "Server/EgressTests",
-            ["Egress", "HTTPService", "Primitives", logging]
-        ),
-        tests(
-            "ProvidersTests",
-            at: "Server/ProvidersTests",
-            [
-                "Providers", "Primitives", "MatrixModel", "Encryption", "Egress", "HTTPService",
-                "Platform", "TestLiterals", logging,
-            ]
-        ),
-        tests(
-            "HTTPServiceTests",
-            at: "Server/HTTPServiceTests",
-            ["HTTPService", "Programs", "Primitives", logging] + nio
+            "ClientAPITests",
+            at: "Server/ClientAPITests",
+            ["GatewayTestSupport", "TestLiterals"]
         ),
         tests(
             "ConfigurationTests",
             at: "System/ConfigurationTests",
-            ["Configuration", "Keyspace", "Primitives", "UnicodeText"]
+            ["Configuration", "Keyspace", "UnicodeText"]
         ),
+        tests("DetectorsTests", at: "Core/DetectorsTests", ["DetectionSimulator", "TestLiterals"]),
+        tests("DoctorTests", at: "Server/DoctorTests", ["Doctor"]),
+        tests("EgressTests", at: "Server/EgressTests", ["Egress", "HTTPService"]),
+        tests("EncryptionTests", at: "Store/EncryptionTests", ["Encryption"]),
+        tests("FuzzCorpusTests", at: "Fuzz/Replay", ["FuzzTargets"]),
         tests(
-            "AuditTrailTests",
-            at: "Server/AuditTrailTests",
-            [
-                "AuditTrail", "AuditLog", "AdminProtocol", "Encryption", "KeyFiles", "Primitives",
-                "AdminDefinitions",
-            ]
+            "GatewayCoreTests",
+            at: "Server/GatewayCoreTests",
+            ["GatewayTestSupport", "TestLiterals"]
         ),
+        tests("HTTPServiceTests", at: "Server/HTTPServiceTests", ["HTTPService", "Programs"]),
+        tests("HomeserverTests", at: "Core/HomeserverTests", ["Homeserver", "TestLiterals"]),
+        tests("IdentityTests", at: "Server/IdentityTests", ["GatewayTestSupport", "TestLiterals"]),
         tests(
-            "AdminAPITests",
-            at: "Server/AdminAPITests",
-            [
-                "AdminAPI", "AdminDefinitions", "AdminProtocol", "AuditLog", "Configuration",
-                "Homeserver", "NodeRuntime",
-            ]
+            "IntegrationsTests",
+            at: "Server/IntegrationsTests",
+            ["GatewayTestSupport", "Integrations"]
         ),
+        tests("KeyFilesTests", at: "Store/KeyFilesTests", ["KeyFiles"]),
+        tests("KeyValueConformanceTests", at: "Conformance/KeyValueConformance", ["RocksKeyValue"]),
+        tests("LogFilesTests", at: "Server/LogFilesTests", ["LogFiles", "TestLiterals"]),
+        tests("MCPTests", at: "Server/MCPTests", ["MCP"]),
+        tests("MatrixModelTests", at: "Core/MatrixModelTests", ["MatrixModel"]),
+        tests("MatrixRulesTests", at: "Core/MatrixRulesTests", ["MatrixRules"]),
+        tests("MediaTests", at: "Server/MediaTests", ["Media", "TestLiterals"]),
+        tests("MessageLogTests", at: "Store/MessageLogTests", ["MessageLog"]),
         tests(
-            "DoctorTests",
-            at: "Server/DoctorTests",
-            ["Doctor", "AdminDefinitions", "AdminProtocol"]
+            "MultiRaftTests",
+            at: "Cluster/MultiRaftTests",
+            ["MultiRaft", "RocksKeyValue", "TestLiterals"]
         ),
-        tests("AdminProtocolTests", at: "System/AdminProtocolTests", ["AdminProtocol"]),
-        tests("ObservabilityTests", at: "System/ObservabilityTests", ["Observability", logging]),
+        tests("NodeRuntimeTests", at: "Server/NodeRuntimeTests", ["NodeRuntime"]),
+        tests("ObservabilityTests", at: "System/ObservabilityTests", ["Observability"]),
+        tests("PartitionsTests", at: "Cluster/PartitionsTests", ["MultiRaft", "TestLiterals"]),
         tests(
-            "LogFilesTests",
-            at: "Server/LogFilesTests",
-            [
-                "Primitives", "Raft", "Homeserver", "Keyspace", "KeyValue", "Encryption",
-                "MessageLog", "Projections", "RocksKeyValue", "Partitions", "MultiRaft", "LogFiles",
-                "MatrixModel", "TestLiterals",
-            ]
+            "PeerLinksTests",
+            at: "Cluster/PeerLinksTests",
+            ["MultiRaft", "PeerLinks", "RocksKeyValue", "TestLiterals"]
         ),
+        tests("PlatformTests", at: "System/PlatformTests", ["Platform"]),
+        tests("PrimitivesTests", at: "Core/PrimitivesTests", ["Primitives"]),
         tests(
-            "BackupsTests",
-            at: "Server/BackupsTests",
-            [
-                "Backups", "Blobs", "Encryption", "Homeserver", "KeyValue", "Keyspace",
-                "MessageLog",
-                "Primitives", "Projections", "RaftSnapshots", "TestLiterals",
-            ]
+            "ProvidersTests",
+            at: "Server/ProvidersTests",
+            ["HTTPService", "Providers", "TestLiterals"]
         ),
-        tests("ArchitectureTests", at: "Architecture", []),
+        tests("QueriesTests", at: "Server/QueriesTests", ["Queries", "TestLiterals"]),
+        tests("RaftClusterTests", at: "Cluster/RaftClusterTests", ["Partitions"]),
+        tests(
+            "RaftInteractionTests",
+            at: "Conformance/RaftInteraction",
+            ["Raft"],
+            excluding: ["Scenarios"]
+        ),
+        tests("RaftTests", at: "Core/RaftTests", ["Raft"]),
+        tests("RocksKeyValueTests", at: "Store/RocksKeyValueTests", ["Programs", "RocksKeyValue"]),
         tests(
             "SimulationTests",
             at: "Simulation",
             ["Simulator"],
             excluding: ["test_simulation.py"]
         ),
-        tests(
-            "MultiRaftTests",
-            at: "Cluster/MultiRaftTests",
-            [
-                "Primitives", "Raft", "MatrixModel", "MatrixRules", "Homeserver", "Keyspace",
-                "KeyValue", "Encryption", "MessageLog", "Projections", "Partitions", "MultiRaft",
-                "RocksKeyValue", "Platform", "RaftSnapshots", "TestLiterals",
-            ]
-        ),
-        tests(
-            "DetectorsTests",
-            at: "Core/DetectorsTests",
-            [
-                "Primitives", "MatrixModel", "Homeserver", "Detectors", "DetectionSimulator",
-                "TestLiterals",
-            ]
-        ),
-        tests(
-            "SyncTests",
-            at: "Core/SyncTests",
-            ["Primitives", "MatrixModel", "Sync", "TestLiterals"]
-        ),
-        tests(
-            "HomeserverTests",
-            at: "Core/HomeserverTests",
-            [
-                "Primitives", "MatrixModel", "MatrixRules", "Homeserver", "Keyspace", "KeyValue",
-                "Encryption", "Projections", "AuditLog", "TestLiterals",
-            ]
-        ),
-        tests(
-            "PartitionsTests",
-            at: "Cluster/PartitionsTests",
-            [
-                "Primitives", "Raft", "MatrixModel", "MatrixRules", "Homeserver", "Keyspace",
-                "KeyValue", "Encryption", "MessageLog", "Projections", "Partitions", "MultiRaft",
-                "TestLiterals",
-            ]
-        ),
-        tests(
-            "ChangeFeedsTests",
-            at: "Cluster/ChangeFeedsTests",
-            [
-                "Primitives", "Homeserver", "Keyspace", "Projections", "ChangeFeeds", "MatrixModel",
-                "Partitions", "TestLiterals",
-            ]
-        ),
+        tests("SyncTests", at: "Core/SyncTests", ["Sync", "TestLiterals"]),
+        tests("URLPreviewsTests", at: "Server/URLPreviewsTests", ["URLPreviews"]),
         tests("UnicodeTextTests", at: "Core/UnicodeTextTests", ["Primitives", "UnicodeText"]),
-        tests("PlatformTests", at: "System/PlatformTests", ["Primitives", "Platform"]),
-        tests(
-            "PeerLinksTests",
-            at: "Cluster/PeerLinksTests",
-            [
-                "Primitives", "Raft", "Homeserver", "Keyspace", "KeyValue", "Encryption",
-                "MessageLog", "Projections", "RocksKeyValue", "Partitions", "MultiRaft", "Platform",
-                "PeerLinks", "MatrixModel", "TestLiterals",
-            ] + sockets
-        ),
-        tests(
-            "QueriesTests",
-            at: "Server/QueriesTests",
-            [
-                "Primitives", "MatrixModel", "MatrixRules", "Homeserver", "Keyspace", "KeyValue",
-                "Encryption", "Projections", "MultiRaft", "Sync", "Queries", "TestLiterals",
-                "ChangeFeeds",
-            ]
-        ),
-        tests(
-            "IdentityTests",
-            at: "Server/IdentityTests",
-            [
-                "Primitives", "Encryption", "GatewayTestSupport", "Identity", "MatrixModel",
-                "TestLiterals",
-            ]
-        ),
-        tests(
-            "GatewayCoreTests",
-            at: "Server/GatewayCoreTests",
-            [
-                "Primitives", "GatewayCore", "GatewayTestSupport", "HTTPService", "Homeserver",
-                "Identity", "MatrixModel", "Partitions", "Platform", "TestLiterals",
-            ]
-        ),
-        tests(
-            "IntegrationsTests",
-            at: "Server/IntegrationsTests",
-            [
-                "Primitives", "GatewayCore", "GatewayTestSupport", "Homeserver", "Integrations",
-                "MatrixModel", "Queries", "TestLiterals",
-            ]
-        ),
-        tests(
-            "WebhooksTests",
-            at: "Server/WebhooksTests",
-            ["MatrixModel", "Primitives", "Webhooks"]
-        ),
-        tests("AssistantTests", at: "Server/AssistantTests", ["Assistant", "MatrixModel"]),
-        tests("MCPTests", at: "Server/MCPTests", ["MCP", "MatrixModel"]),
-        tests(
-            "AccountsTests",
-            at: "Server/AccountsTests",
-            [
-                "Primitives", "Accounts", "AdminAPI", "GatewayCore", "GatewayTestSupport",
-                "HTTPService", "Homeserver", "Identity", "Keyspace", "MatrixModel", "MultiRaft",
-                "Platform", "Providers", "Queries", "TestLiterals", logging,
-                "AdminProtocol",
-            ]
-        ),
-        tests(
-            "ClientAPITests",
-            at: "Server/ClientAPITests",
-            [
-                "Primitives", "Accounts", "ChangeFeeds", "ClientAPI", "Encryption", "GatewayCore",
-                "GatewayTestSupport", "HTTPService", "Homeserver", "Identity", "KeyValue",
-                "Keyspace", "MatrixModel", "MultiRaft", "Partitions", "Platform", "Projections",
-                "Providers", "PushDelivery", "Queries", "Sync", "TestLiterals", "WebUI",
-            ]
-        ),
         tests(
             "WebUITests",
             at: "Server/WebUITests",
-            [
-                "Primitives", "Accounts", "AdminAPI", "GatewayCore", "GatewayTestSupport",
-                "HTTPService", "Homeserver", "Identity", "MatrixModel", "Platform", "Providers",
-                "Queries", "TestLiterals", logging,
-                "AdminProtocol",
-            ]
+            ["AdminAPI", "GatewayTestSupport", "TestLiterals"]
         ),
-        tests(
-            "AlertingTests",
-            at: "Core/AlertingTests",
-            ["Alerting", "Homeserver", "MatrixModel", "Primitives"]
-        ),
-        tests(
-            "NodeRuntimeTests",
-            at: "Server/NodeRuntimeTests",
-            ["Primitives", "NodeRuntime", "PeerLinks", "MatrixModel", "Partitions"]
-        ),
-        tests(
-            "BackupServiceTests",
-            at: "Server/BackupServiceTests",
-            [
-                "Primitives", "AdminProtocol", "BackupService", "Homeserver", "MultiRaft",
-                "NodeRuntime",
-            ]
-        ),
+        tests("WebhooksTests", at: "Server/WebhooksTests", ["Webhooks"]),
     ],
     cxxLanguageStandard: .cxx17
 )
@@ -871,12 +405,7 @@ let package = Package(
 // Only this variant links libFuzzer.
 if variant == "fuzz" {
     package.targets.append(
-        .executableTarget(
-            name: "warbler-fuzz",
-            dependencies: ["FuzzTargets"],
-            path: "Tests/Fuzz/Driver",
-            swiftSettings: settings
-        )
+        supportProgram("warbler-fuzz", at: "Fuzz/Driver", ["FuzzTargets"], optimized: true)
     )
 }
 
