@@ -211,9 +211,9 @@ let package = Package(
         effectful("Server/Doctor", ["AdminDefinitions", "NIOSSL"]),
         effectful("Server/AuditTrail", ["AdminDefinitions", "KeyFiles"]),
         effectful("Server/Media", ["Blobs", "CSandbox", "Partitions", "Platform"]),
-        effectful("Server/Commands", ["HTTPService", "Homeserver"]),
         effectful("Server/LogFiles", ["MultiRaft", "RocksKeyValue"]),
         effectful("Server/Queries", ["MultiRaft", "Sync", "UnicodeText"]),
+        effectful("Server/Commands", ["Queries"]),
         effectful(
             "Server/Backups",
             [
@@ -225,7 +225,7 @@ let package = Package(
         effectful("Server/URLPreviews", ["Egress", "Media", "Queries"]),
         effectful(
             "Server/GatewayCore",
-            ["CRE2", "HTTPService", "Identity", "Media", "Observability", "Providers", "Queries"]
+            ["CRE2", "Commands", "HTTPService", "Identity", "Media", "Observability", "Providers"]
         ),
         effectful("Server/Accounts", ["GatewayCore"]),
         effectful("Server/MCP", ["Accounts"]),
@@ -322,6 +322,7 @@ let package = Package(
             at: "Server/ClientAPITests",
             ["GatewayTestSupport", "TestLiterals"]
         ),
+        tests("CommandsTests", at: "Server/CommandsTests", ["Commands", "TestLiterals"]),
         tests(
             "ConfigurationTests",
             at: "System/ConfigurationTests",
@@ -332,11 +333,7 @@ let package = Package(
         tests("EgressTests", at: "Server/EgressTests", ["Egress", "HTTPService"]),
         tests("EncryptionTests", at: "Store/EncryptionTests", ["Encryption"]),
         tests("FuzzCorpusTests", at: "Fuzz/Replay", ["FuzzTargets"]),
-        tests(
-            "GatewayCoreTests",
-            at: "Server/GatewayCoreTests",
-            ["GatewayTestSupport", "TestLiterals"]
-        ),
+        tests("GatewayCoreTests", at: "Server/GatewayCoreTests", ["GatewayTestSupport"]),
         tests("HTTPServiceTests", at: "Server/HTTPServiceTests", ["HTTPService", "Programs"]),
         tests("HomeserverTests", at: "Core/HomeserverTests", ["Homeserver", "TestLiterals"]),
         tests("IdentityTests", at: "Server/IdentityTests", ["GatewayTestSupport", "TestLiterals"]),

@@ -1,3 +1,4 @@
+import Commands
 package import GatewayCore
 import HTTPService
 import Homeserver

@@ -1,8 +1,7 @@
-import HTTPService
 package import Homeserver
 package import Primitives
 
-/// The task-local audit context. Every command that the gateway performs inside the scope is
+/// The task-local audit context. Every command that `CommandClient` performs inside the scope is
 /// committed in one log entry with its audit entry, so no step of an audited action can go
 /// unlogged.
 package enum AuditScope {
@@ -32,7 +31,7 @@ package enum AuditScope {
 
     /// Runs `body` with the client address that is logged for changes that users make to their own
     /// accounts.
-    static func withClientAddress<Value: Sendable>(
+    package static func withClientAddress<Value: Sendable>(
         from address: IPAddress,
         _ body: @Sendable () async throws -> Value
     ) async rethrows -> Value {

@@ -1,4 +1,5 @@
 import AuditLog
+import Commands
 import GatewayCore
 import HTTPService
 import Homeserver
@@ -260,7 +261,7 @@ final class DetectionResponder {
         var raised = event("detection.raise", one)
         raised.details.append(AuditDetail("id", row.id.raw))
         raised.personal = AuditDetail.split("evidence", one.detection.evidence)
-        let keys = try await gateway.draft(of: raised)
+        let keys = try await gateway.commands.draft(of: raised)
         let keyID = subject.userID == nil ? keys.month.details : keys.subjectKey
         guard keyID != 0 else { return }
         let command = RecordDetection(row, one.detection, keyID: keyID)

@@ -1,3 +1,4 @@
+import Commands
 import Encryption
 package import Homeserver
 import Keyspace

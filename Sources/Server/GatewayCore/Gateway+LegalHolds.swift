@@ -1,3 +1,4 @@
+import Commands
 import Homeserver
 import Keyspace
 package import MatrixModel

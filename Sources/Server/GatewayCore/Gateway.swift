@@ -1,10 +1,10 @@
 import Blobs
 import ChangeFeeds
+package import Commands
 import Egress
 package import HTTPService
 import Homeserver
 package import Identity
-import KeyValue
 package import MatrixModel
 import Media
 import MultiRaft
@@ -19,6 +19,7 @@ package final class Gateway: Sendable {
     package let settings: GatewaySettings
     package let node: GatewayNode
     package let reading: ReadService
+    package let commands: CommandClient
     let sessions: SessionCache
     package let tokenFreshness: CachedTokenValidator
     package let lastSeen = LastSeen()
@@ -30,10 +31,7 @@ package final class Gateway: Sendable {
     package let activity = ActivityRecorder()
     package let rejections = RejectionCounters()
     package let timers: TimerQueue
-    let auditCounters = Mutex(AuditCounters())
     let loginObservers = Mutex<[@Sendable (LoginAttempt) -> Void]>([])
-    /// The keys that encrypted the most recent audit entry.
-    let cachedMonthKeys = Mutex<MonthKeys?>(nil)
     let appServiceClient = Mutex<EgressClient?>(nil)
     let executor: RequestExecutor
     private let fairQueue: FairQueue
@@ -66,6 +64,14 @@ package final class Gateway: Sendable {
         self.pool = pool
         self.timers = timers
         executor = RequestExecutor(pool)
+        commands = CommandClient(
+            node: node,
+            reading: reading,
+            deadlineMilliseconds: settings.deadlineMilliseconds,
+            pool: pool,
+            timers: timers,
+            report: report
+        )
         tokenFreshness = CachedTokenValidator(
             settings.accountContact,
             lag: node.lag,
@@ -163,11 +169,14 @@ package final class Gateway: Sendable {
 
     /// Runs `body` on the request threads as background work that has no response.
     package func run(_ template: String, _ body: @escaping @Sendable () async throws -> Void) {
-        RunningRequest.current.withValue(nil) {
-            _ = Task(executorPreference: executor) { [self] in
-                do { try await AuditScope.recording(nil, body) } catch { report(error, template) }
-            }
-        }
+        commands.run(template, body)
+    }
+
+    /// Runs `body` on the request threads and blocks until it finishes. See `CommandClient.waiting`.
+    package func waiting<Value: Sendable>(
+        _ body: @escaping @Sendable () async throws -> Value
+    ) throws -> Value {
+        try commands.waiting(body)
     }
 
     /// Reports a failure that can no longer be returned in a response.
@@ -237,7 +246,6 @@ package final class Gateway: Sendable {
     /// errors.
     package func matrixError(of error: any Error, _ template: String) -> MatrixError {
         switch error {
-        case let error as MatrixError: return error
         case HTTPFault.tooManyCombiningMarks:
             return .invalidParam("The form contains \(CombiningMarks.violation)")
         // The client has disconnected, so it will not read this response.
@@ -250,15 +258,7 @@ package final class Gateway: Sendable {
         case let error as BlobError where error.cause == .noSpace: return .storageFull
         case is PasswordHasher.Overloaded: return .overloaded
         case let problem as any MatrixErrorConvertible: return problem.matrixError
-        case NodeError.outOfService(_): return .outOfService
-        case NodeError.unconfirmed:
-            return .unavailable(
-                "The server could not confirm that its data is up to date. Try again."
-            )
-        case let error as StoreError where error.code == .withheld: return .outOfService
-        default:
-            report(error, template)
-            return error is NodeError ? .unavailable("") : .internalError
+        default: return commands.matrixError(of: error, template)
         }
     }
 

@@ -1,3 +1,4 @@
+import Commands
 package import Encryption
 package import Homeserver
 package import Identity
@@ -11,7 +12,7 @@ package import Primitives
 
 /// The gateway's interface to the node, independent of the type of the state store. A request can
 /// change data only through `submit`, `submitInline` and `submitReceipts`. Reads use `ReadService`.
-package struct GatewayNode: Sendable {
+package struct GatewayNode: CommandTarget {
     package let map: PartitionMap
     package let release: Release
     let sessionLifetime: SessionLifetime

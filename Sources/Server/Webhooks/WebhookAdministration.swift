@@ -1,4 +1,5 @@
 import AuditLog
+import Commands
 import Egress
 package import GatewayCore
 import Homeserver

@@ -100,6 +100,18 @@ extension MatrixError {
         fields: [JSONValue.Member("retry_after_ms", 60_000)]
     )
 
+    package static let internalError = MatrixError(.unknown, "Internal server error", status: 500)
+
+    /// Returns a 503 error for a request that had no effect or whose outcome is unknown. The client
+    /// may retry.
+    package static func unavailable(_ reason: String) -> MatrixError {
+        MatrixError(
+            .unknown,
+            reason.isEmpty ? "The server is not ready. Try again later." : reason,
+            status: 503
+        )
+    }
+
     package static func limitExceeded(retryAfterMilliseconds: Int64) -> MatrixError {
         MatrixError(
             .limitExceeded,

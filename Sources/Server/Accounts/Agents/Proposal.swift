@@ -1,4 +1,5 @@
 import AuditLog
+import Commands
 package import GatewayCore
 package import Homeserver
 import Keyspace

@@ -1,4 +1,5 @@
 import AuditLog
+import Commands
 import GatewayCore
 package import Homeserver
 package import MatrixModel

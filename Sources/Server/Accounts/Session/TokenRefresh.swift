@@ -1,4 +1,5 @@
 import AuditLog
+import Commands
 import GatewayCore
 import Homeserver
 import Identity

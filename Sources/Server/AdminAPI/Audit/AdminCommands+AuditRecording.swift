@@ -1,5 +1,6 @@
 import AdminProtocol
 import AuditLog
+import Commands
 import GatewayCore
 import Homeserver
 import MatrixModel

@@ -1,5 +1,6 @@
 import AdminDefinitions
 import AdminProtocol
+import Commands
 import Configuration
 import GatewayCore
 import Homeserver

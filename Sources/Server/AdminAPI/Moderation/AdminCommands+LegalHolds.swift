@@ -2,6 +2,7 @@ import AdminDefinitions
 import AdminProtocol
 import AuditLog
 import Blobs
+import Commands
 import Encryption
 import GatewayCore
 import Homeserver

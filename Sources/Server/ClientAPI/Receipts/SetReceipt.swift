@@ -1,3 +1,4 @@
+import Commands
 import GatewayCore
 import HTTPService
 import Homeserver
@@ -89,7 +90,7 @@ extension Call {
     func setReceipts(_ set: ReceiptsSet) async throws {
         guard !set.receipts.isEmpty else { return }
         let partition = partition(of: set.roomID)
-        _ = try await gateway.submitWithRetries(confinedTo: partition) {
+        _ = try await gateway.commands.submitWithRetries(confinedTo: partition) {
             [node = gateway.node] done in
             node.submitReceipts(set, partition, done)
         }

@@ -1,3 +1,4 @@
+import Commands
 package import Homeserver
 import Keyspace
 package import MatrixModel

@@ -1,5 +1,7 @@
+import Commands
 package import HTTPService
 import Homeserver
+import Identity
 import MatrixModel
 import Platform
 import Primitives
@@ -7,8 +9,7 @@ import Synchronization
 
 /// The admitted request that the current task or thread handles. It confirms the credential again
 /// before a long request takes effect.
-final class RunningRequest: Sendable {
-    static let current = TaskLocal<RunningRequest?>(wrappedValue: nil)
+final class RunningRequest: CommandCaller {
     /// The time for which a request may rely on its admission.
     private static let admissionMilliseconds: UInt64 = 250
 
@@ -20,6 +21,9 @@ final class RunningRequest: Sendable {
 
     fileprivate init(_ call: Call) { self.call = call }
 
+    var user: UserID? { call.authenticated?.session.userID }
+    var executor: any TaskExecutor { call.fairExecutor }
+
     /// Must precede each command and the response. Throws if the first of those is late and the
     /// caller has lost access.
     func beginEffect() async throws(MatrixError) {
@@ -27,7 +31,7 @@ final class RunningRequest: Sendable {
         if MonotonicTime.now.milliseconds(since: admittedAt) >= Self.admissionMilliseconds {
             // The verification of a token can itself submit a command.
             do throws(any Error) {
-                try await Self.current.withValue(nil) { try await call.reconfirm() }
+                try await CommandClient.caller.withValue(nil) { try await call.reconfirm() }
             } catch {
                 throw call.gateway.matrixError(of: error, call.request.template)
             }
@@ -52,7 +56,7 @@ extension Call {
         gateway.startTask(for: self, responder, on: executor ?? fairExecutor) {
             defer { running.settle() }
             let response = try await AuditScope.withClientAddress(from: request.remoteAddress) {
-                try await RunningRequest.current.withValue(running) { try await body() }
+                try await CommandClient.caller.withValue(running) { try await body() }
             }
             guard let response else { return nil }
             try await running.beginEffect()
@@ -66,7 +70,7 @@ extension Call {
     /// Confirms the credential if the request has run or waited for long. A task must call this
     /// before it passes its responder on, because only `perform` and `run` do so themselves.
     package func reconfirmIfLate() async throws {
-        try await RunningRequest.current.get()?.beginEffect()
+        try await CommandClient.caller.get()?.beginEffect()
     }
 
     /// Whether `reconfirm` succeeds. It blocks, so only the body of `runOnThread` may use it.
@@ -77,7 +81,7 @@ extension Call {
     package func runOnThread(_ body: @escaping @Sendable () -> Void) {
         let running = RunningRequest(self)
         let thread = DedicatedThread {
-            RunningRequest.current.withValue(running, operation: body)
+            CommandClient.caller.withValue(running, operation: body)
             running.settle()
             gateway.chargeThreadTime(threadNanoseconds(), to: ratePrincipal)
         }

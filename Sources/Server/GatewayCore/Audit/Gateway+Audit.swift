@@ -1,90 +1,20 @@
 import AuditLog
+import Commands
 import HTTPService
 package import Homeserver
-import Identity
 package import MatrixModel
 package import Primitives
-import Queries
-import Synchronization
 
-/// Writes the audit log. A privileged action and its audit entry are committed atomically.
+/// Records and counts the audit events of requests.
 extension Gateway {
-    /// Writes audit entries for events that are not commands, in one log entry.
-    package func record(_ events: [AuditEvent]) async throws(MatrixError) {
-        var drafts: [AuditEntryDraft] = []
-        for event in events { drafts.append(try await draft(of: event)) }
-        _ = try await perform(.recordAuditEvents(RecordAuditEvents(drafts)), in: .audit)
+    /// Writes the audit entry of an event that is not a command.
+    package func record(_ event: AuditEvent) async throws(MatrixError) {
+        try await commands.record([event])
     }
 
-    package func record(_ event: AuditEvent) async throws(MatrixError) { try await record([event]) }
-
-    /// Wraps a command with its audit entry, if the command must be audited.
-    func audited(_ command: Command, in partition: PartitionID) async throws(MatrixError) -> Command
-    {
-        guard partition != .audit, let event = event(of: command.action) else { return command }
-        var command = command
-        command.action = .audited(Audited(command.action, try await draft(of: event)))
-        return command
-    }
-
-    private func event(of action: Command.Action) -> AuditEvent? {
-        var own = action.defaultAuditEvent
-        if var event = AuditScope.event {
-            event.subject = own?.subject ?? own?.actor ?? event.subject
-            return event
-        }
-        guard let actor = own?.actor else { return own }
-        guard !UserID(trusted: actor.raw).isServerNoticesUser else { return nil }
-        own?.address = AuditScope.address?.description
-        return own
-    }
-
-    package func draft(of event: AuditEvent) async throws(MatrixError) -> AuditEntryDraft {
-        var event = event
-        event.details.insert(AuditDetail("node", "\(node.number())"), at: 0)
-        do {
-            return AuditEntryDraft(
-                event,
-                month: try await monthKeys(),
-                actorKey: try await keyID(of: event.actor),
-                subjectKey: try await keyID(of: event.subject)
-            )
-        } catch { throw matrixError(of: error, "audit") }
-    }
-
-    private func keyID(of name: ByteString?) async throws -> UInt64 {
-        guard let name, let user = UserID(name.raw) else { return 0 }
-        if let known = try reading.keyID(of: user) { return known }
-        return try await account(user)?.keyID ?? 0
-    }
-
-    private func monthKeys() async throws -> MonthKeys {
-        let month = MonthKeys.month(at: time)
-        func fits(_ keys: MonthKeys) -> Bool { keys.month == month && keys.areUsable(node.key) }
-        if let known = cachedMonthKeys.withLock({ $0 }), fits(known) { return known }
-        _ = try await perform(.beginAuditMonth(BeginAuditMonth(month)), in: .audit)
-        guard let keys = try await reading.monthKeys(month), fits(keys) else {
-            throw MatrixError.unavailable(
-                "The audit log's encryption keys for this month are not available yet"
-            )
-        }
-        cachedMonthKeys.withLock { $0 = keys }
-        return keys
-    }
-
-    /// Counts an event that a client can cause many times. The audit log receives one entry for
-    /// each kind of event, account, network and minute. The call does not block.
-    ///
-    /// - Parameter event: An event without personal data, from a small fixed set.
+    /// Counts an event for the audit log and the metrics. See `CommandClient.count`.
     package func count(_ event: AuditEvent, of user: UserID?, from address: IPAddress?) {
-        let now = time
-        let source = AuditCounters.Source(
-            time: now.subtracting(milliseconds: now.milliseconds % CountAuditEvents.minute),
-            user: user,
-            network: address?.site.description,
-            event: event
-        )
-        auditCounters.withLock { $0.add(1, source) }
+        commands.count(event, of: user, network: address?.site.description)
         if event.action == "login" { rejections.countFailedLogin() }
     }
 
@@ -104,28 +34,5 @@ extension Gateway {
     /// Counts a request that an IP rule blocked.
     package func countBlockedRequest(of user: UserID? = nil, from address: IPAddress) {
         count(AuditEvent("access.block", .refused), of: user, from: address)
-    }
-
-    /// Sends the counts that are due to the audit log. Pass `all` to include the current minute
-    /// when the node is about to stop.
-    package func reportCountedEvents(all: Bool = false) async throws(MatrixError) {
-        let now = time
-        let counted = auditCounters.withLock { $0.take(at: all ? .distantFuture : now) }
-        guard !counted.isEmpty else { return }
-        do throws(MatrixError) {
-            var counts: [CountAuditEvents.EventCount] = []
-            for (source, count) in counted {
-                var event = source.event
-                event.address = source.network
-                event.subject = source.user.map { ByteString($0) }
-                counts.append(
-                    .init(time: source.time, count: count, draft: try await draft(of: event))
-                )
-            }
-            _ = try await perform(.countAuditEvents(CountAuditEvents(counts)), in: .audit)
-        } catch {
-            auditCounters.withLock { for (source, count) in counted { $0.add(count, source) } }
-            throw error
-        }
     }
 }

@@ -1,14 +1,14 @@
+import Commands
 import Encryption
 package import HTTPService
 package import Homeserver
 import Identity
 package import MatrixModel
-package import Partitions
-import Platform
+import Partitions
 package import Primitives
 import Queries
 
-/// Submits commands to partitions, with retries and deadlines.
+/// Submits the commands of requests.
 extension Gateway {
     /// Submits an action to a partition under a new command ID, and returns the result once it is
     /// committed.
@@ -16,72 +16,16 @@ extension Gateway {
         _ action: Command.Action,
         in partition: PartitionID
     ) async throws(MatrixError) -> CommandResult {
-        try await perform(
-            Command(
-                id: node.mintCommandID(),
-                resultLifetime: Command.generatedIDLifetime,
-                action: action
-            ),
-            in: partition
-        )
+        try await perform(commands.command(for: action), in: partition)
     }
 
-    /// Submits a command and retries it under the same ID. A command that was already committed
-    /// returns its original result.
+    /// Performs a command, unless it creates an account that an application service has reserved.
     package func perform(
         _ command: Command,
         in partition: PartitionID
     ) async throws(MatrixError) -> CommandResult {
-        try command.action.checkSize()
         if let user = command.action.newOrdinaryAccount { try await checkNotReserved(user) }
-        let command = try await audited(command, in: partition)
-        let confined = command.action.isConfinedToPartition ? partition : nil
-        return try await submitWithRetries(confinedTo: confined) { [node] in
-            node.submit(command, partition, $0)
-        }
-    }
-
-    package typealias Submission = @Sendable (@escaping @Sendable (CommandOutcome) -> Void) -> Void
-    typealias Completion = @Sendable (Result<CommandResult, MatrixError>) -> Void
-
-    /// Submits an idempotent operation until it has a result or the deadline passes.
-    ///
-    /// - Parameter partition: The operation's partition, if the operation changes no other. The
-    ///   caller's next local reads of other partitions then need no read barrier.
-    package func submitWithRetries(
-        confinedTo partition: PartitionID? = nil,
-        _ operation: @escaping Submission
-    ) async throws(MatrixError) -> CommandResult {
-        let request = RunningRequest.current.get()
-        try await request?.beginEffect()
-        let user = request?.call.authenticated?.session.userID
-        let submit = recording(operation, by: user, confinedTo: partition)
-        let result = await withCheckedContinuation { continuation in
-            submit { [self] outcome in
-                proceed(after: outcome, retry, submit) { continuation.resume(returning: $0) }
-            }
-        }
-        return try result.get()
-    }
-
-    /// Returns a submission that also records the completed write for the user's local reads.
-    private func recording(
-        _ submit: @escaping Submission,
-        by user: UserID?,
-        confinedTo partition: PartitionID?
-    ) -> Submission {
-        guard let user else { return submit }
-        return { [reading] done in
-            submit { outcome in
-                if case .completed(_, let index) = outcome {
-                    reading.recordWrite(
-                        by: user,
-                        confinedTo: partition.map { LocalReadPolicy.Position($0, index) }
-                    )
-                }
-                done(outcome)
-            }
-        }
+        return try await commands.perform(command, in: partition)
     }
 
     /// Submits a command on the fast path for frequent commands, which runs from the event loop to
@@ -107,12 +51,7 @@ extension Gateway {
                 responder.respond(HTTPResponse(json: reply(commandResult).body))
                 return
             }
-            let again = recording(
-                { [node] in node.submit(command, partition, $0) },
-                by: user,
-                confinedTo: command.action.isConfinedToPartition ? partition : nil
-            )
-            proceed(after: outcome, retry, again) { [self] result in
+            commands.resume(command, in: partition, by: user, after: outcome) { [self] result in
                 switch result {
                 case .success(let commandResult):
                     responder.respond(HTTPResponse(json: reply(commandResult).body))
@@ -122,48 +61,9 @@ extension Gateway {
         }
     }
 
-    private var retry: CommandRetry {
-        CommandRetry(timeoutMilliseconds: settings.deadlineMilliseconds)
-    }
-
-    /// Completes with the outcome, or submits again after the retry delay.
-    private func proceed(
-        after outcome: CommandOutcome,
-        _ retry: CommandRetry,
-        _ submit: @escaping Submission,
-        _ done: @escaping Completion
-    ) {
-        var retry = retry
-        switch retry.step(after: outcome, now: .now) {
-        case .result(let commandResult): done(.success(commandResult))
-        case .reject(let error): done(.failure(error.asRejection))
-        case .giveUp(let reason):
-            let message = "The server is temporarily unavailable (\(reason)). Try again later."
-            done(.failure(.unavailable(reason.isEmpty ? "" : message)))
-        case .sendAgain(let pause):
-            timers.schedule(afterMilliseconds: pause) { [self, retry] in
-                submit { [self] in proceed(after: $0, retry, submit, done) }
-            } ifStopped: {
-                done(.failure(.unavailable("The server is stopping. Try again later.")))
-            }
-        }
-    }
-}
-
-extension Gateway {
-    /// Runs a read-modify-write operation with optimistic concurrency. If another device changed
-    /// the data first, on any node, the operation restarts.
+    /// Runs a read-modify-write operation, and restarts it if the data changed in the meantime.
     package func retryingOnConflict(_ edit: () async throws -> Void) async throws {
-        // Each conflict means that another edit succeeded, so the limit is reached only if clients
-        // misbehave.
-        for _ in 1..<editsMax {
-            do {
-                return try await edit()
-            } catch let error as MatrixError where error == .changedMeanwhile {
-                continue
-            }
-        }
-        try await edit()
+        try await commands.retryingOnConflict(edit)
     }
 }
 
@@ -277,9 +177,6 @@ extension CommandID {
     }
 }
 
-/// The number of attempts of one edit before the conflict is returned to the client.
-private let editsMax = 50
-
 extension Command.Action {
     /// Returns the principal whose daily byte limit is charged. Logins and revocations have a
     /// separate limit, so that the owner can log in, log an intruder out and change the password
@@ -292,22 +189,6 @@ extension Command.Action {
             "access of \(user)"
         default: ByteString(user)
         }
-    }
-
-    /// Rejects content that is too large for an event before it reaches a partition. The leader
-    /// checks the complete event, including the fields that it adds.
-    fileprivate func checkSize() throws(MatrixError) {
-        guard largestContent <= PDU.bytesMax else {
-            throw .tooLarge("An event must not be larger than \(PDU.bytesMax) bytes")
-        }
-    }
-}
-
-extension MatrixError {
-    /// The error with status 500 changed to 503. A rejection that the client did not cause, such as
-    /// a missing key, can be retried.
-    var asRejection: MatrixError {
-        status == 500 ? MatrixError(code, message, status: 503, fields: fields) : self
     }
 }
 

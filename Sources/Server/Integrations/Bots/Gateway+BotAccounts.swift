@@ -1,3 +1,4 @@
+import Commands
 package import GatewayCore
 package import Homeserver
 import Identity

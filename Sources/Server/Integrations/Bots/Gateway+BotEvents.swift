@@ -1,4 +1,5 @@
 import AuditLog
+import Commands
 package import GatewayCore
 import Homeserver
 import Keyspace

@@ -1,19 +1,20 @@
 package import AdminDefinitions
 import AdminProtocol
 package import AuditLog
+import Commands
 package import Configuration
+import Encryption
 package import GatewayCore
 package import Homeserver
 package import Logging
-import Encryption
 import MatrixModel
 import MultiRaft
 import Observability
 import Partitions
+import Platform
 import Primitives
 import Projections
 import Queries
-import Platform
 
 /// The background service that maintains the audit log.
 ///
@@ -70,7 +71,7 @@ package final class AuditService: @unchecked Sendable {
     package func stop() {
         syslog?.stop()
         timer.stop { [gateway] in
-            try? gateway.waiting { try await gateway.reportCountedEvents(all: true) }
+            try? gateway.waiting { try await gateway.commands.reportCountedEvents(all: true) }
         }
     }
 
@@ -109,7 +110,7 @@ package final class AuditService: @unchecked Sendable {
                 try perform(sample.command)
                 try destroyExpiredMonthKeys()
             }
-            try gateway.waiting { [gateway] in try await gateway.reportCountedEvents() }
+            try gateway.waiting { [gateway] in try await gateway.commands.reportCountedEvents() }
             if hasPendingCounts { try perform(.countAuditEvents(CountAuditEvents([]))) }
             isFailing = false
         } catch {
@@ -124,7 +125,7 @@ package final class AuditService: @unchecked Sendable {
     }
 
     private func record(_ events: [AuditEvent]) throws {
-        try gateway.waiting { [gateway] in try await gateway.record(events) }
+        try gateway.waiting { [gateway] in try await gateway.commands.record(events) }
     }
 
     private func perform(_ action: Command.Action, in partition: PartitionID = .audit) throws {
@@ -188,28 +189,6 @@ package final class AuditService: @unchecked Sendable {
             try gateway.waiting { [gateway] in
                 try await gateway.destroyKeys(expired) { $0.holds.isEmpty }
             }
-        }
-    }
-}
-
-extension Gateway {
-    /// Submits an action together with its audit entry as one log entry of the control partition.
-    /// For callers that cannot wait and that retry on their own.
-    func submit(
-        _ action: Command.Action,
-        as event: AuditEvent,
-        _ done: @escaping @Sendable (CommandOutcome) -> Void
-    ) {
-        run(event.action) { [self] in
-            guard let draft = try? await draft(of: event) else {
-                return done(.unavailable("Cannot write the audit entry"))
-            }
-            let command = Command(
-                id: node.mintCommandID(),
-                resultLifetime: Command.generatedIDLifetime,
-                action: .audited(Audited(action, draft))
-            )
-            node.submit(command, .control, done)
         }
     }
 }

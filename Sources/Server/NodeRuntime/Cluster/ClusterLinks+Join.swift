@@ -1,3 +1,4 @@
+import Commands
 import Dispatch
 package import Encryption
 import GatewayCore
@@ -87,7 +88,7 @@ extension ClusterLinks {
             return reply(.retryLater("the node is still starting"))
         }
         let auditEvent = AuditEvent("cluster.join", address: admission.address)
-        recorder.submit(.admitNode(admission), as: auditEvent) { [self] outcome in
+        recorder.commands.submit(.admitNode(admission), as: auditEvent) { [self] outcome in
             switch outcome {
             case .completed(.text(let number), _):
                 node.readBarrier([.control]) { [self] barrierError in

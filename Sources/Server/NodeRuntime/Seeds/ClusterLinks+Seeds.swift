@@ -1,3 +1,4 @@
+import Commands
 import Encryption
 import GatewayCore
 import Homeserver
@@ -102,6 +103,8 @@ extension ClusterLinks {
     func perform(_ action: Command.Action, as event: AuditEvent? = nil) async throws {
         guard let gateway = recorder.withLock({ $0 }) else { throw Health.withoutQuorum }
         guard let event else { return _ = try await gateway.perform(action, in: .control) }
-        _ = try await gateway.submitWithRetries { gateway.submit(action, as: event, $0) }
+        _ = try await gateway.commands.submitWithRetries {
+            gateway.commands.submit(action, as: event, $0)
+        }
     }
 }

@@ -1,6 +1,7 @@
 package import AdminDefinitions
 import AdminProtocol
 import AuditLog
+import Commands
 import Configuration
 import Dispatch
 package import GatewayCore

@@ -1,5 +1,6 @@
 import Accounts
 import AuditLog
+import Commands
 import GatewayCore
 import HTTPService
 import Homeserver

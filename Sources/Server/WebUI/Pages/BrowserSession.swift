@@ -1,5 +1,6 @@
 package import Accounts
 import AuditLog
+import Commands
 import Encryption
 import GatewayCore
 package import HTTPService

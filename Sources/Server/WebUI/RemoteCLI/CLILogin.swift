@@ -1,5 +1,6 @@
 import Accounts
 import AuditLog
+import Commands
 import Encryption
 import GatewayCore
 import HTTPService

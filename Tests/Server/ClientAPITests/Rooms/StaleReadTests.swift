@@ -1,3 +1,4 @@
+import Commands
 import GatewayCore
 import GatewayTestSupport
 import Homeserver
@@ -34,7 +35,7 @@ struct StaleReadTests {
             func submit() async -> MatrixError? {
                 let node = server.gateway.node
                 do throws(MatrixError) {
-                    _ = try await server.gateway.submitWithRetries {
+                    _ = try await server.gateway.commands.submitWithRetries {
                         node.submitReceipts(set, node.map.partition(of: room), $0)
                     }
                     return nil
@@ -53,7 +54,7 @@ struct StaleReadTests {
         try await TestServer.run { server in
             let gateway = server.gateway
             let error = await #expect(throws: MatrixError.self) {
-                try await gateway.submitWithRetries { done in
+                try await gateway.commands.submitWithRetries { done in
                     gateway.timers.stop()
                     done(.unavailable("no quorum"))
                 }

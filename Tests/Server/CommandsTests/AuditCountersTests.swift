@@ -1,4 +1,4 @@
-import GatewayCore
+import Commands
 import Homeserver
 import MatrixModel
 import Primitives

@@ -1,0 +1,29 @@
+package import Homeserver
+package import Keyspace
+package import MatrixModel
+package import Partitions
+package import Primitives
+
+/// The node to which a `CommandClient` submits commands, independent of the type of its state store.
+package protocol CommandTarget: Sendable {
+    var map: PartitionMap { get }
+    /// Submits a command. The callback runs once, on a thread that must not be blocked.
+    var submit:
+        @Sendable (Command, PartitionID, @escaping @Sendable (CommandOutcome) -> Void) -> Void
+    { get }
+    var mintCommandID: @Sendable () -> CommandID { get }
+    /// The current time according to the majority of the nodes' clocks.
+    var now: @Sendable () -> WallTime { get }
+    var number: @Sendable () -> NodeID { get }
+    var key: @Sendable (UInt64) -> KeyLookup { get }
+}
+
+/// The request on whose behalf a `CommandClient` submits commands.
+package protocol CommandCaller: Sendable {
+    /// The authenticated user, whose later local reads must include the request's writes.
+    var user: UserID? { get }
+    /// The executor that charges work to the caller.
+    var executor: any TaskExecutor { get }
+    /// Precedes each command. Throws if the caller has lost access.
+    func beginEffect() async throws(MatrixError)
+}
