@@ -16,11 +16,10 @@ extension Endpoint {
         .post,
         "/keys/device_signing/upload",
         prefixes: APIPrefixes.releases + ["/_matrix/client/unstable"],
-        by: .userOrService,
+        by: .userOrBridgedUser,
         counts: .request,
         options: .whileSuspended,
         work: .json { call, services in
-            try await call.checkMayChangeKeys()
             let body = try call.body()
             let keys = CrossSigningKeys(
                 master: try call.crossSigningKey(body, "master_key", for: "master"),

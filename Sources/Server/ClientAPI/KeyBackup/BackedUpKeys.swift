@@ -12,7 +12,7 @@ extension Endpoint {
     static let putAllKeys = Endpoint(
         .put,
         "/room_keys/keys",
-        by: .userOrService,
+        by: .userOrBridgedUser,
         counts: .request,
         body: .toDevice,
         options: .whileSuspended
@@ -32,7 +32,7 @@ extension Endpoint {
     static let putRoomKeys = Endpoint(
         .put,
         "/room_keys/keys/{roomId}",
-        by: .userOrService,
+        by: .userOrBridgedUser,
         counts: .request,
         body: .toDevice,
         options: .whileSuspended
@@ -44,7 +44,7 @@ extension Endpoint {
     static let putKey = Endpoint(
         .put,
         "/room_keys/keys/{roomId}/{sessionId}",
-        by: .userOrService,
+        by: .userOrBridgedUser,
         counts: .request,
         options: .whileSuspended
     ) { call in
@@ -83,7 +83,7 @@ extension Endpoint {
     static let deleteAllKeys = Endpoint(
         .delete,
         "/room_keys/keys",
-        by: .userOrService,
+        by: .userOrBridgedUser,
         counts: .request,
         options: .whileSuspended
     ) { call in
@@ -93,7 +93,7 @@ extension Endpoint {
     static let deleteRoomKeys = Endpoint(
         .delete,
         "/room_keys/keys/{roomId}",
-        by: .userOrService,
+        by: .userOrBridgedUser,
         counts: .request,
         options: .whileSuspended
     ) { call in
@@ -103,7 +103,7 @@ extension Endpoint {
     static let deleteKey = Endpoint(
         .delete,
         "/room_keys/keys/{roomId}/{sessionId}",
-        by: .userOrService,
+        by: .userOrBridgedUser,
         counts: .request,
         options: .whileSuspended
     ) { call in
@@ -182,7 +182,6 @@ extension Call {
     /// Stores or deletes keys and returns the backup's new count and ETag. Each log entry after the
     /// first counts as another request for rate limiting.
     fileprivate func backUp(_ keys: [BackUpKeys.Key]) async throws -> Reply {
-        try await checkMayChangeKeys()
         let version = try wantedVersion()
         for start in stride(from: 0, to: keys.count, by: BackUpKeys.keysMax) {
             if start > 0 { gateway.countAsRequest(by: user) }

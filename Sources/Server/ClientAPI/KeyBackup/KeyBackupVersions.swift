@@ -12,7 +12,7 @@ extension Endpoint {
     static let createKeyBackup = Endpoint(
         .post,
         "/room_keys/version",
-        by: .userOrService,
+        by: .userOrBridgedUser,
         counts: .request,
         options: .whileSuspended
     ) { call in
@@ -41,7 +41,7 @@ extension Endpoint {
     static let changeKeyBackup = Endpoint(
         .put,
         "/room_keys/version/{version}",
-        by: .userOrService,
+        by: .userOrBridgedUser,
         counts: .request,
         options: .whileSuspended
     ) { call in
@@ -59,12 +59,11 @@ extension Endpoint {
     static let deleteKeyBackup = Endpoint(
         .delete,
         "/room_keys/version/{version}",
-        by: .userOrService,
+        by: .userOrBridgedUser,
         counts: .request,
         options: .whileSuspended
     ) { call in
         let version = try call.version(call.path("version"))
-        try await call.checkMayChangeKeys()
         try await call.perform(
             .setKeyBackup(
                 SetKeyBackup(userID: call.user, version: version, algorithm: "", authData: [])
@@ -86,7 +85,6 @@ extension Call {
         _ version: UInt64,
         _ body: JSONView
     ) async throws -> String {
-        try await checkMayChangeKeys()
         let algorithm = try body.requiredText("algorithm")
         try MatrixError.checkKey(algorithm, "algorithm")
         let authData = Array(try body.requiredObject("auth_data").rawBytes)

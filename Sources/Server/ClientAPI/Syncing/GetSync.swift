@@ -56,7 +56,7 @@ extension Call {
             // It never learns that an application service was paused or removed, that the session
             // expired, or that the server keys were compromised.
             case .success(let body)
-            where authenticated?.mac.service != nil || session.recheckAt <= gateway.time
+            where isFromAppService || session.recheckAt <= gateway.time
                 || authenticated.map({ gateway.hasObsoleteKey($0.mac) }) == true
                 || gateway.tokenFreshness.mayLackRevocation(partition):
                 run(responder) {

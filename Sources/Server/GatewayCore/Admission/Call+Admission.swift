@@ -57,7 +57,7 @@ extension Call {
             if error.status == 429 { record(0, as: .messages) }
             return refuseAdmission(error, responder)
         }
-        let isService = authenticated?.appService != nil
+        let isService = appService != nil
         // A bridge relays the traffic and the history of another network, which resembles spam.
         record(counts == .message && !isService ? 1 : 0, as: .messages)
         if let session = authenticated?.session {
@@ -88,9 +88,7 @@ extension Call {
 
     /// Throws unless the endpoint is open to this kind of caller, and to its account's state.
     func checkPermitted() throws(MatrixError) {
-        if endpoint.descriptor.caller == .userOnly, authenticated?.mac.service != nil {
-            throw .forbidden("An application service cannot use this endpoint")
-        }
+        if isFromAppService { try checkOpenToAppService() }
         if restrictions.isLocked, !endpoint.descriptor.options.contains(.whileLocked) {
             throw holder?.restrictionError ?? .locked
         }

@@ -40,7 +40,7 @@ extension Gateway {
     func requiresToken(_ endpoint: BoundEndpoint) -> Bool {
         switch endpoint.descriptor.caller {
         case .anyone, .anyoneOrUser, .anyoneOrService: false
-        case .userOrService, .userOnly: true
+        case .userOrService, .userOrBridgedUser, .userOnly: true
         case .directoryReader: !settings.isDirectoryOpen
         case .profileReader: !settings.areProfilesPublic
         }

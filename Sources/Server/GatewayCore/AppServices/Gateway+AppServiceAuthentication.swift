@@ -168,13 +168,23 @@ extension Call {
     /// The application service whose `as_token` authenticated the request.
     package var appService: Integration? { authenticated?.appService }
 
-    /// Throws if an application service acts as an ordinary user, who would keep the changed
-    /// encryption keys after the removal of the service.
-    package func checkMayChangeKeys() async throws {
-        guard authenticated?.mac.service != nil, try await !ownAccount().isBridged else { return }
-        throw MatrixError.forbidden(
-            "An application service cannot change the encryption keys of an ordinary user."
-        )
+    /// Whether the token is the `as_token` of a service, or belongs to a login of a service.
+    package var isFromAppService: Bool { authenticated?.mac.service != nil }
+
+    /// Throws unless the endpoint accepts a service that acts as the session's user.
+    func checkOpenToAppService() throws(MatrixError) {
+        switch endpoint.descriptor.caller {
+        case .anyone, .anyoneOrUser, .anyoneOrService, .userOrService, .directoryReader,
+            .profileReader:
+            return
+        case .userOnly: throw .forbidden("An application service cannot use this endpoint")
+        case .userOrBridgedUser:
+            // Authentication has just read the account, and the kind of an account never changes.
+            guard try gateway.reading.localView().account(user)?.isBridged != true else { return }
+            throw .forbidden(
+                "An application service cannot change the encryption keys of an ordinary user."
+            )
+        }
     }
 
     /// Whether an application service acts as its sender, or is registered without rate limits.

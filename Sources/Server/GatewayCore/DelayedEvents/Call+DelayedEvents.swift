@@ -25,7 +25,7 @@ extension Call {
     ) async throws -> String {
         guard !session.isSuspended else { throw MatrixError.suspended }
         // The event would still be sent after an administrator has paused the service.
-        guard authenticated?.mac.service == nil else {
+        guard !isFromAppService else {
             throw MatrixError.forbidden("An application service cannot schedule delayed events")
         }
         // A member event carries evidence, such as the authorising user, that would become stale.

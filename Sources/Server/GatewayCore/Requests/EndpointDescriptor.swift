@@ -13,6 +13,9 @@ package struct EndpointDescriptor: Sendable {
         case anyoneOrService
         /// The token of a user or of an application service is required.
         case userOrService
+        /// Like `userOrService`, but a service may act only as a bridged user. It suits changes of
+        /// encryption keys, which an ordinary user would keep after the removal of the service.
+        case userOrBridgedUser
         /// An access token is required, and application services are refused. A service must
         /// neither take over an account nor keep access to it after a pause.
         case userOnly
