@@ -7,28 +7,16 @@ import Testing
 /// cannot check that the core modules are free of side effects.
 @Suite("Module boundaries")
 struct BoundaryTests {
-    @Test("Every module is listed in the module table, and every row of the table has a module")
+    @Test("The manifest declares exactly the modules in Sources")
     func tableIsComplete() throws {
         let directories = try SourceTree.modules()
         let rows = Set(ModuleTable.modules.map(\.path))
-        #expect(directories.subtracting(rows).isEmpty, "modules without a row")
-        #expect(rows.subtracting(directories).isEmpty, "rows without a module")
-        #expect(rows.count == ModuleTable.modules.count, "two rows for one module")
+        #expect(directories.subtracting(rows).isEmpty, "modules that Package.swift lacks")
+        #expect(rows.subtracting(directories).isEmpty, "targets without sources")
+        #expect(rows.count == ModuleTable.modules.count, "two targets for one module")
     }
 
-    @Test(
-        "Package.swift declares exactly the dependencies in the module table",
-        arguments: ModuleTable.modules
-    )
-    func manifestAgrees(module: ModuleTable.Module) throws {
-        let declared = PackageManifest.dependencies(
-            of: module.path,
-            in: try PackageManifest.read()
-        )
-        #expect(declared == Set(module.imports))
-    }
-
-    @Test("A module imports only what the module table allows", arguments: ModuleTable.modules)
+    @Test("A module imports only its dependencies and theirs", arguments: ModuleTable.modules)
     func imports(module: ModuleTable.Module) throws {
         guard module.kind != .foreign else { return }
         for file in SourceTree.swiftFiles(under: module.path) {
@@ -37,7 +25,7 @@ struct BoundaryTests {
         }
     }
 
-    @Test("The module table lists no unused imports", arguments: ModuleTable.modules)
+    @Test("A module imports each of its dependencies", arguments: ModuleTable.modules)
     func noIdleImports(module: ModuleTable.Module) throws {
         guard module.kind != .foreign else { return }
         var imported: Set<String> = []
@@ -45,7 +33,7 @@ struct BoundaryTests {
             let lines = SourceScanner.codeLines(try SourceTree.read(file))
             imported.formUnion(SourceScanner.imports(lines).map(\.module))
         }
-        #expect(Set(module.imports).subtracting(imported).isEmpty)
+        #expect(Set(module.dependencies).subtracting(imported).isEmpty)
     }
 
     @Test("Pure modules do not await, read a clock or print", arguments: ModuleTable.modules)
@@ -54,22 +42,6 @@ struct BoundaryTests {
             let violations = BoundaryRules.purityViolations(try SourceTree.read(file), in: module)
             #expect(violations.isEmpty, "\(file): \(violations.joined(separator: "; "))")
         }
-    }
-
-    @Test("Module imports form no cycle")
-    func noCycles() {
-        let byName = Dictionary(
-            uniqueKeysWithValues: ModuleTable.modules.map { ($0.name, $0) }
-        )
-        var finished: Set<String> = []
-        func visit(_ name: String, path: [String]) {
-            guard let module = byName[name], !finished.contains(name) else { return }
-            #expect(!path.contains(name), "\((path + [name]).joined(separator: " → "))")
-            guard !path.contains(name) else { return }
-            for next in module.imports where next != name { visit(next, path: path + [name]) }
-            finished.insert(name)
-        }
-        for module in ModuleTable.modules { visit(module.name, path: []) }
     }
 
     @Test("No source file exceeds 600 lines")
@@ -148,26 +120,24 @@ struct BoundaryRulesTests {
         #expect(BoundaryRules.purityViolations("await f(); print(1)", in: gateway).isEmpty)
     }
 
-    @Test("A target's dependencies are read from the manifest, and a missing target returns nil")
+    @Test("The kind and the dependencies of each module are read from the manifest")
     func manifest() {
         let manifest = """
-            pure("Raft", in: "Core"),
-            effectful("Log", in: "Store", ["Raft", "KeyValue"] + nio),
-            .target(name: "CFace", path: "Sources/Store/CFace"),
-            .executableTarget(
-                name: "daemon",
-                dependencies: ["Log", logging],
-                path: "Sources/Server/Daemon",
+            func pure(_ path: String, _ names: [String]) -> Target { effectful(path, names) }
+            pure("Core/Raft", []),
+            effectful(
+                "Store/Log",
+                ["Raft", "NIOCore"]
+            ),
+            library("CLibraries/CFace", linking: ["face"]),
+            program("Programs/daemon", ["Log"]),
+            tests("LogTests", ["Log"]),
             """
-        func found(_ path: String) -> Set<String>? {
-            PackageManifest.dependencies(of: path, in: manifest)
-        }
-        #expect(found("Core/Raft") == [])
-        #expect(found("Store/Log") == Set(["Raft", "KeyValue"] + PackageManifest.products["nio"]!))
-        #expect(found("Store/CFace") == [])
-        #expect(found("Server/Daemon") == ["Log", "Logging"])
-        #expect(found("Core/Log") == nil)
-        #expect(found("Core/Absent") == nil)
+        let expected: [ModuleTable.Module] = [
+            .init("Core/Raft", .pure), .init("Store/Log", .effectful, ["Raft", "NIOCore"]),
+            .init("CLibraries/CFace", .foreign), .init("Programs/daemon", .effectful, ["Log"]),
+        ]
+        #expect(ModuleTable.parse(manifest) == expected)
     }
 
     @Test("A violation reports the correct line after multi-line strings and comments")
@@ -181,7 +151,8 @@ struct BoundaryRulesTests {
 /// The checks that find forbidden imports and side effects in a source file.
 enum BoundaryRules {
     static func importViolations(_ source: String, in module: ModuleTable.Module) -> [String] {
-        let allowed = Set(module.imports + module.system + ["Swift", module.name])
+        let allowed = ModuleGraph(ModuleTable.modules).reachable(from: Set(module.dependencies))
+            .union(module.dependencies + module.system + ["Swift", module.name])
         return SourceScanner.imports(SourceScanner.codeLines(source))
             .filter { !allowed.contains($0.module) }
             .map { "line \($0.line) imports \($0.module)" }

@@ -24,7 +24,7 @@ struct PlantedBugTests {
 
     @Test("Only the test build variant defines PLANTED_BUGS")
     func onlyTestBuildSetsCondition() throws {
-        let flags = try PackageManifest.read().split(separator: "\n")
+        let flags = try ModuleTable.manifest.split(separator: "\n")
             .filter { $0.contains(Self.condition) }
         #expect(flags.count == 1 && flags[0].hasPrefix(#"    case "test": "#))
         let root = SourceTree.root
