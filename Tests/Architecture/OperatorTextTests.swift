@@ -4,31 +4,40 @@ import Testing
 /// Tests that operators can look up every error code and search for every log message.
 @Suite("Operator-facing text")
 struct OperatorTextTests {
-    @Test("The error catalogue lists exactly the error codes that the sources use")
-    func errorCodes() throws {
-        let pattern = try NSRegularExpression(pattern: "\"(E-[A-Z]+(?:-[A-Z0-9]+)*)\"")
-        let catalogue = "System/Observability/ErrorCatalogue"
-        var used: [String: String] = [:]
-        var listed: Set<String> = []
-        for module in ModuleTable.modules {
-            for file in SourceTree.swiftFiles(under: module.path) {
-                let source = try SourceTree.read(file)
-                let whole = NSRange(source.startIndex..., in: source)
-                for match in pattern.matches(in: source, range: whole) {
-                    let code = String(source[Range(match.range(at: 1), in: source)!])
-                    if file.hasPrefix(catalogue) {
-                        listed.insert(code)
-                    } else {
-                        used[code] = file
-                    }
-                }
+    /// Returns the first capture group of every match in the source files whose path matches.
+    private func captures(_ pattern: String, in isIncluded: (String) -> Bool) throws -> Set<String>
+    {
+        let pattern = try NSRegularExpression(pattern: pattern)
+        var found: Set<String> = []
+        for file in ModuleTable.modules.flatMap({ SourceTree.swiftFiles(under: $0.path) })
+        where isIncluded(file) {
+            let source = try SourceTree.read(file)
+            for match in pattern.matches(
+                in: source,
+                range: NSRange(source.startIndex..., in: source)
+            ) {
+                found.insert(String(source[Range(match.range(at: 1), in: source)!]))
             }
         }
-        for (code, file) in used {
-            let isListed = listed.contains(code)
-            #expect(isListed, "\(code) in \(file) is not in ErrorCatalogue")
+        return found
+    }
+
+    @Test("Every error code is used, and a code that stops the daemon has an exit status")
+    func errorCodes() throws {
+        let isDefinition = { (file: String) in file.hasSuffix("/ErrorCode.swift") }
+        let isCatalogue = { (file: String) in file.contains("/ErrorCatalogue") }
+        #expect(try captures(#""(E-[A-Z]+(?:-[A-Z0-9]+)*)""#) { !isDefinition($0) } == [])
+
+        // Other enums have cases with the same names, so a use counts only where the type is certain.
+        let fatal = try captures(#"\b(?:StartFailure|KeyError)\(\s*\.(\w+)"#) { _ in true }
+            .union(captures(#"self\.init\(\s*\.(\w+)"#) { $0.hasSuffix("/StartFailure.swift") })
+        let others = try captures(#"\b(?:(?:AdminFailure|LogValue)\(\s*|ErrorCode)\.(\w+)"#) {
+            !isCatalogue($0)
         }
-        #expect(listed.subtracting(used.keys).isEmpty, "codes that nothing says")
+        let defined = try captures(#"case (\w+) ="#, in: isDefinition)
+        #expect(!defined.isEmpty && defined.subtracting(fatal).subtracting(others) == [])
+        let withStatus = try captures(#"\.(\w+),\s*"[^"]*",\s*exit:"#, in: isCatalogue)
+        #expect(fatal.subtracting(withStatus) == [])
     }
 
     @Test("No message refers to the Deploy directory, which an installed server does not have")

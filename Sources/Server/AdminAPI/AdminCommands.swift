@@ -72,11 +72,11 @@ package struct AdminCommands: Sendable {
     func reading<Value>(_ body: () throws -> Value) throws(AdminFailure) -> Value {
         do { return try body() } catch let error as AdminFailure { throw error } catch {
             guard let keyError = error as? KeyError else {
-                throw AdminFailure(code: "E-DISK-CORRUPT", message: "\(error)")
+                throw AdminFailure(.diskCorrupt, "\(error)")
             }
             throw AdminFailure(
-                code: keyError.code.rawValue,
-                message: keyError.fullMessage
+                keyError.code,
+                keyError.fullMessage
             )
         }
     }

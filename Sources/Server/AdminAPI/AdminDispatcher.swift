@@ -7,6 +7,7 @@ package import Configuration
 import GatewayCore
 import Homeserver
 package import NodeRuntime
+import Primitives
 
 /// The entry point for all local and remote admin commands. It authorizes, audits and dispatches
 /// each request.
@@ -68,7 +69,7 @@ package struct AdminDispatcher: Sendable {
                     progress: progress
                 )
                 return Result { try call(context) }.mapError {
-                    $0 as? AdminFailure ?? AdminFailure(code: "E-ADMIN-UNKNOWN", message: "\($0)")
+                    $0 as? AdminFailure ?? AdminFailure(.adminUnknown, "\($0)")
                 }
             }.get()
         }
@@ -144,9 +145,8 @@ package struct AdminDispatcher: Sendable {
     var notReady: AdminFailure {
         guard !health.lacksQuorum else { return Health.withoutQuorum }
         return AdminFailure(
-            code: "E-NODE-REPLAY",
-            message:
-                "The node is still starting. Try again when `warbler status` reports that it is ready."
+            .nodeReplay,
+            "The node is still starting. Try again when `warbler status` reports that it is ready."
         )
     }
 }

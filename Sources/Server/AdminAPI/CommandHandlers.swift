@@ -4,6 +4,7 @@ import AlertService
 import BackupService
 import Homeserver
 import NodeRuntime
+import Primitives
 
 /// The table that binds each command definition to its handler.
 package struct CommandHandlers: Sendable {
@@ -147,8 +148,8 @@ package struct CommandHandlers: Sendable {
         add(\.clusterTokenRevoke) { try $0.server.revokeJoinToken($1) }
         add(\.logAcceptLoss) { _, _ in
             throw AdminFailure(
-                code: "E-NODE-LOCKED",
-                message: "Cannot accept a loss while the node is running. Stop the node first."
+                .nodeLocked,
+                "Cannot accept a loss while the node is running. Stop the node first."
             )
         }
     }

@@ -6,6 +6,7 @@ import LogFiles
 import MultiRaft
 package import NodeRuntime
 import Observability
+import Primitives
 package import Providers
 import RocksKeyValue
 import Platform
@@ -29,10 +30,9 @@ package struct OfflineCommand {
         // Check first, because opening the stores would create them.
         guard NodeFiles.hasLog(directory) || RecoveredDirectory.isPending(in: directory) else {
             throw StartFailure(
-                "E-DISK-CORRUPT",
+                .diskCorrupt,
                 "The data directory \(directory) contains no log. Check `data.directory` and that the "
-                    + "disk is mounted. Nothing was changed.",
-                exitStatus: 74
+                    + "disk is mounted. Nothing was changed."
             )
         }
         let logger = try NodeLog(configuration, isServing: false).logger
@@ -84,7 +84,7 @@ package struct OfflineCommand {
             return true
         } catch {
             print(
-                AdminReply.failure(AdminFailure(code: "E-LDAP-UNREACHABLE", message: "\(error)"))
+                AdminReply.failure(AdminFailure(.ldapUnreachable, "\(error)"))
                     .line
             )
             return false

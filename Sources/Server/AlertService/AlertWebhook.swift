@@ -2,6 +2,7 @@ import Configuration
 import Egress
 import NodeRuntime
 import Platform
+import Primitives
 
 /// The client of `alerts.webhook_url`. Its errors never contain the URL's path, which is a secret.
 struct AlertWebhook: Sendable {
@@ -20,10 +21,9 @@ struct AlertWebhook: Sendable {
     init(_ address: Secret, _ policy: EgressPolicy) throws(StartFailure) {
         guard let url = EgressURL(address.revealed) else {
             throw StartFailure(
-                "E-CONFIG",
+                .config,
                 "`alerts.webhook_url` is not a valid URL. Use the form https://HOST[:PORT]/PATH, "
-                    + "without a user name or password.",
-                exitStatus: 78
+                    + "without a user name or password."
             )
         }
         var settings = EgressClient.Settings()

@@ -70,6 +70,6 @@ package struct AuditPage: Sendable {
 
 extension AdminFailure {
     package static func inconsistentAuditLog(_ reason: String) -> AdminFailure {
-        AdminFailure(code: "E-AUDIT-INCONSISTENT", message: reason)
+        AdminFailure(.auditInconsistent, reason)
     }
 }

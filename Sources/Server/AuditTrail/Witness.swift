@@ -85,7 +85,7 @@ package struct Witness: Sendable {
     private func check(_ isDone: Bool) throws {
         guard !isDone else { return }
         let why = String(cString: strerror(errno))
-        throw AdminFailure(code: "E-DISK-IO", message: "Cannot write \(hashesFile): \(why).")
+        throw AdminFailure(.diskIO, "Cannot write \(hashesFile): \(why).")
     }
 
     private func tree(of checkpoint: Checkpoint) throws -> MerkleTree {

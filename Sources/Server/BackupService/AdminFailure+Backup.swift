@@ -3,6 +3,7 @@ import Backups
 import MultiRaft
 import NodeRuntime
 import KeyFiles
+import Primitives
 
 /// Converts backup and recovery errors to admin command failures.
 extension AdminFailure {
@@ -11,12 +12,12 @@ extension AdminFailure {
         switch error {
         case let failure as AdminFailure: return failure
         case let failure as SystemFailure:
-            return AdminFailure(code: "E-SNAPSHOT-WRITE", message: "\(failure)")
+            return AdminFailure(.snapshotWrite, "\(failure)")
         case let failure as CutFailure:
-            return AdminFailure(code: "E-SNAPSHOT-BEHIND", message: "\(failure)")
+            return AdminFailure(.snapshotBehind, "\(failure)")
         default:
             let failure = StartFailure(error)
-            return AdminFailure(code: failure.code, message: failure.message)
+            return AdminFailure(failure.code, failure.message)
         }
     }
 }

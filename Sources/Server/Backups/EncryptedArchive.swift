@@ -26,9 +26,9 @@ package enum ArchiveError: Error, Sendable, CustomStringConvertible {
     case outsideWindow(String)
 
     /// The catalogue code of `error` if it reports an unsupported format; otherwise nil.
-    package static func versionCode(of error: any Error) -> String? {
+    package static func versionCode(of error: any Error) -> ErrorCode? {
         switch error as? ArchiveError {
-        case .olderVersion?, .newerVersion?: "E-BACKUP-VERSION"
+        case .olderVersion?, .newerVersion?: ErrorCode.backupVersion
         default: nil
         }
     }

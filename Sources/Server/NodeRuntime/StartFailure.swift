@@ -4,126 +4,115 @@ package import KeyValue
 import LogFiles
 import MessageLog
 import MultiRaft
+import Observability
 package import Partitions
-import Primitives
+package import Primitives
 import Projections
 import RocksKeyValue
 
-/// An error that prevents the node from starting, with a code from the error catalogue and an exit
-/// status.
+/// An error that prevents the node from starting.
 package struct StartFailure: Error, CustomStringConvertible {
-    package var code: String
-    package var exitStatus: Int32
+    package var code: ErrorCode
     private var cause: String
     /// The recommended action, if it depends on whether other nodes have the data.
     private var remedy: String?
 
     package var message: String { remedy.map { "\(cause). \($0)" } ?? cause }
     package var description: String { "\(code): \(message)" }
+    /// The status from the error catalogue. A test checks that every code in use here has one.
+    package var exitStatus: Int32 { ErrorCatalogue.entry(for: code.rawValue)?.exitStatus ?? 70 }
 
-    package init(_ code: String, _ cause: String, remedy: String? = nil, exitStatus: Int32) {
+    package init(_ code: ErrorCode, _ cause: String, remedy: String? = nil) {
         self.code = code
         self.cause = cause
         self.remedy = remedy
-        self.exitStatus = exitStatus
     }
 
     package init(_ error: any Error) {
         switch error {
         case let error as StartFailure: self = error
         case let error as KeyError:
-            self.init(error.code.rawValue, error.fullMessage, exitStatus: error.exitStatus)
-        case let error as SystemFailure: self.init("E-DISK-IO", "\(error)", exitStatus: 74)
+            self.init(error.code, error.fullMessage)
+        case let error as SystemFailure: self.init(.diskIO, "\(error)")
         case let error as StoreError: self.init(error)
         case LogError.store(let error): self.init(error)
         case LogError.corrupt(let partition, let index, let why):
             self.init(
-                "E-LOG-CORRUPT",
+                .logCorrupt,
                 "Log entry \(index) of partition \(partition) is corrupt: \(why)",
-                remedy: Self.restoreRemedy,
-                exitStatus: 74
+                remedy: Self.restoreRemedy
             )
         case NodeError.logsLost(let findings): self.init(lost: findings)
         case NodeError.onlyVoterLost(let findings, copiesAt: let other):
             self.init(
-                "E-CLUSTER-VOTER",
+                .clusterVoter,
                 "This node is the only voter, and it has lost acknowledged writes in "
                     + "\(findings.count) partitions. Node \(other) has replicas of them. Run "
-                    + "`warbler cluster recover` on that node. Nothing was deleted on this node.",
-                exitStatus: 74
+                    + "`warbler cluster recover` on that node. Nothing was deleted on this node."
             )
         case let error as LogCorruption: self.init(lost: error.findings, files: error.files)
         case let error as LogTableCorruption:
             self.init(
-                "E-DISK-CORRUPT",
+                .diskCorrupt,
                 "A table file of the log database is corrupt (\(error.error.message)). "
                     + "Nothing was changed",
-                remedy: Self.restoreRemedy,
-                exitStatus: 74
+                remedy: Self.restoreRemedy
             )
         case let error as LogDatabaseMissing:
             self.init(
-                "E-DISK-CORRUPT",
+                .diskCorrupt,
                 "\(error.path)/CURRENT is missing, although this node has stored log "
                     + "entries there. Nothing was changed. Restore the original contents of the "
-                    + "directory.",
-                exitStatus: 74
+                    + "directory."
             )
         case is DiskStalled:
             self.init(
-                "E-DISK-STALLED",
-                "A sync of the log did not complete within 20 seconds. Check the disk.",
-                exitStatus: 74
+                .diskStalled,
+                "A sync of the log did not complete within 20 seconds. Check the disk."
             )
         case is SchedulerStalled:
             self.init(
-                "E-NODE-STALLED",
-                "The Raft scheduler thread has made no progress for 20 seconds.",
-                exitStatus: 74
+                .nodeStalled,
+                "The Raft scheduler thread has made no progress for 20 seconds."
             )
         case let error as RolledBackDisks:
             self.init(
-                "E-NODE-ROLLBACK",
+                .nodeRollback,
                 "Another node has seen a later state of this node than its data directory "
                     + "contains (boot epoch \(error.start)). Either the directory was rolled "
                     + "back to an older copy, or a second process is running on a copy of it. "
-                    + "Stop any such process, then start this node again.",
-                exitStatus: 74
+                    + "Stop any such process, then start this node again."
             )
         case let error as UnappliableEntry:
             self.init(
-                "E-LOG-CORRUPT",
+                .logCorrupt,
                 "Log entry \(error.index) of partition \(error.partition) is corrupt and "
                     + "has not been applied to the state store",
-                remedy: Self.restoreRemedy,
-                exitStatus: 74
+                remedy: Self.restoreRemedy
             )
         case let error as DecodeError:
             self.init(
-                "E-LOG-UNREADABLE",
-                "This release cannot decode a log entry or a row of the state store: \(error)",
-                exitStatus: 74
+                .logUnreadable,
+                "This release cannot decode a log entry or a row of the state store: \(error)"
             )
         case let error as RowsBehindLog:
             self.init(
-                "E-LOG-TRUNCATED",
+                .logTruncated,
                 "The log of partition \(error.partition) starts after entry \(error.base), "
                     + "but the state store lacks earlier entries and there is no intact Raft "
                     + "snapshot",
-                remedy: Self.restoreRemedy,
-                exitStatus: 74
+                remedy: Self.restoreRemedy
             )
         case let error as UnsupportedFormat:
             self.init(
-                "E-NODE-VERSION",
+                .nodeVersion,
                 "\(error). No data was discarded",
                 remedy: "Install the release that wrote this data, or the release that the other "
-                    + "nodes run, and start this node again.",
-                exitStatus: 78
+                    + "nodes run, and start this node again."
             )
         case LogError.unsupported(_, _, _):
             self.init(UnsupportedFormat("The log cannot be read: \(error)"))
-        default: self.init("E-NODE-START", "\(error)", exitStatus: 74)
+        default: self.init(.nodeStart, "\(error)")
         }
     }
 
@@ -143,7 +132,7 @@ package struct StartFailure: Error, CustomStringConvertible {
     }
 
     private init(lost findings: [LogFinding], files: [DatabaseCopy.CorruptFile] = []) {
-        var code = "E-LOG-CORRUPT"
+        var code = ErrorCode.logCorrupt
         var texts: [String] = []
         for finding in findings {
             switch finding.result {
@@ -152,8 +141,9 @@ package struct StartFailure: Error, CustomStringConvertible {
                 let first = indexes.first.map { "\($0)" } ?? "?"
                 texts.append("partition \(finding.partition): log entry \(first) is corrupt")
             case .durabilityViolation(let why):
-                if why != .watermarkMissing || code == "E-LOG-CORRUPT" {
-                    code = why == .watermarkMissing ? "E-NODE-WATERMARK" : "E-LOG-TRUNCATED"
+                if why != .watermarkMissing || code == ErrorCode.logCorrupt {
+                    code =
+                        why == .watermarkMissing ? ErrorCode.nodeWatermark : ErrorCode.logTruncated
                 }
                 texts.append("partition \(finding.partition): \(why)")
             }
@@ -164,19 +154,18 @@ package struct StartFailure: Error, CustomStringConvertible {
         self.init(
             code,
             "The log failed verification: " + shown + more,
-            remedy: Self.restoreRemedy,
-            exitStatus: 74
+            remedy: Self.restoreRemedy
         )
     }
 
     package init(_ error: StoreError) {
         switch error.code {
-        case .wrongKey: self.init("E-KEY-MISMATCH", error.message, exitStatus: 78)
-        case .unknownEpoch: self.init("E-KEY-UNKNOWN-EPOCH", error.message, exitStatus: 78)
-        case .plaintext: self.init("E-KEY-PLAINTEXT-FILE", error.message, exitStatus: 78)
-        case .noSpace: self.init("E-DISK-FULL", error.message, exitStatus: 74)
-        case .ioError: self.init("E-DISK-IO", error.message, exitStatus: 74)
-        default: self.init("E-DISK-CORRUPT", error.description, exitStatus: 74)
+        case .wrongKey: self.init(.keyMismatch, error.message)
+        case .unknownEpoch: self.init(.keyUnknownEpoch, error.message)
+        case .plaintext: self.init(.keyPlaintextFile, error.message)
+        case .noSpace: self.init(.diskFull, error.message)
+        case .ioError: self.init(.diskIO, error.message)
+        default: self.init(.diskCorrupt, error.description)
         }
     }
 }

@@ -2,6 +2,7 @@ import Configuration
 import Glibc
 import NodeRuntime
 import Platform
+import Primitives
 
 /// Restarts this program as the owner of the data directory if root has started it. Files that root
 /// created there would be unusable for the service.
@@ -29,10 +30,9 @@ func switchToOwnerOfData(_ configuration: Configuration, isServing: Bool) throws
     arguments.append(resolvedPath("/proc/self/exe") ?? CommandLine.arguments[0])
     _ = withCStrings(arguments + CommandLine.arguments.dropFirst()) { execvp("setpriv", $0) }
     throw StartFailure(
-        "E-CONFIG",
+        .config,
         "Cannot run setpriv to switch to the owner of \(configuration.data.directory). Run this "
-            + "command as that user.",
-        exitStatus: 78
+            + "command as that user."
     )
 }
 

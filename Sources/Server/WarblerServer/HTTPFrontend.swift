@@ -70,7 +70,7 @@ final class HTTPFrontend: Sendable {
                 logger: logger
             )
         } catch {
-            throw StartFailure("E-TLS", "\(error)", exitStatus: 78)
+            throw StartFailure(.tls, "\(error)")
         }
         try listen(on: server, logging: "listening")
         if let monitoring { try listen(on: monitoring, logging: "serving metrics and probes") }
@@ -123,7 +123,7 @@ final class HTTPFrontend: Sendable {
             isGood ? .warning : .error,
             "TLS certificate is invalid or expires soon; replace it",
             [
-                .code: "E-TLS",
+                .code: LogValue(.tls),
                 .notBefore: LogValue(
                     utc(WallTime(milliseconds: UInt64(clamping: dates.begin) * 1_000))
                 ),
@@ -169,7 +169,7 @@ final class HTTPFrontend: Sendable {
                 )
             }
         case .failure(let error):
-            throw StartFailure("E-LISTEN", "\(error)", exitStatus: 75)
+            throw StartFailure(.listen, "\(error)")
         case nil: preconditionFailure("the start has ended")
         }
     }

@@ -32,7 +32,7 @@ extension Service {
         do {
             mediaDirectory = try BlobDirectory(configuration.data.directory + "/media")
             thumbnailDirectory = try BlobDirectory(configuration.data.directory + "/thumbnails")
-        } catch { throw StartFailure("E-DISK-IO", "\(error)", exitStatus: 74) }
+        } catch { throw StartFailure(.diskIO, "\(error)") }
         let exchange = BlobExchange(
             of: node.number,
             mediaDirectory,
@@ -143,7 +143,7 @@ extension Service {
             logger.log(
                 .error,
                 "key erasure is incomplete",
-                [.code: "E-KEY-ERASURE-PENDING", .reason: LogValue("\(error)")]
+                [.code: LogValue(.keyErasurePending), .reason: LogValue("\(error)")]
             )
         }
         _ = keyRings.thread.addObserver { step in
@@ -158,7 +158,7 @@ extension Service {
                 logger.log(
                     .critical,
                     "node removed from the cluster; key rings destroyed",
-                    [.code: "E-NODE-REMOVED"]
+                    [.code: LogValue(.nodeRemoved)]
                 )
                 // The other nodes wait for the confirmation. The node then stops after completing
                 // requests in flight, because it can no longer decrypt anything.

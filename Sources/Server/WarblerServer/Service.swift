@@ -440,7 +440,7 @@ final class Service: Sendable {
             .warning,
             "system clock is behind the log",
             [
-                .code: "E-CLOCK-BEHIND-LOG",
+                .code: LogValue(.clockBehindLog),
                 .reason: LogValue("the latest log entry has the timestamp \(utc(newest))"),
             ]
         )
@@ -469,9 +469,8 @@ final class Service: Sendable {
             return socket
         } catch {
             throw StartFailure(
-                "E-LISTEN",
-                "Cannot listen on the admin socket \(configuration.adminSocketPath): \(error)",
-                exitStatus: 78
+                .listen,
+                "Cannot listen on the admin socket \(configuration.adminSocketPath): \(error)"
             )
         }
     }

@@ -4,6 +4,7 @@ import Glibc
 import Logging
 import NodeRuntime
 import Observability
+import Primitives
 import Synchronization
 
 /// The process's signal handlers. SIGTERM and SIGINT stop the node, and SIGHUP reloads files. They
@@ -90,7 +91,7 @@ struct Reload: Sendable {
             logger.log(
                 .error,
                 "configuration reload failed; keeping the previous configuration",
-                [.code: "E-CONFIG", .reason: LogValue("\(error)")]
+                [.code: LogValue(.config), .reason: LogValue("\(error)")]
             )
         }
         frontend.reloadCertificate()

@@ -123,7 +123,7 @@ package struct ClusterKeyRing: SealedKeyRing {
     package func using(_ epoch: WrapEpoch) throws(KeyError) -> ClusterKeyRing {
         guard let index = epochs.firstIndex(where: { $0.epoch == epoch }) else {
             throw KeyError(
-                .ringRefused,
+                .keyringState,
                 "Wrap key epoch \(epoch) is not in the cluster key ring",
                 remedy: "No action is required, because another epoch replaces it"
             )
@@ -140,7 +140,7 @@ package struct ClusterKeyRing: SealedKeyRing {
     package func dropping(before number: UInt32) throws(KeyError) -> ClusterKeyRing {
         guard number <= currentWrapKey.epoch.number else {
             throw KeyError(
-                .ringRefused,
+                .keyringState,
                 "Cannot delete older wrap keys, because the wrap key in use is older than "
                     + "epoch \(number)",
                 remedy: "Wait until a majority of the nodes has stored a newer wrap key"
@@ -162,7 +162,7 @@ package struct ClusterKeyRing: SealedKeyRing {
     package func merging(_ handover: KeyRingHandover) throws(KeyError) -> ClusterKeyRing {
         guard handover.clusterID == clusterID else {
             throw KeyError(
-                .ringRefused,
+                .keyringState,
                 "The received key ring belongs to cluster "
                     + "\(hexadecimal(handover.clusterID)), but this node belongs to cluster "
                     + "\(clusterName)",

@@ -140,7 +140,7 @@ package struct KeyRing: SealedKeyRing {
     package func key(_ kind: KeyKind, epoch: UInt32) throws(KeyError) -> SecretKey {
         guard let key = keys.first(where: { $0.kind == kind && $0.epoch == epoch }) else {
             throw KeyError(
-                .unknownEpoch,
+                .keyUnknownEpoch,
                 "The key ring has no \(kind) key for epoch \(epoch)",
                 remedy: "Restore the key ring that was used with this data, or replace the node"
             )
@@ -193,7 +193,7 @@ package struct KeyRing: SealedKeyRing {
         let inUse = current(kind).epoch
         guard !epochs.contains(inUse) else {
             throw KeyError(
-                .ringRefused,
+                .keyringState,
                 "Cannot delete key epoch \(inUse), because it is in use",
                 remedy: "Rotate the \(kind) key first"
             )

@@ -1,4 +1,5 @@
 internal import Primitives
+import Primitives
 
 /// The part of a key ring file that can be read without a key. It identifies the key ring in error
 /// messages.
@@ -77,7 +78,7 @@ extension SealedKeyRing {
             // This is not corruption, so the previous generation must not take the file's place.
             if case .unknownVersion(let version) = error {
                 throw KeyError(
-                    .ringUnsupported,
+                    .nodeVersion,
                     "\(kind.fileName) has format version \(version), which this release does not "
                         + "support. Nothing was changed",
                     remedy: "Start the release that wrote the file"
@@ -98,7 +99,7 @@ extension SealedKeyRing {
         }.first
         guard let ringKey else {
             throw KeyError(
-                .wrongRoot,
+                .keyMismatch,
                 "The root key with fingerprint \(root.fingerprint) cannot decrypt "
                     + "\(Self.kind.fileName) (\(preamble.summary)). Nothing was changed",
                 remedy: "Configure a root key whose fingerprint matches one of the slots"
@@ -181,7 +182,7 @@ extension SealedKeyRing {
 
     private static func corruptionError(_ why: String) -> KeyError {
         KeyError(
-            .ringCorrupt,
+            .keyringCorrupt,
             "\(kind.fileName) is corrupt: \(why)",
             remedy: "Restore the file from a copy. The data cannot be decrypted without it"
         )

@@ -1,3 +1,5 @@
+import Primitives
+
 /// A key slot of a key ring: the ring key, wrapped with one root key.
 package struct RootSlot: Sendable, Equatable {
     /// The role of a slot. The raw values are stored on disk; never reuse one.
@@ -84,14 +86,14 @@ extension SealedKeyRing {
     ) throws(KeyError) -> Self {
         if let waiting = slot(.next) {
             throw KeyError(
-                .ringRefused,
+                .keyringState,
                 "A rotation to the root key \(waiting.fingerprint) is already in progress",
                 remedy: "Complete or cancel that rotation before you add another root key"
             )
         }
         guard root.fingerprint != slot(.current)?.fingerprint else {
             throw KeyError(
-                .ringRefused,
+                .keyringState,
                 "The new root key is the same as the current root key",
                 remedy: "Generate a different root key"
             )
@@ -115,7 +117,7 @@ extension SealedKeyRing {
     package func promotingRoot() throws(KeyError) -> Self {
         guard let next = slot(.next), let current = slot(.current) else {
             throw KeyError(
-                .ringRefused,
+                .keyringState,
                 "There is no new root key to promote",
                 remedy: "Add the new root key first"
             )
@@ -138,14 +140,14 @@ extension SealedKeyRing {
     ) throws(KeyError) -> Self {
         guard let current = slot(.current), current.open(with: root, ringID: ringID) != nil else {
             throw KeyError(
-                .wrongRoot,
+                .keyMismatch,
                 "The configured root key is not the current root key",
                 remedy: "Configure the promoted root key before you remove the old key"
             )
         }
         guard slot(.next) != nil else {
             throw KeyError(
-                .ringRefused,
+                .keyringState,
                 "There is no old root key to remove",
                 remedy: "No action is required"
             )

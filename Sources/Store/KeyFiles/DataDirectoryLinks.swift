@@ -1,5 +1,6 @@
 internal import Encryption
 internal import Glibc
+import Primitives
 
 /// The check that a data directory contains no planted symbolic link.
 package enum DataDirectoryLinks {
@@ -27,7 +28,7 @@ package enum DataDirectoryLinks {
         var status = stat()
         if lstat(path, &status) == 0, status.st_mode & S_IFMT == S_IFLNK {
             throw KeyError(
-                .tampered,
+                .nodeTampered,
                 "The data directory contains the symbolic link \(path)",
                 remedy: "If you created the link, replace it with its target or with a bind "
                     + "mount. Otherwise, delete it and check who can write to the data volume"

@@ -1,6 +1,7 @@
 package import Encryption
 package import KeyValue
 internal import Primitives
+import Primitives
 internal import Synchronization
 
 /// An authenticated record of the current version of each small file that carries authority. It
@@ -206,7 +207,7 @@ package final class DirectorySeal: Sendable {
 
     private static func tampered(_ problem: String) -> KeyError {
         KeyError(
-            .tampered,
+            .nodeTampered,
             "The data directory failed authentication: \(problem)",
             remedy: "Check who can write to the data volume. Then put the original file back, "
                 + "replace the node or restore a backup"

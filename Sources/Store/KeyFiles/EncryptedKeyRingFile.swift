@@ -1,5 +1,6 @@
 package import Encryption
 internal import Glibc
+import Primitives
 
 package typealias KeyRingFile = EncryptedKeyRingFile<KeyRing>
 package typealias ClusterKeyRingFile = EncryptedKeyRingFile<ClusterKeyRing>
@@ -43,7 +44,7 @@ package struct EncryptedKeyRingFile<Ring: SealedKeyRing>: Sendable {
         try locked { () throws(KeyError) in
             guard !exists else {
                 throw KeyError(
-                    .ringMissing,
+                    .keyringMissing,
                     "\(directory) already contains \(name)",
                     remedy: "Start the node with the existing key ring, or use an empty directory"
                 )
@@ -68,7 +69,7 @@ package struct EncryptedKeyRingFile<Ring: SealedKeyRing>: Sendable {
         let loaded = try load(root)
         guard loaded.ring.generation >= minimumGeneration else {
             throw KeyError(
-                .ringRolledBack,
+                .keyringRollback,
                 "\(name) has generation \(loaded.ring.generation), but this node has "
                     + "already used generation \(minimumGeneration)",
                 remedy: "Restore the most recent \(name)"
@@ -85,12 +86,12 @@ package struct EncryptedKeyRingFile<Ring: SealedKeyRing>: Sendable {
                 return Loaded(ring: ring, isPrevious: false, warnings: [])
             }
             first = KeyError(
-                .ringMissing,
+                .keyringMissing,
                 "\(name) is missing from \(directory)",
                 remedy: "Restore \(name) from a copy, or start with an empty data directory"
             )
         } catch {
-            guard error.code == .ringCorrupt else { throw error }
+            guard error.code == .keyringCorrupt else { throw error }
             first = error
         }
         guard let bytes = try read(previous) else { throw first }
@@ -104,7 +105,7 @@ package struct EncryptedKeyRingFile<Ring: SealedKeyRing>: Sendable {
             if let bytes = try read(path) { return try Ring.preamble(of: bytes) }
         }
         throw KeyError(
-            .ringMissing,
+            .keyringMissing,
             "\(name) is missing from \(directory)",
             remedy: "Start the node once to initialise the data directory"
         )
@@ -253,7 +254,7 @@ package struct EncryptedKeyRingFile<Ring: SealedKeyRing>: Sendable {
 
     private func unwritable(_ failure: SystemFailure) -> KeyError {
         KeyError(
-            .ringUnusable,
+            .keyringIO,
             "Cannot access the key ring files: \(failure)",
             remedy: "Check that the directory exists, has free space and is owned by the user that "
                 + "runs warblerd"

@@ -2,6 +2,7 @@ package import Encryption
 internal import Glibc
 internal import Platform
 internal import Primitives
+import Primitives
 
 /// The source of a root key. Warbler never stores the root key itself.
 ///
@@ -68,7 +69,7 @@ extension RootKeySource {
             do throws(KeyError) {
                 return try load(policy)
             } catch {
-                guard error.code == .providerUnreachable, waited < UInt32(limitSeconds) else {
+                guard error.code == .keyProvider, waited < UInt32(limitSeconds) else {
                     throw error
                 }
                 _ = sleep(pause)
@@ -93,7 +94,7 @@ extension RootKeySource {
             bytes = try file.readAll(limit: 4_096)
         } catch {
             throw KeyError(
-                .rootUnavailable,
+                .keyUnreadable,
                 "Cannot read the root key: \(error)",
                 remedy: "Check that `keys.path` names the key file and that warblerd can read it"
             )
@@ -101,7 +102,7 @@ extension RootKeySource {
         defer { Cipher.wipe(&bytes) }
         if let exposure = SecretFile.exposure(of: path) {
             throw KeyError(
-                .rootExposed,
+                .keyPermissions,
                 "The root key \(path) is accessible to other users: \(exposure)",
                 remedy: SecretFile.remedy(for: path)
                     + ". Check whether another user could have copied the key"
@@ -109,7 +110,7 @@ extension RootKeySource {
         }
         guard status.st_uid == geteuid() || status.st_uid == 0 else {
             throw KeyError(
-                .rootExposed,
+                .keyPermissions,
                 "The root key \(path) is owned by another user (UID \(status.st_uid))",
                 remedy: "Change its owner to the user that runs warblerd"
             )
@@ -117,7 +118,7 @@ extension RootKeySource {
         var warnings: [KeyError] = []
         if Files.device(of: policy.dataDirectory) == status.st_dev {
             let sameDeviceError = KeyError(
-                .rootOnDataFileSystem,
+                .keySameFilesystem,
                 "The root key \(path) is on the same file system as the data, so a stolen "
                     + "disk can be decrypted",
                 remedy: "Move the key to another disk, or set `keys.provider` to `exec` or `env`"
@@ -131,7 +132,7 @@ extension RootKeySource {
     private static func loadEnvironment(_ variable: String) throws(KeyError) -> RootKey {
         guard let value = getenv(variable) else {
             throw KeyError(
-                .rootUnavailable,
+                .keyUnreadable,
                 "Cannot read the root key, because the environment variable \(variable) is not set",
                 remedy: "Set the variable, or correct `keys.variable`"
             )
@@ -164,7 +165,7 @@ extension RootKeySource {
             )
         } catch {
             throw KeyError(
-                .providerUnreachable,
+                .keyProvider,
                 "The root key command failed: \(error.description)",
                 remedy: "Test `keys.command` manually as the user that runs warblerd"
             )
@@ -176,7 +177,7 @@ extension RootKeySource {
     private static func parse(_ bytes: [UInt8], from origin: String) throws(KeyError) -> SecretKey {
         guard let key = RootKeyText.key(in: bytes) else {
             throw KeyError(
-                .rootUnavailable,
+                .keyUnreadable,
                 "The root key in \(origin) is not valid. A root key is 32 bytes in raw, "
                     + "hexadecimal or Base64 form",
                 remedy:
@@ -242,7 +243,7 @@ extension RootKeySource {
             try Files.syncDirectory(Files.parent(of: path))
         } catch {
             throw KeyError(
-                .rootUnavailable,
+                .keyUnreadable,
                 "Cannot write the root key: \(error)",
                 remedy: "Specify a new file in an existing directory"
             )

@@ -1,3 +1,5 @@
+package import Primitives
+
 /// A request from `warbler` to the daemon, encoded as one JSON object on one line.
 ///
 /// For example: `{"command":"user.create","arguments":{"name":"alice"}}`
@@ -68,7 +70,7 @@ package enum AdminReply: Sendable, Equatable {
         } else if value["ok"]?.bool == false {
             self = .failure(
                 AdminFailure(
-                    code: value["code"]?.string ?? "E-ADMIN-UNKNOWN",
+                    code: value["code"]?.string ?? ErrorCode.adminUnknown.rawValue,
                     message: value["error"]?.string ?? "The node did not report a reason."
                 )
             )
@@ -87,20 +89,24 @@ package struct AdminFailure: Error, Sendable, Equatable, CustomStringConvertible
         self.code = code
         self.message = message
     }
+    package init(_ code: ErrorCode, _ message: String) {
+        self.init(code: code.rawValue, message: message)
+    }
+    /// The typed code, or nil for a Matrix error code or a code of another release.
+    package var errorCode: ErrorCode? { ErrorCode(rawValue: code) }
     package var description: String { "\(code): \(message)" }
 
     package static func unknownCommand(_ command: String) -> AdminFailure {
         AdminFailure(
-            code: "E-ADMIN-COMMAND",
-            message:
-                "This node does not support the command \(command). Check that `warbler` and the node have the same version."
+            .adminCommand,
+            "This node does not support the command \(command). Check that `warbler` and the node have the same version."
         )
     }
     package static func missingArgument(_ name: String) -> AdminFailure {
         badArgument("The required argument `\(name)` is missing.")
     }
     package static func badArgument(_ message: String) -> AdminFailure {
-        AdminFailure(code: "E-ADMIN-ARGUMENT", message: message)
+        AdminFailure(.adminArgument, message)
     }
 }
 

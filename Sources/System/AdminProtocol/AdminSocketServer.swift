@@ -1,5 +1,6 @@
 import Dispatch
 import Glibc
+import Primitives
 import Synchronization
 
 /// The server for the local admin socket.
@@ -102,8 +103,8 @@ package final class AdminSocketServer: Sendable {
             try? connection.send(
                 AdminReply.failure(
                     AdminFailure(
-                        code: "E-ADMIN-PERMISSION",
-                        message: "Only root and the user that runs the node can use this socket."
+                        .adminPermission,
+                        "Only root and the user that runs the node can use this socket."
                     )
                 ).line
             )

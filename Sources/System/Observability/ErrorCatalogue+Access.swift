@@ -1,9 +1,11 @@
+import Primitives
+
 /// The catalogue entries for access control and auditing.
 extension ErrorCatalogue {
     /// Errors about permissions, LDAP and the audit log.
     static let access: [Entry] = [
         Entry(
-            "E-ACCESS-DENIED",
+            .accessDenied,
             "Permission denied",
             """
             Your role does not permit this command, or does not permit it for this target \
@@ -17,7 +19,7 @@ extension ErrorCatalogue {
             """
         ),
         Entry(
-            "E-LDAP-UNREACHABLE",
+            .ldapUnreachable,
             "The LDAP server cannot be queried",
             """
             The connection, the TLS handshake, the bind or the search failed; the message gives \
@@ -32,7 +34,7 @@ extension ErrorCatalogue {
             """
         ),
         Entry(
-            "E-LDAP-USERS-MISSING",
+            .ldapUsersMissing,
             "Many users have disappeared from LDAP at once",
             """
             Warbler normally locks the account of a user who no longer matches `ldap.filter`. \
@@ -46,7 +48,7 @@ extension ErrorCatalogue {
             """
         ),
         Entry(
-            "E-OIDC-UNREACHABLE",
+            .oidcUnreachable,
             "An OIDC provider cannot revalidate its users",
             """
             The provider is unreachable or returned an unexpected response; the message gives the \
@@ -60,7 +62,7 @@ extension ErrorCatalogue {
             """
         ),
         Entry(
-            "E-SSO-ACCOUNT-SKIPPED",
+            .ssoAccountSkipped,
             "An account cannot be checked against LDAP or its OIDC provider",
             """
             The node cannot read the linked identities of the account, because they are corrupt \
@@ -74,7 +76,7 @@ extension ErrorCatalogue {
             """
         ),
         Entry(
-            "E-AUDIT-INCONSISTENT",
+            .auditInconsistent,
             "The audit log is inconsistent with a previously signed checkpoint",
             """
             A checkpoint is a signed hash of the audit log. The audit log no longer matches a \
@@ -92,7 +94,7 @@ extension ErrorCatalogue {
             """
         ),
         Entry(
-            "E-AUDIT-DIVERGED",
+            .auditDiverged,
             "The audit log differs between nodes",
             """
             One node has different audit entries than the others, has lost entries that it stored \
@@ -110,7 +112,7 @@ extension ErrorCatalogue {
             """
         ),
         Entry(
-            "E-AUDIT-UNAVAILABLE",
+            .auditUnavailable,
             "The audit log cannot be written",
             """
             The audit partition has no leader or is unavailable, or the disk is full. Actions \
@@ -123,7 +125,7 @@ extension ErrorCatalogue {
             """
         ),
         Entry(
-            "E-LOG-SYSLOG",
+            .logSyslog,
             "Log messages cannot be sent to the syslog receiver",
             """
             The syslog receiver is unreachable, or one side rejected the TLS certificate of the \
@@ -137,7 +139,7 @@ extension ErrorCatalogue {
             """
         ),
         Entry(
-            "E-AUDIT-SYSLOG",
+            .auditSyslog,
             "Audit entries cannot be sent to the syslog receiver",
             """
             The syslog receiver is unreachable, or one side rejected the TLS certificate of the \

@@ -1,9 +1,11 @@
+import Primitives
+
 /// The catalogue entries for backup and recovery.
 extension ErrorCatalogue {
     /// Errors about backups, snapshots and restores.
     static let backups: [Entry] = [
         Entry(
-            "E-BACKUP-TARGET",
+            .backupTarget,
             "The backup target cannot be used",
             """
             The target is unreachable, full or read-only, belongs to another cluster or recovery \
@@ -19,7 +21,7 @@ extension ErrorCatalogue {
             """
         ),
         Entry(
-            "E-BACKUP-DAMAGED",
+            .backupDamaged,
             "Files in the backup target were missing or corrupt",
             """
             The background check found damage in the target. The server uploads the files again, \
@@ -32,7 +34,7 @@ extension ErrorCatalogue {
             """
         ),
         Entry(
-            "E-BACKUP-DRILL",
+            .backupDrill,
             "A restore drill failed",
             """
             A restore drill is a test restore of a backup. The drill found that the backup is \
@@ -50,7 +52,7 @@ extension ErrorCatalogue {
             """
         ),
         Entry(
-            "E-BACKUP-VERSION",
+            .backupVersion,
             "The backup or snapshot is from an unsupported version",
             exit: 78,
             """
@@ -66,7 +68,7 @@ extension ErrorCatalogue {
             """
         ),
         Entry(
-            "E-SNAPSHOT-WRITE",
+            .snapshotWrite,
             "The snapshot cannot be written",
             """
             The output file already exists, or its directory is missing, full or not writable. \
@@ -80,7 +82,7 @@ extension ErrorCatalogue {
             """
         ),
         Entry(
-            "E-SNAPSHOT-BEHIND",
+            .snapshotBehind,
             "This node is not up to date",
             """
             A snapshot must contain every acknowledged write. This node may lack recent log \
@@ -94,13 +96,12 @@ extension ErrorCatalogue {
             """
         ),
         Entry(
-            "E-SNAPSHOT-READ",
+            .snapshotRead,
             "The snapshot or backup cannot be read",
             exit: 78,
             """
             The snapshot file or backup target is missing, unreachable, truncated or corrupt, or \
-            it is not a Warbler backup. The message gives the reason. Instead of 78, the exit \
-            status of `warblerd` is 64 if no backup location is known, and 74 after an I/O error.
+            it is not a Warbler backup. The message gives the reason.
             """,
             """
             If the backup has moved, specify its location: \
@@ -111,7 +112,7 @@ extension ErrorCatalogue {
             """
         ),
         Entry(
-            "E-SNAPSHOT-KEY",
+            .snapshotKey,
             "The recovery key is missing or does not match",
             exit: 78,
             """
@@ -128,7 +129,7 @@ extension ErrorCatalogue {
             """
         ),
         Entry(
-            "E-RESTORE-TIME",
+            .restoreTime,
             "The requested restore time is invalid",
             exit: 64,
             """
@@ -143,7 +144,7 @@ extension ErrorCatalogue {
             """
         ),
         Entry(
-            "E-RESTORE-DATA",
+            .restoreData,
             "The data directory for the restore is not empty",
             exit: 78,
             """
@@ -159,7 +160,7 @@ extension ErrorCatalogue {
             """
         ),
         Entry(
-            "E-RESTORE-INTERRUPTED",
+            .restoreInterrupted,
             "A restore was interrupted",
             exit: 78,
             "The data directory contains only part of a backup, so the node cannot start.",

@@ -1,9 +1,11 @@
+import Primitives
+
 /// The catalogue entries for cluster operations.
 extension ErrorCatalogue {
     /// Errors about quorum, cluster membership and joining a cluster.
     static let cluster: [Entry] = [
         Entry(
-            "E-CLUSTER-QUORUM",
+            .clusterQuorum,
             "The cluster has no quorum, or the operation would cause it to lose quorum",
             """
             Every write and every membership change needs a quorum, which is a majority of the \
@@ -22,7 +24,7 @@ extension ErrorCatalogue {
             """
         ),
         Entry(
-            "E-CLUSTER-SPLIT",
+            .clusterSplit,
             "Nodes that a recovery excludes are still running",
             """
             A quorum loss recovery creates a new cluster. If the other nodes were only unreachable, \
@@ -39,7 +41,7 @@ extension ErrorCatalogue {
             """
         ),
         Entry(
-            "E-CLUSTER-VOTER",
+            .clusterVoter,
             "The only voting node has lost data",
             exit: 74,
             """
@@ -55,7 +57,7 @@ extension ErrorCatalogue {
             """
         ),
         Entry(
-            "E-CLUSTER-PLACEMENT",
+            .clusterPlacement,
             "The nodes cannot meet the placement policy",
             """
             The survival goal `zone` needs nodes in three zones of the home region, and the goal \
@@ -70,7 +72,7 @@ extension ErrorCatalogue {
             """
         ),
         Entry(
-            "E-CLUSTER-MEDIA",
+            .clusterMedia,
             "Media files are not yet replicated to the other nodes",
             """
             The node that you want to stop or remove may have the only copy of some uploaded \
@@ -85,7 +87,7 @@ extension ErrorCatalogue {
             """
         ),
         Entry(
-            "E-CLUSTER-UPGRADE",
+            .clusterUpgrade,
             "The upgrade cannot be finalized",
             """
             Finalization requires that every node is running the new release and that a backup is \
@@ -99,8 +101,9 @@ extension ErrorCatalogue {
             """
         ),
         Entry(
-            "E-CLUSTER-ADDRESS",
+            .clusterAddress,
             "The cluster address of a node is unknown or invalid",
+            exit: 64,
             """
             Each node needs an address at which the other nodes can reach it. This machine has \
             several addresses or only a loopback address, or the address or node name that you \
@@ -114,7 +117,7 @@ extension ErrorCatalogue {
             """
         ),
         Entry(
-            "E-JOIN-TOKEN",
+            .joinToken,
             "The join token is malformed",
             exit: 64,
             """
@@ -124,7 +127,7 @@ extension ErrorCatalogue {
             "Copy the complete command that `warbler cluster add NAME` printed, and run it again."
         ),
         Entry(
-            "E-JOIN-ADDRESS",
+            .joinAddress,
             "The address of the joining node is invalid",
             exit: 64,
             """
@@ -137,7 +140,7 @@ extension ErrorCatalogue {
             """
         ),
         Entry(
-            "E-JOIN-DATA",
+            .joinData,
             "The data directory of the joining node is not empty",
             exit: 78,
             """
@@ -153,12 +156,14 @@ extension ErrorCatalogue {
             """
         ),
         Entry(
-            "E-JOIN-UNREACHABLE",
+            .joinUnreachable,
             "The cluster cannot be reached",
             exit: 75,
             """
             The joining node could not connect to the cluster member at the address in the join \
-            token, or the server at that address is not the member that created the token.
+            token, or the server at that address is not the member that created the token. This \
+            code is also reported if the cluster cannot add a node yet, for example because it \
+            has no leader.
             """,
             """
             Run `warbler status` on the member to check that it is running. Check that the \
@@ -168,14 +173,13 @@ extension ErrorCatalogue {
             """
         ),
         Entry(
-            "E-JOIN-REFUSED",
+            .joinRefused,
             "The cluster rejected the join request",
             exit: 77,
             """
             The join token is already used, revoked or expired. This code is also reported if the \
-            cluster has no leader or cannot connect back to this machine. The message gives the \
-            reason. A join token is valid for one node and for 24 hours. If the cause is \
-            temporary, the exit status is 75 instead of 77.
+            cluster cannot connect back to this machine. The message gives the reason. A join \
+            token is valid for one node and for 24 hours.
             """,
             """
             If the token is no longer valid, create a new one with `warbler cluster add NAME` on \
@@ -185,7 +189,7 @@ extension ErrorCatalogue {
             """
         ),
         Entry(
-            "E-JOIN-INTERRUPTED",
+            .joinInterrupted,
             "An attempt to join a cluster was interrupted",
             exit: 78,
             "The data directory is only partly initialised, so the node cannot start.",

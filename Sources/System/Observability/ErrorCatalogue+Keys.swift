@@ -1,9 +1,11 @@
+import Primitives
+
 /// The catalogue entries for encryption at rest.
 extension ErrorCatalogue {
     /// Errors about the root key, the key rings and file encryption.
     static let keys: [Entry] = [
         Entry(
-            "E-KEY-UNREADABLE",
+            .keyUnreadable,
             "The root key cannot be read",
             exit: 78,
             """
@@ -21,7 +23,7 @@ extension ErrorCatalogue {
             """
         ),
         Entry(
-            "E-KEY-PERMISSIONS",
+            .keyPermissions,
             "The root key file has unsafe permissions",
             exit: 78,
             """
@@ -40,7 +42,7 @@ extension ErrorCatalogue {
             """
         ),
         Entry(
-            "E-KEY-SAME-FILESYSTEM",
+            .keySameFilesystem,
             "The root key is on the same file system as the data",
             exit: 78,
             """
@@ -55,7 +57,7 @@ extension ErrorCatalogue {
             """
         ),
         Entry(
-            "E-KEY-MISMATCH",
+            .keyMismatch,
             "The root key does not match the data directory",
             exit: 78,
             """
@@ -75,7 +77,7 @@ extension ErrorCatalogue {
             """
         ),
         Entry(
-            "E-KEY-PROVIDER",
+            .keyProvider,
             "The command that provides the root key failed",
             exit: 75,
             """
@@ -90,7 +92,7 @@ extension ErrorCatalogue {
             """
         ),
         Entry(
-            "E-KEY-UNKNOWN-EPOCH",
+            .keyUnknownEpoch,
             "The key ring lacks a key that the data requires",
             exit: 78,
             """
@@ -106,7 +108,7 @@ extension ErrorCatalogue {
             """
         ),
         Entry(
-            "E-KEY-PLAINTEXT-FILE",
+            .keyPlaintextFile,
             "An encrypted database contains an unencrypted file",
             exit: 78,
             """
@@ -120,7 +122,7 @@ extension ErrorCatalogue {
             """
         ),
         Entry(
-            "E-KEY-ERASURE-PENDING",
+            .keyErasurePending,
             "Key erasure is not complete",
             """
             The key of a room or user was destroyed, and the server no longer returns the content \
@@ -135,7 +137,7 @@ extension ErrorCatalogue {
             """
         ),
         Entry(
-            "E-KEYRING-CORRUPT",
+            .keyringCorrupt,
             "A key ring is corrupt",
             exit: 78,
             """
@@ -151,7 +153,7 @@ extension ErrorCatalogue {
             """
         ),
         Entry(
-            "E-KEYRING-ROLLBACK",
+            .keyringRollback,
             "A key ring was replaced by an older version",
             exit: 78,
             """
@@ -166,7 +168,7 @@ extension ErrorCatalogue {
             """
         ),
         Entry(
-            "E-KEYRING-MISSING",
+            .keyringMissing,
             "A key ring is missing, or exists where none is expected",
             exit: 78,
             """
@@ -185,8 +187,9 @@ extension ErrorCatalogue {
             """
         ),
         Entry(
-            "E-KEYRING-STATE",
+            .keyringState,
             "The key ring cannot be changed in its current state",
+            exit: 78,
             """
             A change to a key ring was rejected, and the message gives the reason. For example, a \
             key rotation fails if the key ring is full and every key in it still encrypts some \
@@ -203,7 +206,7 @@ extension ErrorCatalogue {
             """
         ),
         Entry(
-            "E-KEYRING-IO",
+            .keyringIO,
             "A key ring cannot be read, written or locked",
             exit: 78,
             """
@@ -217,7 +220,7 @@ extension ErrorCatalogue {
             """
         ),
         Entry(
-            "E-KEYRING-WRONG-CLUSTER",
+            .keyringWrongCluster,
             "The cluster key ring belongs to another cluster",
             exit: 78,
             """

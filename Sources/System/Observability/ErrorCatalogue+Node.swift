@@ -1,9 +1,11 @@
+import Primitives
+
 /// The catalogue entries for starting and running a node.
 extension ErrorCatalogue {
     /// Errors about the start of a node, its data directory and its clock.
     static let node: [Entry] = [
         Entry(
-            "E-NODE-LOCKED",
+            .nodeLocked,
             "The data directory is in use",
             exit: 75,
             """
@@ -18,7 +20,7 @@ extension ErrorCatalogue {
             """
         ),
         Entry(
-            "E-NODE-EMPTY",
+            .nodeEmpty,
             "The data directory is empty",
             exit: 78,
             """
@@ -34,7 +36,7 @@ extension ErrorCatalogue {
             """
         ),
         Entry(
-            "E-NODE-NAME",
+            .nodeName,
             "The server name does not match the data directory",
             exit: 78,
             """
@@ -49,7 +51,7 @@ extension ErrorCatalogue {
             """
         ),
         Entry(
-            "E-NODE-PARTITIONS",
+            .nodePartitions,
             "The partition count does not match the data directory",
             exit: 78,
             """
@@ -63,7 +65,7 @@ extension ErrorCatalogue {
             """
         ),
         Entry(
-            "E-NODE-BENCH",
+            .nodeBench,
             "Benchmark data and production data cannot be mixed",
             exit: 78,
             """
@@ -77,7 +79,7 @@ extension ErrorCatalogue {
             """
         ),
         Entry(
-            "E-NODE-VERSION",
+            .nodeVersion,
             "This release does not support the data format",
             exit: 78,
             """
@@ -94,7 +96,7 @@ extension ErrorCatalogue {
             """
         ),
         Entry(
-            "E-NODE-REMOVED",
+            .nodeRemoved,
             "This node was removed from the cluster",
             exit: 78,
             """
@@ -109,7 +111,7 @@ extension ErrorCatalogue {
             """
         ),
         Entry(
-            "E-NODE-PEERS",
+            .nodePeers,
             "The list of cluster members cannot be read",
             exit: 78,
             """
@@ -124,7 +126,7 @@ extension ErrorCatalogue {
             """
         ),
         Entry(
-            "E-NODE-TAMPERED",
+            .nodeTampered,
             "The data directory failed authentication",
             exit: 78,
             """
@@ -139,7 +141,7 @@ extension ErrorCatalogue {
             """
         ),
         Entry(
-            "E-NODE-REPLAY",
+            .nodeReplay,
             "The node is still starting",
             """
             The node is opening its databases and replaying recent log entries. It rejects client \
@@ -152,7 +154,7 @@ extension ErrorCatalogue {
             """
         ),
         Entry(
-            "E-NODE-STALLED",
+            .nodeStalled,
             "The watchdog stopped an unresponsive node",
             exit: 74,
             """
@@ -168,7 +170,7 @@ extension ErrorCatalogue {
             """
         ),
         Entry(
-            "E-NODE-ROLLBACK",
+            .nodeRollback,
             "The data directory was rolled back to an older copy",
             exit: 74,
             """
@@ -185,7 +187,7 @@ extension ErrorCatalogue {
             """
         ),
         Entry(
-            "E-NODE-START",
+            .nodeStart,
             "The node failed with an unexpected error",
             exit: 74,
             """
@@ -199,7 +201,7 @@ extension ErrorCatalogue {
             """
         ),
         Entry(
-            "E-CLOCK-BEHIND-LOG",
+            .clockBehindLog,
             "The system clock is behind the newest log entry",
             """
             The newest log entry has a timestamp in the future. Either the system clock is behind \
@@ -213,7 +215,7 @@ extension ErrorCatalogue {
             """
         ),
         Entry(
-            "E-CLOCK-SKEW",
+            .clockSkew,
             "The clocks of the nodes differ too much",
             """
             The clock of one node differs from the other clocks by more than 500 ms. A node \

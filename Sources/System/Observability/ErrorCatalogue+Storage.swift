@@ -1,9 +1,11 @@
+import Primitives
+
 /// The catalogue entries for storage failures.
 extension ErrorCatalogue {
     /// Errors about the Raft log and the disk.
     static let storage: [Entry] = [
         Entry(
-            "E-LOG-CORRUPT",
+            .logCorrupt,
             "A log entry is corrupt",
             exit: 74,
             """
@@ -22,7 +24,7 @@ extension ErrorCatalogue {
             """
         ),
         Entry(
-            "E-LOG-TRUNCATED",
+            .logTruncated,
             "Durable log entries are missing",
             exit: 74,
             """
@@ -41,7 +43,7 @@ extension ErrorCatalogue {
             """
         ),
         Entry(
-            "E-LOG-SNAPSHOT",
+            .logSnapshot,
             "A Raft snapshot could not be written",
             """
             The node could not read the rows of a partition, could not read its new Raft snapshot \
@@ -55,7 +57,7 @@ extension ErrorCatalogue {
             """
         ),
         Entry(
-            "E-LOG-DIVERGED",
+            .logDiverged,
             "The replicas of a partition have different rows",
             """
             All replicas take a Raft snapshot at the same log entry and compare digests. The \
@@ -71,7 +73,7 @@ extension ErrorCatalogue {
             """
         ),
         Entry(
-            "E-NODE-WATERMARK",
+            .nodeWatermark,
             "The durability watermark is missing or corrupt",
             exit: 74,
             """
@@ -88,7 +90,7 @@ extension ErrorCatalogue {
             """
         ),
         Entry(
-            "E-LOG-UNREADABLE",
+            .logUnreadable,
             "This release cannot decode stored data",
             exit: 74,
             """
@@ -104,7 +106,7 @@ extension ErrorCatalogue {
             """
         ),
         Entry(
-            "E-LOG-UNCONFIRMED",
+            .logUnconfirmed,
             "The data loss was not confirmed",
             """
             `warbler log accept-loss` discards log entries only if you confirm each loss by its \
@@ -119,7 +121,7 @@ extension ErrorCatalogue {
             """
         ),
         Entry(
-            "E-LOG-REPLICATED",
+            .logReplicated,
             "Other nodes have copies of the affected log entries",
             """
             `warbler log accept-loss` refused to discard entries, because this node belongs to a \
@@ -133,7 +135,7 @@ extension ErrorCatalogue {
             """
         ),
         Entry(
-            "E-LOG-INTACT",
+            .logIntact,
             "The log is intact",
             """
             `warbler log accept-loss` found no corrupt or missing log entries, so there is no \
@@ -142,7 +144,7 @@ extension ErrorCatalogue {
             "Start the node with `warbler setup`."
         ),
         Entry(
-            "E-DISK-LOW",
+            .diskLow,
             "Disk space is low",
             """
             The free space is below `storage.reserve_low_bytes`. The node rejects most writes \
@@ -157,7 +159,7 @@ extension ErrorCatalogue {
             """
         ),
         Entry(
-            "E-DISK-CRITICAL",
+            .diskCritical,
             "Disk space is critically low",
             """
             The free space is below `storage.reserve_critical_bytes`. The node now also rejects \
@@ -172,7 +174,7 @@ extension ErrorCatalogue {
             """
         ),
         Entry(
-            "E-DISK-FULL",
+            .diskFull,
             "The disk is full",
             exit: 74,
             """
@@ -186,7 +188,7 @@ extension ErrorCatalogue {
             """
         ),
         Entry(
-            "E-PREVIEWS-UNAVAILABLE",
+            .previewsUnavailable,
             "URL previews cannot run on this node",
             exit: 78,
             """
@@ -201,7 +203,7 @@ extension ErrorCatalogue {
             """
         ),
         Entry(
-            "E-DISK-IO",
+            .diskIO,
             "A file operation failed",
             exit: 74,
             """
@@ -216,7 +218,7 @@ extension ErrorCatalogue {
             """
         ),
         Entry(
-            "E-DISK-STALLED",
+            .diskStalled,
             "The disk is not responding",
             exit: 74,
             """
@@ -230,7 +232,7 @@ extension ErrorCatalogue {
             """
         ),
         Entry(
-            "E-DISK-CORRUPT",
+            .diskCorrupt,
             "A database file is corrupt or missing",
             exit: 74,
             """

@@ -1,3 +1,5 @@
+package import Primitives
+
 /// The catalogue of all error codes that appear in logs, in `/readyz` and in the output of the CLI.
 ///
 /// `warbler explain CODE` prints an entry. A test checks that the catalogue contains exactly the
@@ -5,7 +7,7 @@
 package enum ErrorCatalogue {
     /// The documentation of one error code.
     package struct Entry: Sendable, Equatable {
-        package let code: String
+        package let code: ErrorCode
         package let title: String
         /// The cause of the error and its effect on the server.
         package let meaning: String
@@ -15,7 +17,7 @@ package enum ErrorCatalogue {
         package let exitStatus: Int32?
 
         init(
-            _ code: String,
+            _ code: ErrorCode,
             _ title: String,
             exit exitStatus: Int32? = nil,
             _ meaning: String,
@@ -30,7 +32,7 @@ package enum ErrorCatalogue {
     }
 
     package static func entry(for code: String) -> Entry? {
-        let code = code.uppercased()
+        let code = ErrorCode(rawValue: code.uppercased())
         return all.first { $0.code == code }
     }
 
@@ -39,7 +41,7 @@ package enum ErrorCatalogue {
 
     private static let general: [Entry] = [
         Entry(
-            "E-CONFIG",
+            .config,
             "The configuration is invalid",
             exit: 78,
             """
@@ -55,14 +57,12 @@ package enum ErrorCatalogue {
             """
         ),
         Entry(
-            "E-LISTEN",
+            .listen,
             "The node cannot listen on an address",
             exit: 75,
             """
             The port is in use, the address does not belong to this machine, or the user that \
-            runs the server may not use a port below 1024. The message names the address. If the \
-            cluster port or the admin socket is affected, the exit status can be 78 instead of \
-            75.
+            runs the server may not use a port below 1024. The message names the address.
             """,
             """
             Run `ss -ltnp` to find the process that uses the port, and stop that process. \
@@ -72,7 +72,7 @@ package enum ErrorCatalogue {
             """
         ),
         Entry(
-            "E-TLS",
+            .tls,
             "The TLS certificate or private key cannot be used",
             exit: 78,
             """
@@ -91,7 +91,7 @@ package enum ErrorCatalogue {
             """
         ),
         Entry(
-            "E-ADMIN-PERMISSION",
+            .adminPermission,
             "Access to the admin socket is denied",
             """
             Only root and the user that runs the server can send commands through the local admin \
@@ -104,7 +104,7 @@ package enum ErrorCatalogue {
             """
         ),
         Entry(
-            "E-ADMIN-COMMAND",
+            .adminCommand,
             "The server does not support this command",
             """
             The server does not recognise the command. Usually the CLI and the server are from \
@@ -117,7 +117,7 @@ package enum ErrorCatalogue {
             """
         ),
         Entry(
-            "E-ADMIN-ARGUMENT",
+            .adminArgument,
             "A command argument is missing or invalid",
             """
             The server rejected an argument of the command. The message names the argument or \
@@ -126,7 +126,7 @@ package enum ErrorCatalogue {
             "Run `warbler help COMMAND` to see the arguments, and run the corrected command."
         ),
         Entry(
-            "E-ADMIN-BUSY",
+            .adminBusy,
             "The same operation is already running",
             """
             The command was not run. A node runs only one `warbler rebuild` or restore drill at a \
@@ -135,7 +135,7 @@ package enum ErrorCatalogue {
             "Wait until the running operation has finished, and then repeat the command."
         ),
         Entry(
-            "E-ADMIN-UNKNOWN",
+            .adminUnknown,
             "The command failed with an unexpected error",
             """
             The error has no more specific code, so the message is the only description. The CLI \

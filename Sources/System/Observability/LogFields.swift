@@ -1,4 +1,5 @@
 package import Logging
+package import Primitives
 
 /// The allowlist of field names in log messages. The handler masks the value of any other field, so
 /// each kind of value needs a deliberate decision before it can be logged.
@@ -32,6 +33,7 @@ package struct LogValue: Sendable, CustomStringConvertible, ExpressibleByStringI
     package let description: String
     package init(stringLiteral value: String) { description = value }
     package init(integerLiteral value: Int) { description = String(value) }
+    package init(_ code: ErrorCode) { description = code.rawValue }
     package init(_ value: some CustomStringConvertible) { description = value.description }
 }
 

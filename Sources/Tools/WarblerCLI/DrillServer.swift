@@ -105,7 +105,9 @@ final class DrillServer {
             try Self.checkInterruption()
             do {
                 return try AdminClient(socketPath: socket).call(request).decode()
-            } catch AdminClient.Problem.refused(let failure) where failure.code != "E-NODE-REPLAY" {
+            } catch AdminClient.Problem.refused(let failure)
+                where failure.errorCode != ErrorCode.nodeReplay
+            {
                 throw DrillError(message: "\(failure.message) [\(failure.code)]")
             } catch is AdminClient.Problem {
                 // The server is still starting.

@@ -443,7 +443,7 @@ struct KeyErasureTests {
         let error = #expect(throws: KeyError.self) {
             try again.start(watermark: world.memory.watermark.found) { _ in }
         }
-        #expect(error?.code == .unknownEpoch)
+        #expect(error?.code == .keyUnknownEpoch)
     }
 
     @Test(
@@ -459,7 +459,7 @@ struct KeyErasureTests {
         let error = #expect(throws: KeyError.self) {
             try other.start(watermark: world.memory.watermark.found) { _ in }
         }
-        #expect(error?.code == .wrongCluster)
+        #expect(error?.code == .keyringWrongCluster)
         #expect(try world.memory.log.rows(in: LogFamilies.records).map(\.value) == before)
     }
 

@@ -3,6 +3,7 @@ import AdminProtocol
 import Configuration
 import Homeserver
 import Observability
+import Primitives
 
 /// Prints the settings, error codes, metrics, permissions, roles and commands as one JSON object.
 ///
@@ -51,7 +52,7 @@ enum ReferenceData {
 
     private static func error(_ entry: ErrorCatalogue.Entry) -> AdminValue {
         [
-            "name": .string(entry.code), "title": .string(entry.title),
+            "name": .string(entry.code.rawValue), "title": .string(entry.title),
             "meaning": .string(entry.meaning), "remedy": .string(entry.remedy),
             "exit_status": entry.exitStatus.map { .string(String($0)) } ?? .null,
         ]

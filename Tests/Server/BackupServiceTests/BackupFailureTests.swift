@@ -2,6 +2,7 @@ import AdminProtocol
 import BackupService
 import MultiRaft
 import NodeRuntime
+import Primitives
 import Testing
 
 /// Tests the error codes and messages that failed backup commands report.
@@ -9,15 +10,15 @@ import Testing
 struct BackupFailureTests {
     @Test("An error that has a code keeps its code and its message")
     func codedErrors() {
-        let failure = AdminFailure(code: "E-DISK-IO", message: "Cannot write")
+        let failure = AdminFailure(.diskIO, "Cannot write")
         #expect(AdminFailure.backup(failure) == failure)
-        let startFailure = StartFailure("E-DISK-IO", "Cannot write", exitStatus: 74)
+        let startFailure = StartFailure(.diskIO, "Cannot write")
         #expect(AdminFailure.backup(startFailure) == failure)
     }
 
     @Test("A failure to cut the logs is reported as E-SNAPSHOT-BEHIND")
     func cutFailure() {
         let failure = AdminFailure.backup(CutFailure(description: "timed out"))
-        #expect(failure == AdminFailure(code: "E-SNAPSHOT-BEHIND", message: "timed out"))
+        #expect(failure == AdminFailure(.snapshotBehind, "timed out"))
     }
 }

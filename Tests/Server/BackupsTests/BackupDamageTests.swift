@@ -90,7 +90,7 @@ final class BackupDamageTests {
         let error = try #require(throws: ArchiveError.self) {
             try target.newestManifest(signedBy: signer.trust)
         }
-        #expect(ArchiveError.versionCode(of: error) == "E-BACKUP-VERSION")
+        #expect(ArchiveError.versionCode(of: error) == .backupVersion)
     }
 
     @Test("A list of destroyed keys that is older than the key set is not used")

@@ -33,9 +33,9 @@ struct DataDirectoryIdentityTests {
         try withTemporaryDirectory { directory in
             try identity.write(in: directory)
             for (name, partitions, mode, code) in [
-                ("b.example", 8, "encrypted", "E-NODE-NAME"),
-                ("a.example", 4, "encrypted", "E-NODE-PARTITIONS"),
-                ("a.example", 8, "bench", "E-NODE-BENCH"),
+                ("b.example", 8, "encrypted", ErrorCode.nodeName),
+                ("a.example", 4, "encrypted", ErrorCode.nodePartitions),
+                ("a.example", 8, "bench", ErrorCode.nodeBench),
             ] {
                 let changed = DataDirectoryIdentity(
                     serverName: name,
@@ -54,7 +54,7 @@ struct DataDirectoryIdentityTests {
         try withTemporaryDirectory { directory in
             try NodeFiles.createDirectory(directory + "/log")
             try TextFile.write("", to: directory + "/log/CURRENT")
-            expectStartFailure("E-NODE-NAME") { try identity.check(in: directory) { _ in } }
+            expectStartFailure(.nodeName) { try identity.check(in: directory) { _ in } }
             let names = try entries(ofDirectory: directory)
             #expect(names == ["log"])
         }
@@ -67,7 +67,7 @@ struct DataDirectoryIdentityTests {
     func otherVersion(title: String) throws {
         try withTemporaryDirectory { directory in
             try TextFile.write(title + "\nserver a.example\n", to: directory + "/identity")
-            expectStartFailure("E-NODE-VERSION") { try NodeFiles.claimDirectory(directory) }
+            expectStartFailure(.nodeVersion) { try NodeFiles.claimDirectory(directory) }
             let names = try entries(ofDirectory: directory)
             #expect(names == ["identity"])
         }
@@ -86,7 +86,7 @@ struct DataDirectoryIdentityTests {
                 if release.levels.contains(level) {
                     try check()
                 } else {
-                    expectStartFailure("E-NODE-VERSION", check)
+                    expectStartFailure(.nodeVersion, check)
                 }
                 try identity.check(in: directory) { _ in }
                 #expect(try DataDirectoryIdentity.read(in: directory).level == level)
@@ -98,7 +98,7 @@ struct DataDirectoryIdentityTests {
     func laterLevel() throws {
         try withTemporaryDirectory { directory in
             try TextFile.write("warbler 9\nunknown line\nlevel 200\n", to: directory + "/identity")
-            expectStartFailure("E-NODE-VERSION") { try NodeFiles.claimDirectory(directory) }
+            expectStartFailure(.nodeVersion) { try NodeFiles.claimDirectory(directory) }
             let names = try entries(ofDirectory: directory)
             #expect(names == ["identity"])
         }
@@ -110,7 +110,7 @@ struct DataDirectoryIdentityTests {
             let recovered = RecoveredDirectory.path(in: directory)
             try NodeFiles.createDirectory(recovered)
             try TextFile.write("warbler 4\n", to: recovered + "/identity")
-            expectStartFailure("E-NODE-VERSION") { try NodeFiles.claimDirectory(directory) }
+            expectStartFailure(.nodeVersion) { try NodeFiles.claimDirectory(directory) }
         }
     }
 }

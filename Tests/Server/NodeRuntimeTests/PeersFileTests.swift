@@ -63,9 +63,9 @@ struct PeersFileTests {
             let path = PeersFile.path(in: directory)
             // Permissions do not stop root, but a link to itself cannot be opened.
             try #require(symlink(path, path) == 0)
-            expectStartFailure("E-DISK-IO") { _ = try PeersFile.readUnverified(in: directory) }
+            expectStartFailure(.diskIO) { _ = try PeersFile.readUnverified(in: directory) }
             try #require(unlink(path) == 0 && mkdir(path, 0o700) == 0)
-            expectStartFailure("E-DISK-IO") { _ = try PeersFile.readUnverified(in: directory) }
+            expectStartFailure(.diskIO) { _ = try PeersFile.readUnverified(in: directory) }
         }
     }
 
@@ -80,7 +80,7 @@ struct PeersFileTests {
     func corruptFile(text: String) throws {
         try withTemporaryDirectory { directory in
             try TextFile.write(text, to: PeersFile.path(in: directory))
-            expectStartFailure("E-NODE-PEERS") { _ = try PeersFile.readUnverified(in: directory) }
+            expectStartFailure(.nodePeers) { _ = try PeersFile.readUnverified(in: directory) }
         }
     }
 }

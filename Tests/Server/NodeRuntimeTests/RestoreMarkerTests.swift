@@ -1,4 +1,5 @@
 import NodeRuntime
+import Primitives
 import Testing
 
 /// Tests that a data directory is refused while it contains the restore marker.
@@ -9,7 +10,7 @@ struct RestoreMarkerTests {
         try withTemporaryDirectory { directory in
             try RestoreMarker.checkIsAbsent(in: directory)
             try TextFile.write("", to: RestoreMarker.path(in: directory))
-            expectStartFailure("E-RESTORE-INTERRUPTED") {
+            expectStartFailure(.restoreInterrupted) {
                 try RestoreMarker.checkIsAbsent(in: directory)
             }
         }

@@ -1,5 +1,6 @@
 import Foundation
 import NodeRuntime
+import Primitives
 import Testing
 
 /// Runs `body` with the path of a new empty directory, and then deletes the directory.
@@ -20,7 +21,7 @@ func entries(ofDirectory path: String) throws -> [String] {
 
 /// Expects that `body` throws a `StartFailure` with the error code `code`.
 func expectStartFailure(
-    _ code: String,
+    _ code: ErrorCode,
     sourceLocation: SourceLocation = #_sourceLocation,
     _ body: () throws -> Void
 ) {

@@ -14,7 +14,7 @@ struct ClusterKeyRingTests {
         ring = ClusterKeyRing.create(root: root, milliseconds: 1000, random: Seeded(seed: 1).bytes)
     }
 
-    private func code(_ body: () throws -> Void) -> KeyError.Code? {
+    private func code(_ body: () throws -> Void) -> ErrorCode? {
         do { try body() } catch { return (error as? KeyError)?.code }
         return nil
     }
@@ -34,7 +34,7 @@ struct ClusterKeyRingTests {
         #expect(opened.epochs.map(\.createdMilliseconds) == [1000, 2000])
         #expect(
             code { _ = try ClusterKeyRing(opening: written.encoded(nonce: nonce), root: other) }
-                == .wrongRoot
+                == .keyMismatch
         )
     }
 
@@ -42,7 +42,9 @@ struct ClusterKeyRingTests {
     func flipped() {
         let file = begun(ring, seed: 2).encoded(nonce: nonce)
         for changed in flips(of: file) {
-            #expect(code { _ = try ClusterKeyRing(opening: changed, root: root) } == .ringCorrupt)
+            #expect(
+                code { _ = try ClusterKeyRing(opening: changed, root: root) } == .keyringCorrupt
+            )
         }
         for changed in flips(of: Array(file.dropLast(32))) {
             let forged = changed + Cipher.sha256(changed)
@@ -55,11 +57,11 @@ struct ClusterKeyRingTests {
         let node = KeyRing.create(root: root, milliseconds: 1, random: Seeded(seed: 3).bytes)
         #expect(
             code { _ = try ClusterKeyRing(opening: node.encoded(nonce: nonce), root: root) }
-                == .ringCorrupt
+                == .keyringCorrupt
         )
         #expect(
             code { _ = try KeyRing(opening: ring.encoded(nonce: nonce), root: root) }
-                == .ringCorrupt
+                == .keyringCorrupt
         )
     }
 
@@ -71,7 +73,7 @@ struct ClusterKeyRingTests {
         let second = try #require(waiting.begun().last)
         #expect(second.number == 2 && waiting.currentWrapKey.epoch == first)
         #expect(waiting.key(of: second) != nil, "it opens what others wrapped under it")
-        #expect(code { _ = try waiting.dropping(before: 2) } == .ringRefused)
+        #expect(code { _ = try waiting.dropping(before: 2) } == .keyringState)
         let used = try waiting.using(second)
         #expect(used.currentWrapKey.epoch == second && used.begun().isEmpty)
         #expect(try used.using(second).generation == used.generation)
@@ -79,7 +81,7 @@ struct ClusterKeyRingTests {
         #expect(dropped.epochs.map(\.epoch) == [second] && dropped.floor == 2)
         #expect(dropped.key(of: first) == nil)
         #expect(try dropped.dropping(before: 2).generation == dropped.generation)
-        #expect(code { _ = try dropped.using(first) } == .ringRefused)
+        #expect(code { _ = try dropped.using(first) } == .keyringState)
     }
 
     @Test(
@@ -117,7 +119,7 @@ struct ClusterKeyRingTests {
         #expect(opened.clusterID == ring.clusterID && opened.hasSameKeys(of: member))
         #expect(
             code { _ = try ClusterKeyRing(opening: joined.encoded(nonce: nonce), root: root) }
-                == .wrongRoot
+                == .keyMismatch
         )
     }
 
@@ -158,7 +160,7 @@ struct ClusterKeyRingTests {
             milliseconds: 1,
             random: Seeded(seed: 9).bytes
         )
-        #expect(code { _ = try ring.merging(otherClusterRing.handover) } == .ringRefused)
+        #expect(code { _ = try ring.merging(otherClusterRing.handover) } == .keyringState)
     }
 
     @Test("Decoding a malformed handover or report throws instead of trapping")

@@ -14,7 +14,7 @@ struct KeyRingTests {
         ring = KeyRing.create(root: root, milliseconds: 1000, random: Seeded(seed: 1).bytes)
     }
 
-    private func code(_ body: () throws -> Void) -> KeyError.Code? {
+    private func code(_ body: () throws -> Void) -> ErrorCode? {
         do { try body() } catch { return (error as? KeyError)?.code }
         return nil
     }
@@ -37,10 +37,9 @@ struct KeyRingTests {
             _ = try KeyRing(opening: file, root: other)
             Issue.record("a wrong root key opened the ring")
         } catch {
-            #expect(error.code == .wrongRoot)
+            #expect(error.code == .keyMismatch)
             #expect(error.message.contains(root.fingerprint.description))
             #expect(error.message.contains(other.fingerprint.description))
-            #expect(error.exitStatus == 78)
         }
     }
 
@@ -48,11 +47,11 @@ struct KeyRingTests {
     func flipped() {
         let file = ring.encoded(nonce: nonce)
         for changed in flips(of: file) {
-            #expect(code { _ = try KeyRing(opening: changed, root: root) } == .ringCorrupt)
+            #expect(code { _ = try KeyRing(opening: changed, root: root) } == .keyringCorrupt)
         }
         for count in 0..<file.count {
             let cut = Array(file.prefix(count))
-            #expect(code { _ = try KeyRing(opening: cut, root: root) } == .ringCorrupt)
+            #expect(code { _ = try KeyRing(opening: cut, root: root) } == .keyringCorrupt)
         }
     }
 
@@ -76,11 +75,11 @@ struct KeyRingTests {
         #expect(opened.epochs(of: .mac) == [1])
         #expect(opened.current(.data).epoch == 2)
         #expect(try opened.key(.data, epoch: 1).isSame(as: ring.current(.data).secret))
-        #expect(code { _ = try opened.key(.data, epoch: 3) } == .unknownEpoch)
-        #expect(code { _ = try opened.dropping(.data, epochs: [1, 2]) } == .ringRefused)
+        #expect(code { _ = try opened.key(.data, epoch: 3) } == .keyUnknownEpoch)
+        #expect(code { _ = try opened.dropping(.data, epochs: [1, 2]) } == .keyringState)
         let dropped = try opened.dropping(.data, epochs: [1])
         #expect(dropped.epochs(of: .data) == [2])
-        #expect(code { _ = try dropped.key(.data, epoch: 1) } == .unknownEpoch)
+        #expect(code { _ = try dropped.key(.data, epoch: 1) } == .keyUnknownEpoch)
     }
 
     @Test("After each step of a root key rotation, the key ring opens with the expected root keys")
@@ -104,16 +103,16 @@ struct KeyRingTests {
     @Test("Root key rotation steps in the wrong order are rejected")
     func outOfOrder() throws {
         let random = Seeded(seed: 4).bytes
-        #expect(code { _ = try ring.promotingRoot() } == .ringRefused)
-        #expect(code { _ = try ring.addingNextRoot(root, random: random) } == .ringRefused)
+        #expect(code { _ = try ring.promotingRoot() } == .keyringState)
+        #expect(code { _ = try ring.addingNextRoot(root, random: random) } == .keyringState)
         #expect(
-            code { _ = try ring.droppingOldRoot(current: root, random: random) } == .ringRefused
+            code { _ = try ring.droppingOldRoot(current: root, random: random) } == .keyringState
         )
         let added = try ring.addingNextRoot(other, random: random)
         let third = SecretKey(counting(from: 3, 32))
-        #expect(code { _ = try added.addingNextRoot(third, random: random) } == .ringRefused)
+        #expect(code { _ = try added.addingNextRoot(third, random: random) } == .keyringState)
         #expect(
-            code { _ = try added.droppingOldRoot(current: other, random: random) } == .wrongRoot
+            code { _ = try added.droppingOldRoot(current: other, random: random) } == .keyMismatch
         )
     }
 

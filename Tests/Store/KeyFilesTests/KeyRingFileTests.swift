@@ -1,6 +1,7 @@
 import Encryption
 import Glibc
 import KeyFiles
+import Primitives
 import Testing
 
 /// Tests of the crash safety, corruption recovery and secure erasure of a node's key ring files.
@@ -11,7 +12,7 @@ struct KeyRingFileTests {
     private let other = SecretKey([UInt8](repeating: 2, count: 32))
     private var file: KeyRingFile { KeyRingFile(directory: directory.path) }
 
-    private func code(_ body: () throws -> Void) -> KeyError.Code? {
+    private func code(_ body: () throws -> Void) -> ErrorCode? {
         do { try body() } catch { return (error as? KeyError)?.code }
         return nil
     }
@@ -19,11 +20,11 @@ struct KeyRingFileTests {
     @Test("A key ring is created only once, with mode 0600, and loads with its root key")
     func create() throws {
         #expect(!file.exists)
-        #expect(code { _ = try file.load(root: root) } == .ringMissing)
+        #expect(code { _ = try file.load(root: root) } == .keyringMissing)
         let ring = try file.create(root: root, milliseconds: 5)
         let loaded = try file.load(root: root)
         #expect(loaded.ring.ringID == ring.ringID && !loaded.isPrevious)
-        #expect(code { _ = try file.create(root: root, milliseconds: 6) } == .ringMissing)
+        #expect(code { _ = try file.create(root: root, milliseconds: 6) } == .keyringMissing)
         #expect(try file.load(root: root).ring.ringID == ring.ringID)
         #expect(try file.preamble().generation == 1)
         var status = stat()
@@ -55,8 +56,8 @@ struct KeyRingFileTests {
         _ = try file.create(root: root, milliseconds: 5)
         _ = try file.rotate(.data, root: root, milliseconds: 6)
         let before = (directory.read("KEYRING"), directory.read("KEYRING.prev"))
-        #expect(code { _ = try file.load(root: other) } == .wrongRoot)
-        #expect(code { _ = try file.rotate(.data, root: other, milliseconds: 7) } == .wrongRoot)
+        #expect(code { _ = try file.load(root: other) } == .keyMismatch)
+        #expect(code { _ = try file.rotate(.data, root: other, milliseconds: 7) } == .keyMismatch)
         #expect(directory.read("KEYRING") == before.0)
         #expect(directory.read("KEYRING.prev") == before.1)
     }
@@ -72,17 +73,17 @@ struct KeyRingFileTests {
             directory.write("KEYRING", corrupt)
             let loaded = try file.load(root: root)
             #expect(loaded.isPrevious && loaded.ring.generation == 1)
-            #expect(loaded.warnings.map(\.code) == [.ringCorrupt])
+            #expect(loaded.warnings.map(\.code) == [.keyringCorrupt])
         }
         unlink(directory.file("KEYRING"))
-        #expect(try file.load(root: root).warnings.map(\.code) == [.ringMissing])
+        #expect(try file.load(root: root).warnings.map(\.code) == [.keyringMissing])
         #expect(
-            code { _ = try file.load(root: root, minimumGeneration: 2) } == .ringRolledBack
+            code { _ = try file.load(root: root, minimumGeneration: 2) } == .keyringRollback
         )
-        #expect(code { _ = try file.load(root: other) } == .wrongRoot)
+        #expect(code { _ = try file.load(root: other) } == .keyMismatch)
         directory.write("KEYRING.prev", [1, 2, 3])
         directory.write("KEYRING", [1, 2, 3])
-        #expect(code { _ = try file.load(root: root) } == .ringCorrupt)
+        #expect(code { _ = try file.load(root: root) } == .keyringCorrupt)
     }
 
     @Test("An intact key ring of a later version is refused, and the previous one is not used")
@@ -93,7 +94,7 @@ struct KeyRingFileTests {
         // The low byte of the version, which follows the magic.
         bytes["WBLRING1".utf8.count + 1] += 1
         directory.write("KEYRING", bytes + Cipher.sha256(bytes))
-        #expect(code { _ = try file.load(root: root) } == .ringUnsupported)
+        #expect(code { _ = try file.load(root: root) } == .nodeVersion)
     }
 
     @Test("If one key ring file is unreadable, the other is used and the next change repairs both")
@@ -200,11 +201,11 @@ struct KeyRingFileTests {
                 try ring.droppingOldRoot(current: key, random: Entropy.bytes)
             }
         }
-        #expect(code { try dropOldRoot(keeping: root) } == .wrongRoot)
+        #expect(code { try dropOldRoot(keeping: root) } == .keyMismatch)
         try dropOldRoot(keeping: other)
-        #expect(code { _ = try file.load(root: root) } == .wrongRoot)
+        #expect(code { _ = try file.load(root: root) } == .keyMismatch)
         unlink(directory.file("KEYRING"))
-        #expect(code { _ = try file.load(root: root) } == .wrongRoot, "nor the one before")
+        #expect(code { _ = try file.load(root: root) } == .keyMismatch, "nor the one before")
         #expect(try file.load(root: other).ring.epochs(of: .data) == [2])
     }
 
@@ -223,12 +224,12 @@ struct KeyRingFileTests {
                     milliseconds: 7,
                     minimumGeneration: minimum
                 )
-            } == .ringRolledBack
+            } == .keyringRollback
         )
         #expect(
             code {
                 _ = try file.change(root: root, minimumGeneration: minimum, inBoth: true) { $0 }
-            } == .ringRolledBack
+            } == .keyringRollback
         )
         #expect(directory.read("KEYRING") == [0, 0, 0])
         #expect(directory.read("KEYRING.prev") == previous)
@@ -300,12 +301,12 @@ struct KeyRingFileTests {
     @Test("A concurrent change to a key ring is rejected instead of being lost")
     func locked() throws {
         _ = try file.create(root: root, milliseconds: 5)
-        var inner: KeyError.Code?
+        var inner: ErrorCode?
         _ = try file.change(root: root) { ring throws(KeyError) in
             inner = code { _ = try file.rotate(.mac, root: root, milliseconds: 6) }
             return ring.rotating(.data, milliseconds: 6, random: Entropy.bytes)
         }
-        #expect(inner == .ringUnusable)
+        #expect(inner == .keyringIO)
         #expect(try file.load(root: root).ring.epochs(of: .data) == [1, 2])
     }
 }
@@ -359,7 +360,7 @@ struct ClusterKeyRingFileTests {
             #expect(!left.isEmpty && left.allSatisfy { $0 == 0 })
         }
         let error = #expect(throws: KeyError.self) { try file.load(root: root) }
-        #expect(error?.code == .ringMissing)
+        #expect(error?.code == .keyringMissing)
     }
 
     @Test("Dropping old epochs removes them from every file, even after an interrupted attempt")

@@ -22,8 +22,8 @@ struct NodeKeyRingsTests {
         try NodeKeyRings(in: directory.path, root: key ?? root, creatingAt: level)
     }
 
-    private func code(_ body: () throws -> Any?) -> KeyError.Code? {
-        do { _ = try body() } catch { return (error as? KeyError)?.code ?? .ringUnusable }
+    private func code(_ body: () throws -> Any?) -> ErrorCode? {
+        do { _ = try body() } catch { return (error as? KeyError)?.code ?? .keyringIO }
         return nil
     }
 
@@ -42,14 +42,14 @@ struct NodeKeyRingsTests {
     func files(file: DirectorySeal.File) throws {
         let seal = try open(creatingAt: .integrations).seal
         directory.write(file.rawValue, [1])
-        #expect(code { try open().seal.read(file) } == .tampered)
+        #expect(code { try open().seal.read(file) } == .nodeTampered)
         try seal.write([1], to: file)
         try seal.write([2], to: file)
         #expect(try open().seal.read(file) == [2])
         directory.write(file.rawValue, [1])
-        #expect(code { try open().seal.read(file) } == .tampered)
+        #expect(code { try open().seal.read(file) } == .nodeTampered)
         unlink(directory.file(file.rawValue))
-        #expect(code { try open().seal.read(file) } == .tampered)
+        #expect(code { try open().seal.read(file) } == .nodeTampered)
     }
 
     @Test("After an interrupted write, the old and the new contents are accepted")
@@ -71,7 +71,7 @@ struct NodeKeyRingsTests {
             _ = try open()
         }
         for name in Self.seals { unlink(directory.file(name)) }
-        #expect(code { try open() } == .tampered)
+        #expect(code { try open() } == .nodeTampered)
     }
 
     @Test("A cache is ignored unless it was written under its own name")
@@ -97,9 +97,9 @@ struct NodeKeyRingsTests {
         #expect(try open().seal.read(.peers) == [1])
         #expect(try open().seal.read(cache: .alerts) == [2])
         restoreRing()
-        #expect(code { try open() } == .ringRolledBack)
+        #expect(code { try open() } == .keyringRollback)
         deleteSeal()
-        #expect(code { try open().seal.bind(to: log) } == .tampered)
+        #expect(code { try open().seal.bind(to: log) } == .nodeTampered)
     }
 
     @Test("The old root key works until the provider supplies the new key")
@@ -110,10 +110,10 @@ struct NodeKeyRingsTests {
         try rings.beginRootRotation(to: next)
         try rings.completeRootRotation { root }
         #expect(try open().isRotatingRoot)
-        #expect(code { try open(abandoned) } == .wrongRoot)
+        #expect(code { try open(abandoned) } == .keyMismatch)
         try rings.completeRootRotation { next }
         #expect(!rings.isRotatingRoot && rings.root.isSame(as: next))
-        #expect(code { try open() } == .wrongRoot)
+        #expect(code { try open() } == .keyMismatch)
         _ = try open(next)
     }
 

@@ -1,6 +1,7 @@
 import Encryption
 import Glibc
 import KeyFiles
+import Primitives
 import Testing
 
 /// Tests of loading the root key from a file, a command or an environment variable.
@@ -10,7 +11,7 @@ struct RootKeySourceTests {
     private let key = (0..<32).map { UInt8($0 * 7) }
     private var separateDevicePolicy: RootKeyPolicy { RootKeyPolicy(dataDirectory: "/proc") }
 
-    private func code(_ body: () throws -> Void) -> KeyError.Code? {
+    private func code(_ body: () throws -> Void) -> ErrorCode? {
         do { try body() } catch { return (error as? KeyError)?.code }
         return nil
     }
@@ -34,14 +35,14 @@ struct RootKeySourceTests {
     @Test("A key file that is missing, malformed or a directory is rejected")
     func noKey() {
         let source = RootKeySource.file(path: directory.file("root"))
-        #expect(code { _ = try source.load(separateDevicePolicy) } == .rootUnavailable)
+        #expect(code { _ = try source.load(separateDevicePolicy) } == .keyUnreadable)
         let others: [[UInt8]] = [[], Array(key.dropLast()), key + [1], Array("a horse".utf8)]
         for bytes in others {
             directory.write("root", bytes)
-            #expect(code { _ = try source.load(separateDevicePolicy) } == .rootUnavailable)
+            #expect(code { _ = try source.load(separateDevicePolicy) } == .keyUnreadable)
         }
         let directorySource = RootKeySource.file(path: directory.path)
-        #expect(code { _ = try directorySource.load(separateDevicePolicy) } == .rootUnavailable)
+        #expect(code { _ = try directorySource.load(separateDevicePolicy) } == .keyUnreadable)
     }
 
     @Test(
@@ -53,7 +54,7 @@ struct RootKeySourceTests {
         // Mode 0640 is valid if root owns the file.
         if mode == 0o640, geteuid() == 0 { chown(directory.file("root"), 1, 1) }
         let source = RootKeySource.file(path: directory.file("root"))
-        #expect(code { _ = try source.load(separateDevicePolicy) } == .rootExposed)
+        #expect(code { _ = try source.load(separateDevicePolicy) } == .keyPermissions)
     }
 
     @Test(
@@ -63,9 +64,9 @@ struct RootKeySourceTests {
         directory.write("root", RootKeyText.encode(key))
         let source = RootKeySource.file(path: directory.file("root"))
         var policy = RootKeyPolicy(dataDirectory: directory.path)
-        #expect(try source.load(policy).warnings.map(\.code) == [.rootOnDataFileSystem])
+        #expect(try source.load(policy).warnings.map(\.code) == [.keySameFilesystem])
         policy.requiresSeparateDevice = true
-        #expect(code { _ = try source.load(policy) } == .rootOnDataFileSystem)
+        #expect(code { _ = try source.load(policy) } == .keySameFilesystem)
     }
 
     @Test("A key command must print the key, and is rejected if it fails, hangs or prints too much")
@@ -83,11 +84,11 @@ struct RootKeySourceTests {
         for arguments in broken {
             #expect(
                 code { _ = try RootKeySource.command(arguments).load(policy) }
-                    == .providerUnreachable
+                    == .keyProvider
             )
         }
         #expect(
-            code { _ = try RootKeySource.command(["true"]).load(policy) } == .rootUnavailable
+            code { _ = try RootKeySource.command(["true"]).load(policy) } == .keyUnreadable
         )
     }
 
@@ -101,7 +102,7 @@ struct RootKeySourceTests {
         #expect(try seen.load(separateDevicePolicy).secret.exposedBytes == key)
         if variable != "PWD" {  // The shell sets PWD itself.
             let unseen = RootKeySource.command(arguments)
-            #expect(code { _ = try unseen.load(separateDevicePolicy) } == .providerUnreachable)
+            #expect(code { _ = try unseen.load(separateDevicePolicy) } == .keyProvider)
         }
     }
 
@@ -112,7 +113,7 @@ struct RootKeySourceTests {
         let source = RootKeySource.environment(variable: "WARBLER_TEST_ROOT")
         #expect(try source.load(separateDevicePolicy).secret.exposedBytes == key)
         #expect(getenv("WARBLER_TEST_ROOT") == nil)
-        #expect(code { _ = try source.load(separateDevicePolicy) } == .rootUnavailable)
+        #expect(code { _ = try source.load(separateDevicePolicy) } == .keyUnreadable)
     }
 
     @Test("A new key file is private, random and never overwritten")
@@ -123,7 +124,7 @@ struct RootKeySourceTests {
         let source = RootKeySource.file(path: directory.file("root"))
         _ = try source.load(separateDevicePolicy)
         #expect(
-            code { try RootKeySource.createFile(at: directory.file("root")) } == .rootUnavailable
+            code { try RootKeySource.createFile(at: directory.file("root")) } == .keyUnreadable
         )
         #expect(directory.read("root") == bytes)
         try RootKeySource.createFile(at: directory.file("root2"))

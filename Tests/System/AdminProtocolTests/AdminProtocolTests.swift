@@ -1,5 +1,6 @@
 import AdminProtocol
 import Foundation
+import Primitives
 import Synchronization
 import Testing
 
@@ -63,7 +64,7 @@ struct AdminValueTests {
         #expect(try AdminRequest(line: Array(request.line.utf8)) == request)
         let replies: [AdminReply] = [
             .progress(["records": 3]), .result(["user_id": "@a:b"]), .result(nil),
-            .failure(AdminFailure(code: "E-ADMIN-ARGUMENT", message: "no")),
+            .failure(AdminFailure(.adminArgument, "no")),
         ]
         for reply in replies { #expect(try AdminReply(line: Array(reply.line.utf8)) == reply) }
         for line in ["{}", "[]", "{\"command\":1}", "{\"command\":\"a\",\"arguments\":[]}"] {

@@ -1,6 +1,7 @@
 import Foundation
 import Logging
 import Observability
+import Primitives
 import Testing
 
 /// Tests log formats, log privacy and rotation, and metrics in the Prometheus text format.
@@ -224,8 +225,9 @@ struct ErrorCatalogueTests {
     func entries() throws {
         let codes = ErrorCatalogue.all.map(\.code)
         #expect(Set(codes).count == codes.count)
+        #expect(Set(codes) == Set(ErrorCode.allCases))
         for entry in ErrorCatalogue.all {
-            #expect(entry.code.wholeMatch(of: /E(-[A-Z0-9]+)+/) != nil)
+            #expect(entry.code.rawValue.wholeMatch(of: /E(-[A-Z0-9]+)+/) != nil)
             #expect(!entry.title.hasSuffix("."))
             #expect(entry.meaning.hasSuffix(".") && entry.remedy.count > 5, "\(entry.code)")
         }

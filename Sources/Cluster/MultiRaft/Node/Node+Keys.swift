@@ -37,7 +37,7 @@ extension Node {
     package func uncompromisedSecret(_ secret: ServerSecret) throws(KeyError) -> SecretKey {
         guard case .found(let key) = keys.uncompromisedKey(initially: secret.rawValue) else {
             throw KeyError(
-                .unknownEpoch,
+                .keyUnknownEpoch,
                 "The current server keys have not reached this node",
                 remedy: "Check `warbler cluster status`, and try again"
             )
@@ -124,7 +124,7 @@ extension Node {
         let (cluster, ring) = (group.timeline.cluster, ClusterID(bytes: keys.ring.clusterID))
         guard cluster != ring else { return }
         throw KeyError(
-            .wrongCluster,
+            .keyringWrongCluster,
             "CLUSTER-KEYRING belongs to cluster \(ring), but the log belongs to cluster \(cluster)",
             remedy: "Restore keys/CLUSTER-KEYRING from a copy of this node's data directory"
         )

@@ -404,7 +404,7 @@ package final class Node<Store: KeyValueStore>: Sendable {
     func beginServing() throws {
         guard keys.signer != nil else {
             throw KeyError(
-                .unknownEpoch,
+                .keyUnknownEpoch,
                 "The server's keys are wrapped with a key epoch that is not in the cluster key ring",
                 remedy: "Restore the most recent keys/CLUSTER-KEYRING of this node"
             )

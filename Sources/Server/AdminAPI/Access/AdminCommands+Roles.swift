@@ -50,10 +50,9 @@ extension AdminRequest {
 }
 
 extension AdminFailure {
-    private static let deniedCode = "E-ACCESS-DENIED"
-    var isDenial: Bool { code == Self.deniedCode }
+    var isDenial: Bool { errorCode == .accessDenied }
     static func denied(_ reason: String) -> AdminFailure {
-        AdminFailure(code: deniedCode, message: reason)
+        AdminFailure(.accessDenied, reason)
     }
 }
 

@@ -2,6 +2,7 @@ import AdminDefinitions
 import AdminProtocol
 import MatrixModel
 import NodeRuntime
+import Primitives
 import Providers
 
 /// The commands for LDAP sync.
@@ -28,9 +29,9 @@ extension AdminCommands {
                     ? "missing users were locked" : providerSync.problem?.text ?? "ok"
             )
         } catch let failure as LDAPFailure {
-            throw AdminFailure(code: "E-LDAP-UNREACHABLE", message: "\(failure)")
+            throw AdminFailure(.ldapUnreachable, "\(failure)")
         } catch {
-            throw AdminFailure(code: "E-ADMIN-UNKNOWN", message: "\(error)")
+            throw AdminFailure(.adminUnknown, "\(error)")
         }
     }
 }

@@ -40,10 +40,10 @@ extension AdminCommands {
             guard !lacksQuorum else { return Health.withoutQuorum }
             let isFull = error == MatrixError.storageFull
             return AdminFailure(
-                code: isFull ? "E-DISK-LOW" : error.code.rawValue,
+                code: isFull ? ErrorCode.diskLow.rawValue : error.code.rawValue,
                 message: error.message
             )
-        default: return AdminFailure(code: "E-ADMIN-UNKNOWN", message: "\(error)")
+        default: return AdminFailure(.adminUnknown, "\(error)")
         }
     }
 

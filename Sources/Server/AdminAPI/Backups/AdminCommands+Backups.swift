@@ -44,8 +44,8 @@ extension AdminCommands {
             !given.contains(where: \.isNewline)
         else {
             throw AdminFailure(
-                code: "E-ADMIN-ARGUMENT",
-                message: "The backup target must be an absolute path or an rclone remote "
+                .adminArgument,
+                "The backup target must be an absolute path or an rclone remote "
                     + "(NAME:PATH), and must not contain control characters."
             )
         }
@@ -73,9 +73,8 @@ extension AdminCommands {
                 let lineage = try source.lineage()
                 guard BackupManifest.common(lineage, found.lineage) != nil else {
                     throw AdminFailure(
-                        code: "E-BACKUP-TARGET",
-                        message:
-                            "The backup target \(target) is now used by a server that "
+                        .backupTarget,
+                        "The backup target \(target) is now used by a server that "
                             + "was restored from it. Choose an empty directory."
                     )
                 }
@@ -88,8 +87,8 @@ extension AdminCommands {
             }
         } catch let failure as AdminFailure { throw failure } catch {
             throw AdminFailure(
-                code: "E-BACKUP-TARGET",
-                message: "Cannot use the backup target \(target): \(error)"
+                .backupTarget,
+                "Cannot use the backup target \(target): \(error)"
             )
         }
         guard let recipient else {
@@ -116,8 +115,8 @@ extension AdminCommands {
     private static func recoveryKeyMismatch(_ target: String, _ key: [UInt8]) -> AdminFailure {
         guard let known = try? RecoveryRecipient(key) else {
             return AdminFailure(
-                code: "E-BACKUP-TARGET",
-                message: "The stored settings of the backup target \(target) are corrupt. Remove "
+                .backupTarget,
+                "The stored settings of the backup target \(target) are corrupt. Remove "
                     + "the target with `warbler backup stop`, then add it again with `warbler "
                     + "backup start`."
             )
@@ -128,9 +127,8 @@ extension AdminCommands {
     private static func recoveryKeyMismatch(_ target: String, _ key: KeyFingerprint) -> AdminFailure
     {
         AdminFailure(
-            code: "E-BACKUP-TARGET",
-            message:
-                "The backup target \(target) already contains a backup for the "
+            .backupTarget,
+            "The backup target \(target) already contains a backup for the "
                 + "recovery key with the fingerprint \(key). Specify the matching file "
                 + "with --recovery-file, or choose an empty directory."
         )
@@ -147,8 +145,8 @@ extension AdminCommands {
             return (name, try source.open(name, access: access).prepare(id: Entropy.bytes(16)))
         } catch {
             throw AdminFailure(
-                code: ArchiveError.versionCode(of: error) ?? "E-BACKUP-TARGET",
-                message: "Cannot use the backup target \(given): \(error)"
+                ArchiveError.versionCode(of: error) ?? ErrorCode.backupTarget,
+                "Cannot use the backup target \(given): \(error)"
             )
         }
     }

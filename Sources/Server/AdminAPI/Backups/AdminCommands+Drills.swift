@@ -47,8 +47,8 @@ extension AdminCommands {
         }
         guard done.succeeded else {
             throw AdminFailure(
-                code: "E-BACKUP-DRILL",
-                message: "The restore drill for \(target) failed: \(done.errorMessage)"
+                .backupDrill,
+                "The restore drill for \(target) failed: \(done.errorMessage)"
             )
         }
         return Self.value(done, of: target)

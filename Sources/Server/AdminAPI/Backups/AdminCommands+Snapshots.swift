@@ -45,24 +45,24 @@ extension AdminCommands {
             if let timeText = request.to {
                 guard let time = parseUTC(timeText) else {
                     throw AdminFailure(
-                        code: "E-RESTORE-TIME",
-                        message: "Invalid time \(timeText). Specify a time in UTC, such as "
+                        .restoreTime,
+                        "Invalid time \(timeText). Specify a time in UTC, such as "
                             + "\(utc(cut.clock))."
                     )
                 }
                 let end = HybridTimestamp(time.adding(milliseconds: 999), counter: .max)
                 guard end >= (try source.beginning()) else {
                     throw AdminFailure(
-                        code: "E-RESTORE-TIME",
-                        message: "The server did not exist yet at \(timeText). Specify a later "
+                        .restoreTime,
+                        "The server did not exist yet at \(timeText). Specify a later "
                             + "time."
                     )
                 }
                 let earliest = try cut.earliestClock()
                 guard end >= earliest else {
                     throw AdminFailure(
-                        code: "E-RESTORE-TIME",
-                        message: "The node keeps no history before \(utc(earliest)). Specify a "
+                        .restoreTime,
+                        "The node keeps no history before \(utc(earliest)). Specify a "
                             + "later time, or restore \(timeText) from a backup."
                     )
                 }
@@ -104,8 +104,8 @@ extension AdminCommands {
         guard let bytes = hexadecimalBytes(key), let recipient = try? RecoveryRecipient(bytes)
         else {
             throw AdminFailure(
-                code: "E-ADMIN-ARGUMENT",
-                message: "The `recipient` argument is not the public key of a recovery key."
+                .adminArgument,
+                "The `recipient` argument is not the public key of a recovery key."
             )
         }
         return recipient

@@ -40,8 +40,8 @@ extension AdminCommands {
         let this = try listen(request)
         guard let address = this.peer.address else {
             throw AdminFailure(
-                code: "E-CLUSTER-ADDRESS",
-                message: "This node has no cluster address. Specify one with --address."
+                .clusterAddress,
+                "This node has no cluster address. Specify one with --address."
             )
         }
         let secret = Entropy.bytes(JoinRequest.secretCount)
@@ -70,7 +70,7 @@ extension AdminCommands {
             this = try cluster.open(name: machineName, host: host, port: given?.port)
         } catch {
             let failure = StartFailure(error)
-            throw AdminFailure(code: failure.code, message: failure.message)
+            throw AdminFailure(failure.code, failure.message)
         }
         // Other nodes find this node through its row in the control partition.
         let description = NodeDescription(
@@ -105,17 +105,15 @@ extension AdminCommands {
         let found = MachineAddresses.all()
         guard let first = found.first else {
             throw AdminFailure(
-                code: "E-CLUSTER-ADDRESS",
-                message:
-                    "This machine has only a loopback address. To add a node on the same machine, "
+                .clusterAddress,
+                "This machine has only a loopback address. To add a node on the same machine, "
                     + "pass --address 127.0.0.1."
             )
         }
         guard found.count == 1 else {
             throw AdminFailure(
-                code: "E-CLUSTER-ADDRESS",
-                message:
-                    "This machine has several addresses: \(found.joined(separator: ", ")). "
+                .clusterAddress,
+                "This machine has several addresses: \(found.joined(separator: ", ")). "
                     + "Use --address to select the one that other nodes can reach."
             )
         }
@@ -162,9 +160,8 @@ extension AdminCommands {
         let votes = before.nodes.first { $0.id == found.id }?.votes ?? 0
         guard before.isUp(found.id), votes > 0, found.row?.state != .draining else {
             throw AdminFailure(
-                code: "E-CLUSTER-QUORUM",
-                message:
-                    "Cannot transfer leadership to node \(found.name), because it is down, drained "
+                .clusterQuorum,
+                "Cannot transfer leadership to node \(found.name), because it is down, drained "
                     + "or not a voter. Check `warbler cluster status`."
             )
         }
@@ -201,9 +198,8 @@ extension AdminCommands {
         let found = try view.find(request.name, before)
         guard before.nodes.contains(where: { $0.id != found.id && before.isUp($0.id) }) else {
             throw AdminFailure(
-                code: "E-CLUSTER-QUORUM",
-                message:
-                    "Cannot drain node \(found.name), because no other node is up. Start or add "
+                .clusterQuorum,
+                "Cannot drain node \(found.name), because no other node is up. Start or add "
                     + "another node first."
             )
         }
@@ -278,18 +274,16 @@ extension AdminCommands {
         guard clusterState.nodes.contains(where: { $0.id != found.id && clusterState.isUp($0.id) })
         else {
             throw AdminFailure(
-                code: "E-CLUSTER-QUORUM",
-                message:
-                    "Cannot remove node \(found.name), because no other node is up. To uninstall "
+                .clusterQuorum,
+                "Cannot remove node \(found.name), because no other node is up. To uninstall "
                     + "the server, run `warbler setup --uninstall`."
             )
         }
         let losing = clusterState.withoutQuorum + clusterState.losingQuorum(without: found.id)
         guard losing.isEmpty else {
             throw AdminFailure(
-                code: "E-CLUSTER-QUORUM",
-                message:
-                    "Cannot remove node \(found.name): \(losing.count) of \(clusterState.groups.count) partitions "
+                .clusterQuorum,
+                "Cannot remove node \(found.name): \(losing.count) of \(clusterState.groups.count) partitions "
                     + "would have no quorum. Start the nodes that are down, or add a node first."
             )
         }
@@ -298,9 +292,8 @@ extension AdminCommands {
             let files = try view.filesBehind(without: found.id, clusterState, isPermanent: true)
         {
             throw AdminFailure(
-                code: "E-CLUSTER-MEDIA",
-                message:
-                    "Node \(found.name) may have the only copy of some media files. \(files.text) "
+                .clusterMedia,
+                "Node \(found.name) may have the only copy of some media files. \(files.text) "
                     + "Wait until they are replicated, or pass --force to accept their loss."
             )
         }

@@ -15,8 +15,8 @@ extension AdminCommands {
         } catch {
             guard error.code == "M_INVALID_PARAM" else { throw error }
             throw AdminFailure(
-                code: "E-CLUSTER-PLACEMENT",
-                message: "Cannot set the placement policy. \(error.message)"
+                .clusterPlacement,
+                "Cannot set the placement policy. \(error.message)"
             )
         }
         return try ClusterView(node: node, links: cluster).placement()
@@ -32,9 +32,8 @@ extension AdminCommands {
             return
         }
         throw AdminFailure(
-            code: "E-CLUSTER-PLACEMENT",
-            message:
-                "Cannot remove node \(leaving.name), because the placement policy could not be "
+            .clusterPlacement,
+            "Cannot remove node \(leaving.name), because the placement policy could not be "
                 + "met afterwards. \(problem) To change the policy, run `warbler cluster placement`."
         )
     }

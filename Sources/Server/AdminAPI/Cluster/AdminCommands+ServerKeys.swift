@@ -235,8 +235,8 @@ extension AdminCommands {
     private func wait(for step: String, _ isDone: () throws -> Bool) throws(AdminFailure) {
         guard try waitForKeys(seconds: Self.rotationStepSeconds, until: isDone) else {
             throw AdminFailure(
-                code: "E-CLUSTER-QUORUM",
-                message: "Timed out while waiting for \(step). Check `warbler cluster status`, "
+                .clusterQuorum,
+                "Timed out while waiting for \(step). Check `warbler cluster status`, "
                     + "start the nodes that are down, and repeat the command."
             )
         }

@@ -73,7 +73,7 @@ package struct NodeStatusReporter: Sendable {
             one.snapshot.problem.map {
                 StatusResponse.Fault(
                     partition: one.partition.description,
-                    code: $0.code,
+                    code: $0.code.rawValue,
                     reason: $0.reason
                 )
             }

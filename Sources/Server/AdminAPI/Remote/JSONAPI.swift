@@ -2,6 +2,7 @@ import AdminDefinitions
 import AdminProtocol
 import HTTPService
 import MatrixModel
+import Primitives
 
 /// The mapping between admin commands and the HTTP messages of the JSON API. See
 /// `Specs/Reference/AdminAPI.md`.
@@ -15,8 +16,8 @@ enum JSONAPI {
     static func request(_ name: String, body: [UInt8]) throws(AdminFailure) -> AdminRequest {
         guard let signature = CommandSignature.all[name] else {
             throw AdminFailure(
-                code: "E-ADMIN-COMMAND",
-                message: "This node has no such command. \(prefix)openapi.json lists the commands."
+                .adminCommand,
+                "This node has no such command. \(prefix)openapi.json lists the commands."
             )
         }
         if body.isEmpty { return AdminRequest(command: name) }
@@ -58,16 +59,20 @@ enum JSONAPI {
     }
 
     private static func status(of failure: AdminFailure) -> Int {
-        switch failure.code {
-        case "E-ADMIN-ARGUMENT": 400
-        case "E-ACCESS-DENIED": 403
-        case "E-ADMIN-COMMAND": 404
-        case "E-ADMIN-UNKNOWN", "E-DISK-CORRUPT": 500
-        // The gateway uses `M_UNKNOWN` for a write or a read that the cluster did not confirm.
-        case "E-CLUSTER-QUORUM", "E-NODE-REPLAY", MatrixErrorCode.unknown.rawValue: 503
-        case "E-DISK-LOW": 507
-        case MatrixErrorCode.userInUse.rawValue: 409
-        default: MatrixErrorCode(rawValue: failure.code)?.status ?? 409
+        switch failure.errorCode {
+        case .adminArgument: 400
+        case .accessDenied: 403
+        case .adminCommand: 404
+        case .adminUnknown, .diskCorrupt: 500
+        case .clusterQuorum, .nodeReplay: 503
+        case .diskLow: 507
+        default:
+            switch MatrixErrorCode(rawValue: failure.code) {
+            // The gateway uses `M_UNKNOWN` for a write or a read that the cluster did not confirm.
+            case .unknown?: 503
+            case .userInUse?, nil: 409
+            case let code?: code.status
+            }
         }
     }
 }

@@ -130,7 +130,7 @@ package final class BackupDrills: Sendable {
         do {
             try RebuildCheck(files).exclusively { try restore(target, plan, &drill, progress) }
         } catch let error as Stopped { throw error } catch let error as AdminFailure
-            where error.code == "unavailable" || error.code == "E-ADMIN-BUSY"
+            where error.code == "unavailable" || error.errorCode == ErrorCode.adminBusy
         { throw error } catch ArchiveError.unreachable(let why) {
             throw CutFailure(description: why)
         } catch let error as RcloneError { throw CutFailure(description: "\(error)") } catch let
@@ -157,7 +157,7 @@ package final class BackupDrills: Sendable {
                 .error,
                 "restore drill failed",
                 [
-                    .code: "E-BACKUP-DRILL", .target: LogValue(target),
+                    .code: LogValue(.backupDrill), .target: LogValue(target),
                     .reason: LogValue(drill.errorMessage),
                 ]
             )
@@ -176,8 +176,8 @@ package final class BackupDrills: Sendable {
         }
         guard case .completed = outcome else {
             throw AdminFailure(
-                code: "E-ADMIN-UNKNOWN",
-                message: "The result of the restore drill could not be recorded (\(outcome)). "
+                .adminUnknown,
+                "The result of the restore drill could not be recorded (\(outcome)). "
                     + "Check `warbler cluster status`, then run the drill again."
             )
         }
@@ -303,8 +303,8 @@ package final class BackupDrills: Sendable {
             guard room > 0 else {
                 guard chosen.isEmpty else { return ([.control] + chosen, partition.raw) }
                 throw AdminFailure(
-                    code: "E-DISK-LOW",
-                    message: "There is not enough disk space for a restore drill. Free about "
+                    .diskLow,
+                    "There is not enough disk space for a restore drill. Free about "
                         + "\(size >> 20) MiB in \(files.directory)."
                 )
             }

@@ -64,8 +64,8 @@ package struct ClusterRecovery: Sendable {
                 return result
             }
             throw AdminFailure(
-                code: "E-ADMIN-BUSY",
-                message: "Quorum loss recovery is already in progress on this node."
+                .adminBusy,
+                "Quorum loss recovery is already in progress on this node."
             )
         } catch { throw AdminFailure.backup(error) }
     }
@@ -139,19 +139,18 @@ package struct ClusterRecovery: Sendable {
                 || !status.nodes.contains(where: { $0.id != status.own && status.isUp($0.id) })
         else {
             throw AdminFailure(
-                code: "E-CLUSTER-QUORUM",
-                message:
-                    """
-                    Some replicas on this node are missing or corrupt, and other nodes are \
-                    running. Run the recovery on one of those nodes. If their replicas are \
-                    also incomplete, stop those nodes and try again here.
-                    """
+                .clusterQuorum,
+                """
+                Some replicas on this node are missing or corrupt, and other nodes are \
+                running. Run the recovery on one of those nodes. If their replicas are \
+                also incomplete, stop those nodes and try again here.
+                """
             )
         }
         guard lacksCopies || !status.withoutQuorum.isEmpty else {
             throw AdminFailure(
-                code: "E-CLUSTER-QUORUM",
-                message: "The cluster still has a quorum, so quorum loss recovery is not "
+                .clusterQuorum,
+                "The cluster still has a quorum, so quorum loss recovery is not "
                     + "needed. See `warbler cluster status`."
             )
         }
@@ -169,8 +168,8 @@ package struct ClusterRecovery: Sendable {
         let writable = status.groups.count { $0.voters.count > 1 && !lost.contains($0.partition) }
         guard writable == 0 else {
             return AdminFailure(
-                code: "E-CLUSTER-QUORUM",
-                message: "\(writable) of \(status.groups.count) partitions still have a quorum and "
+                .clusterQuorum,
+                "\(writable) of \(status.groups.count) partitions still have a quorum and "
                     + "accept writes, which the recovery would lose. First stop the other running "
                     + "nodes one at a time, until no partition has a quorum. See "
                     + "Specs/HowTo/RecoverFromRegionLoss.md."
@@ -178,8 +177,8 @@ package struct ClusterRecovery: Sendable {
         }
         guard !isForced, let evidence = try evidenceOfRunningNodes(survivor) else { return nil }
         return AdminFailure(
-            code: "E-CLUSTER-SPLIT",
-            message: evidence + " If you are sure that the other nodes are switched off, and "
+            .clusterSplit,
+            evidence + " If you are sure that the other nodes are switched off, and "
                 + "you accept the loss of their newer data, add --force."
         )
     }
@@ -191,8 +190,8 @@ package struct ClusterRecovery: Sendable {
             guard node.applied(partition) > max(known, try survivor.end(of: partition).index)
             else { continue }
             throw AdminFailure(
-                code: "E-CLUSTER-QUORUM",
-                message: "Partition \(partition) received new writes during the recovery, so "
+                .clusterQuorum,
+                "Partition \(partition) received new writes during the recovery, so "
                     + "nothing was changed. Check that no partition has a quorum, and try again."
             )
         }
@@ -208,9 +207,8 @@ package struct ClusterRecovery: Sendable {
         let free = DiskReserve(configuration).freeBytes
         guard free > UInt64(size) else {
             throw AdminFailure(
-                code: "E-DISK-LOW",
-                message:
-                    "Quorum loss recovery needs \(size >> 20) MiB of free space in "
+                .diskLow,
+                "Quorum loss recovery needs \(size >> 20) MiB of free space in "
                     + "\(directory), but only \(free >> 20) MiB is available. Free some "
                     + "space and try again."
             )

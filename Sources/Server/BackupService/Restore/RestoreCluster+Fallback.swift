@@ -43,10 +43,9 @@ extension RestoreCluster {
         guard let newest = found.first else {
             guard let (name, error) = failures.first else { return Targets() }
             throw StartFailure(
-                ArchiveError.versionCode(of: error) ?? "E-SNAPSHOT-READ",
+                ArchiveError.versionCode(of: error) ?? ErrorCode.snapshotRead,
                 "Cannot read the backup target \(name): \(error). To restore from a different "
-                    + "source, specify it with --from.",
-                exitStatus: 78
+                    + "source, specify it with --from."
             )
         }
         for (name, error) in failures {
@@ -153,7 +152,7 @@ extension RestoreCluster {
                 "To restore the remaining data, run the restore with --accept-loss. To restore "
                     + "a time before lost log entries, use --to.\(Self.hint(outdated))"
             ]
-        throw StartFailure("E-SNAPSHOT-READ", lines.joined(separator: "\n"), exitStatus: 78)
+        throw StartFailure(.snapshotRead, lines.joined(separator: "\n"))
     }
 
     private func restore(

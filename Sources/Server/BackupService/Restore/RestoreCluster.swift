@@ -55,11 +55,10 @@ package struct RestoreCluster {
         let targets = try location.map { Targets(current: [$0]) } ?? self.targets(of: recovery)
         guard let location = targets.current.first else {
             throw StartFailure(
-                "E-SNAPSHOT-READ",
+                .snapshotRead,
                 "The recovery file \(recoveryFile) lists no target that contains a "
                     + "complete backup. Specify a backup target or a snapshot file with "
-                    + "--from.",
-                exitStatus: 64
+                    + "--from."
             )
         }
         let result: AdminValue
@@ -67,19 +66,18 @@ package struct RestoreCluster {
             result = try restore(from: location, among: targets, with: recovery)
         } catch ArchiveError.outsideWindow(let reason) {
             throw StartFailure(
-                "E-RESTORE-TIME",
-                "Nothing was restored from \(location): \(reason).",
-                exitStatus: 64
+                .restoreTime,
+                "Nothing was restored from \(location): \(reason)."
             )
         } catch let error as ArchiveError {
-            let code = if case .wrongKey = error { "E-SNAPSHOT-KEY" } else { "E-SNAPSHOT-READ" }
+            let code =
+                if case .wrongKey = error { ErrorCode.snapshotKey } else { ErrorCode.snapshotRead }
             throw StartFailure(
                 ArchiveError.versionCode(of: error) ?? code,
-                "Nothing was restored from \(location): \(error)",
-                exitStatus: 78
+                "Nothing was restored from \(location): \(error)"
             )
         } catch let error as SystemFailure {
-            throw StartFailure("E-SNAPSHOT-READ", "\(error)", exitStatus: 74)
+            throw StartFailure(.snapshotRead, "\(error)")
         } catch { throw StartFailure(error) }
         print(AdminReply.result(result).line)
     }
@@ -87,22 +85,20 @@ package struct RestoreCluster {
     private func readKey() throws -> RecoveryFile {
         let text: String?
         do { text = try RecoveryFile.text(at: recoveryFile) } catch {
-            throw StartFailure("E-SNAPSHOT-KEY", "\(error)", exitStatus: 78)
+            throw StartFailure(.snapshotKey, "\(error)")
         }
         guard text != nil else {
             throw StartFailure(
-                "E-SNAPSHOT-KEY",
-                "The recovery file \(recoveryFile) does not exist.",
-                exitStatus: 78
+                .snapshotKey,
+                "The recovery file \(recoveryFile) does not exist."
             )
         }
         guard let text, let recovery = RecoveryFile(text) else {
             throw StartFailure(
-                "E-SNAPSHOT-KEY",
+                .snapshotKey,
                 "\(recoveryFile) does not contain a valid recovery key. A recovery key "
                     + "consists of 14 groups of four letters and digits. Check the file for "
-                    + "typing errors.",
-                exitStatus: 78
+                    + "typing errors."
             )
         }
         return recovery
@@ -123,11 +119,10 @@ package struct RestoreCluster {
         }
         guard keysOf == nil else {
             throw StartFailure(
-                "E-RESTORE-TIME",
+                .restoreTime,
                 "--restore-keys-as-of cannot be used with a snapshot, because a "
                     + "snapshot contains no earlier keys. Omit the option, or restore from a "
-                    + "backup target.",
-                exitStatus: 64
+                    + "backup target."
             )
         }
         var reader = try SnapshotReader(location, with: recovery.credentials)
@@ -141,10 +136,9 @@ package struct RestoreCluster {
     static func time(_ restorePoint: String) throws -> WallTime {
         guard let time = parseUTC(restorePoint) else {
             throw StartFailure(
-                "E-RESTORE-TIME",
+                .restoreTime,
                 "Invalid time \(restorePoint). Specify a time in UTC, such as "
-                    + "\(utc(WallTime.now)).",
-                exitStatus: 64
+                    + "\(utc(WallTime.now))."
             )
         }
         return time
@@ -161,10 +155,9 @@ package struct RestoreCluster {
         // Commands display the end of a backup rounded down to a second, so that second is valid.
         guard isSuperseded || second <= latest.wallTime else {
             throw StartFailure(
-                "E-RESTORE-TIME",
+                .restoreTime,
                 "Cannot restore to \(restorePoint), because the backup ends at "
-                    + "\(utc(latest)). Specify an earlier time, or omit --to.",
-                exitStatus: 64
+                    + "\(utc(latest)). Specify an earlier time, or omit --to."
             )
         }
         return min(end, latest)
@@ -184,11 +177,10 @@ package struct RestoreCluster {
         if restorePoint != nil, utc(end) == utc(manifest.clock) { end = min(end, manifest.clock) }
         guard manifest.mode == mode.name else {
             throw StartFailure(
-                "E-NODE-BENCH",
+                .nodeBench,
                 "The backup was created in the storage mode \(manifest.mode), but this "
                     + "server uses the mode \(mode.name). Restore with the same benchmark "
-                    + "options as the original server.",
-                exitStatus: 78
+                    + "options as the original server."
             )
         }
         let known = root.withLock { $0 }
@@ -197,14 +189,13 @@ package struct RestoreCluster {
             try clear(directory)
         } else if try RecoveredDirectory.hasData(in: directory) {
             throw StartFailure(
-                "E-RESTORE-DATA",
+                .restoreData,
                 """
                 Cannot restore into \(directory), because it already contains server data. \
                 Nothing was changed. To start the server with the existing data, run \
                 `warbler setup`. To delete that data permanently, run `warbler setup --uninstall \
                 --purge`.
-                """,
-                exitStatus: 78
+                """
             )
         }
         try TextFile.write("This directory contains an incomplete restore.\n", to: note)

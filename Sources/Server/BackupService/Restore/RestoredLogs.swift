@@ -172,10 +172,9 @@ struct RestoredLogs {
         level = max(level, snapshot.requiredLevel)
         guard snapshot.tail.clock <= end else {
             throw StartFailure(
-                "E-RESTORE-TIME",
+                .restoreTime,
                 "Cannot restore to \(utc(end)), because the source contains no history before "
-                    + "\(utc(snapshot.tail.clock)). Specify a later time, or omit --to.",
-                exitStatus: 64
+                    + "\(utc(snapshot.tail.clock)). Specify a later time, or omit --to."
             )
         }
         var log = restoration.begin(snapshot.partition, in: store, into: &batch)
@@ -319,9 +318,8 @@ struct RestoredLogs {
         if logs[.audit] == nil { logs[.audit] = restoration.begin(.audit, in: store, into: &batch) }
         guard logs.count == PartitionMap(count: Int(manifest.partitions)).shipped.count else {
             throw StartFailure(
-                "E-RESTORE-TIME",
-                "The server did not exist yet at \(utc(end)). Specify a later time.",
-                exitStatus: 64
+                .restoreTime,
+                "The server did not exist yet at \(utc(end)). Specify a later time."
             )
         }
         let restored = ClusterRestored(

@@ -215,7 +215,7 @@ package final class BackupShipper: @unchecked Sendable {
             return logger.log(
                 .error,
                 "cannot read backup targets",
-                [.code: "E-BACKUP-TARGET", .reason: LogValue("\(error)")]
+                [.code: LogValue(.backupTarget), .reason: LogValue("\(error)")]
             )
         }
         // A shipper from an earlier term is stale, because another node may have shipped since.
@@ -273,7 +273,7 @@ package final class BackupShipper: @unchecked Sendable {
             .warning,
             "damaged backup files found; repairing",
             [
-                .code: "E-BACKUP-DAMAGED", .target: LogValue(target.raw),
+                .code: LogValue(.backupDamaged), .target: LogValue(target.raw),
                 .count: LogValue(names.count),
                 .reason: LogValue("missing or corrupt: \(names.prefix(5).joined(separator: " "))"),
             ]
@@ -293,7 +293,10 @@ package final class BackupShipper: @unchecked Sendable {
         logger.log(
             .error,
             "backup stalled; retrying",
-            [.code: "E-BACKUP-TARGET", .target: LogValue(target.raw), .reason: LogValue(failure)]
+            [
+                .code: LogValue(.backupTarget), .target: LogValue(target.raw),
+                .reason: LogValue(failure),
+            ]
         )
     }
 }

@@ -146,7 +146,7 @@ package struct SnapshotSource: Sendable {
         guard !wrapped.isEmpty else { return SnapshotKey(id: id, live: nil) }
         guard let secret = node.keys.unwrap(wrapped) else {
             throw KeyError(
-                .unknownEpoch,
+                .keyUnknownEpoch,
                 "Key \(id) cannot be decrypted",
                 remedy: "Restore the newest copy of this node's CLUSTER-KEYRING file"
             )

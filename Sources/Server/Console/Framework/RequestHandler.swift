@@ -5,6 +5,7 @@ import GatewayCore
 import HTTPService
 import Homeserver
 import NodeRuntime
+import Primitives
 import WebUI
 
 /// The handler of one authenticated request. It finds the page or the action, and renders it.
@@ -243,7 +244,7 @@ extension AdminFailure {
     /// The HTTP status of a page that reports this failure.
     fileprivate var status: Int {
         switch code {
-        case "E-ACCESS-DENIED": 403
+        case ErrorCode.accessDenied.rawValue: 403
         case "M_NOT_FOUND": 404
         default: 400
         }

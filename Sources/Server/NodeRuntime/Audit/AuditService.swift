@@ -119,7 +119,7 @@ package final class AuditService: @unchecked Sendable {
             logger.log(
                 .warning,
                 "cannot write audit entries; retrying",
-                [.code: "E-AUDIT-UNAVAILABLE", .reason: LogValue("\(error)")]
+                [.code: LogValue(.auditUnavailable), .reason: LogValue("\(error)")]
             )
         }
     }

@@ -59,8 +59,8 @@ package struct AuditSpool: Sendable {
             }
         } catch {
             throw AdminFailure(
-                code: "E-AUDIT-UNAVAILABLE",
-                message: "Cannot queue the audit entry in \(seal.directory): \(error)"
+                .auditUnavailable,
+                "Cannot queue the audit entry in \(seal.directory): \(error)"
             )
         }
     }

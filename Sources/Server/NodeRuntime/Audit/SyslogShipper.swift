@@ -118,7 +118,7 @@ final class SyslogShipper: @unchecked Sendable {
         logger.log(
             .error,
             "syslog forwarding failed; retrying",
-            [.code: "E-AUDIT-SYSLOG", .reason: LogValue("\(error)")]
+            [.code: LogValue(.auditSyslog), .reason: LogValue("\(error)")]
         )
     }
 

@@ -138,7 +138,7 @@ package final class AuditDivergenceMonitor: Sendable {
             logger.log(
                 .critical,
                 "audit log divergence detected",
-                [.code: "E-AUDIT-DIVERGED", .reason: LogValue(finding.text("node \(id)"))]
+                [.code: LogValue(.auditDiverged), .reason: LogValue(finding.text("node \(id)"))]
             )
         }
         last.withLock { $0 = now }

@@ -277,10 +277,9 @@ package final class ClusterLinks: Sendable {
         }
         guard !IPAddress.isLoopback(host: host) || !hasRemoteMembers else {
             throw StartFailure(
-                "E-CLUSTER-ADDRESS",
+                .clusterAddress,
                 "\(host) is a loopback address, which the nodes on other machines cannot "
-                    + "reach. Specify an address that all nodes can reach.",
-                exitStatus: 64
+                    + "reach. Specify an address that all nodes can reach."
             )
         }
         let file = PeersFile(
@@ -352,9 +351,8 @@ package final class ClusterLinks: Sendable {
             }
         } catch {
             throw StartFailure(
-                "E-LISTEN",
-                "Cannot listen on cluster port \(file.port): \(error)",
-                exitStatus: 78
+                .listen,
+                "Cannot listen on cluster port \(file.port): \(error)"
             )
         }
         state.withLock { $0.links = links }
@@ -445,10 +443,9 @@ package final class ClusterLinks: Sendable {
     private func move(_ item: AddressChange) throws {
         guard var file = state.withLock({ $0.file }), let own else {
             throw StartFailure(
-                "E-CLUSTER-ADDRESS",
+                .clusterAddress,
                 "This node is not part of a cluster, so it has no cluster address. To add "
-                    + "a second node, run `warbler cluster add NAME`.",
-                exitStatus: 64
+                    + "a second node, run `warbler cluster add NAME`."
             )
         }
         let names = file.nodes.filter { $0.peer.membership == .member }.map {
@@ -458,10 +455,9 @@ package final class ClusterLinks: Sendable {
         guard let id = found, let index = file.nodes.firstIndex(where: { $0.peer.node == id })
         else {
             throw StartFailure(
-                "E-CLUSTER-ADDRESS",
+                .clusterAddress,
                 "The cluster has no node named \(item.name ?? ""). Its nodes are: "
-                    + names.map(\.name).joined(separator: ", "),
-                exitStatus: 64
+                    + names.map(\.name).joined(separator: ", ")
             )
         }
         guard id != file.own else {

@@ -15,41 +15,38 @@ extension ClusterView {
             } ?? KnownNode(id: clusterStatus.own)
         guard clusterStatus.awaited == 0 else {
             throw AdminFailure(
-                code: "E-CLUSTER-QUORUM",
-                message:
-                    "This node is still receiving its replicas. Run the command on another node."
+                .clusterQuorum,
+                "This node is still receiving its replicas. Run the command on another node."
             )
         }
         let lost = clusterStatus.withoutQuorum
         guard lost.isEmpty else {
             throw AdminFailure(
-                code: "E-CLUSTER-QUORUM",
-                message:
-                    "Do not stop the node: \(lost.count) of \(clusterStatus.groups.count) partitions already have no quorum."
+                .clusterQuorum,
+                "Do not stop the node: \(lost.count) of \(clusterStatus.groups.count) partitions already have no quorum."
             )
         }
         let members = try nodes(clusterStatus).filter { $0.row?.state.isRemoved != true }
         let requiresHealth = request.requireHealthy == true
         if requiresHealth, let problem = problem(of: members, without: node.id, clusterStatus) {
             throw AdminFailure(
-                code: "E-CLUSTER-QUORUM",
-                message: "Do not stop the node: \(problem)."
+                .clusterQuorum,
+                "Do not stop the node: \(problem)."
             )
         }
         let losing = clusterStatus.losingQuorum(without: node.id)
         // Fewer than three nodes have only one voter, so waiting cannot prevent the interruption.
         guard losing.isEmpty || (requiresHealth && members.count < 3) else {
             throw AdminFailure(
-                code: "E-CLUSTER-QUORUM",
-                message:
-                    "Do not stop the node: \(losing.count) of \(clusterStatus.groups.count) partitions would lose "
+                .clusterQuorum,
+                "Do not stop the node: \(losing.count) of \(clusterStatus.groups.count) partitions would lose "
                     + "their quorum."
             )
         }
         if let files = try filesBehind(without: node.id, clusterStatus, isPermanent: false) {
             throw AdminFailure(
-                code: "E-CLUSTER-MEDIA",
-                message: "Do not stop the node: some media would become unavailable. \(files.text)"
+                .clusterMedia,
+                "Do not stop the node: some media would become unavailable. \(files.text)"
             )
         }
         let warning =

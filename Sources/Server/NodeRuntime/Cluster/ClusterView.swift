@@ -30,9 +30,8 @@ package struct ClusterView: Sendable {
     package func clusterStatus() throws(AdminFailure) -> ClusterStatus {
         guard let clusterStatus = node.cluster() else {
             throw AdminFailure(
-                code: "E-NODE-REPLAY",
-                message:
-                    "The node is still starting and has not loaded the cluster membership. Try again shortly."
+                .nodeReplay,
+                "The node is still starting and has not loaded the cluster membership. Try again shortly."
             )
         }
         return clusterStatus
@@ -41,7 +40,7 @@ package struct ClusterView: Sendable {
     func nodes(_ clusterStatus: ClusterStatus) throws(AdminFailure) -> [KnownNode] {
         let rows: [(id: NodeID, row: NodeRow)]
         do { rows = try node.storedView().reader(.control).nodes() } catch {
-            throw AdminFailure(code: "E-DISK-CORRUPT", message: "\(error)")
+            throw AdminFailure(.diskCorrupt, "\(error)")
         }
         let others = clusterStatus.nodes.filter { seen in !rows.contains { $0.id == seen.id } }
         return
@@ -164,7 +163,7 @@ package struct ClusterView: Sendable {
         guard !changes.isEmpty else { throw .badArgument("Specify at least one address.") }
         do { try links.move(changes) } catch {
             let failure = StartFailure(error)
-            throw AdminFailure(code: failure.code, message: failure.message)
+            throw AdminFailure(failure.code, failure.message)
         }
         return NodeChangeResponse(
             address: links.own?.peer.address?.description ?? "",

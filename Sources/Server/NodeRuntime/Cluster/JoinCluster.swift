@@ -67,10 +67,9 @@ package struct JoinCluster {
     static func checkNotInterrupted(_ directory: String) throws {
         guard !isInterrupted(directory) else {
             throw StartFailure(
-                "E-JOIN-INTERRUPTED",
+                .joinInterrupted,
                 "An earlier attempt to join a cluster was interrupted. Run the same join "
-                    + "command again.",
-                exitStatus: 78
+                    + "command again."
             )
         }
     }
@@ -99,19 +98,17 @@ package struct JoinCluster {
         let isLeftOver = try NodeFiles.isLeftOver(directory)
         guard isLeftOver || isInterrupted || !NodeFiles.hasLog(directory) else {
             throw StartFailure(
-                "E-JOIN-DATA",
+                .joinData,
                 "Cannot join a cluster, because \(directory) contains the data of a "
-                    + "single-node server. Nothing was changed. Use an empty data directory.",
-                exitStatus: 78
+                    + "single-node server. Nothing was changed. Use an empty data directory."
             )
         }
         let token = try readToken()
         guard host.isEmpty || PeerAddress.parts(of: host) != nil else {
             throw StartFailure(
-                "E-JOIN-ADDRESS",
+                .joinAddress,
                 "\(host) is not a valid address for this node. Specify a host name or an "
-                    + "IP address, optionally followed by a port.",
-                exitStatus: 64
+                    + "IP address, optionally followed by a port."
             )
         }
         // Validate the snapshot before the single-use token is consumed.
@@ -128,19 +125,17 @@ package struct JoinCluster {
             let port = own.peer.address?.port
         else {
             throw StartFailure(
-                "E-JOIN-REFUSED",
-                "The cluster's join response does not list this node. Run the join command again.",
-                exitStatus: 75
+                .joinUnreachable,
+                "The cluster's join response does not list this node. Run the join command again."
             )
         }
         guard
             admission.peers.contains(where: { $0.peer.key == token.host && $0.peer.address != nil })
         else {
             throw StartFailure(
-                "E-JOIN-REFUSED",
+                .joinUnreachable,
                 "The cluster's join response has no address for the node that issued the "
-                    + "join token. Run the join command again.",
-                exitStatus: 75
+                    + "join token. Run the join command again."
             )
         }
         try TextFile.write(
@@ -177,10 +172,9 @@ package struct JoinCluster {
         let typed = token == "-" ? readLine() ?? "" : token
         guard let token = EncodedJoinToken(typed.trimmingWhitespace) else {
             throw StartFailure(
-                "E-JOIN-TOKEN",
+                .joinToken,
                 "The join token is malformed. Copy the complete command that `warbler "
-                    + "cluster add` printed.",
-                exitStatus: 64
+                    + "cluster add` printed."
             )
         }
         return token
@@ -193,13 +187,12 @@ package struct JoinCluster {
         let token = try readToken()
         guard file.nodes.contains(where: { $0.peer.key == token.host }) else {
             throw StartFailure(
-                "E-JOIN-DATA",
+                .joinData,
                 "\(directory) contains the data of a cluster member, but the join token "
                     + "was issued by a node outside that cluster. Nothing was changed. If the "
                     + "cluster was restored or recovered without this node, delete the node's "
                     + "data with `warbler setup --uninstall --purge` and run the join command "
-                    + "again.",
-                exitStatus: 78
+                    + "again."
             )
         }
         if snapshot != nil {
@@ -222,9 +215,8 @@ package struct JoinCluster {
             return try SnapshotReader(snapshot.path, with: recovery.credentials)
         } catch {
             throw StartFailure(
-                ArchiveError.versionCode(of: error) ?? "E-SNAPSHOT-READ",
-                "Cannot read the snapshot \(snapshot.path): \(error)",
-                exitStatus: 78
+                ArchiveError.versionCode(of: error) ?? ErrorCode.snapshotRead,
+                "Cannot read the snapshot \(snapshot.path): \(error)"
             )
         }
     }
@@ -289,15 +281,14 @@ package struct JoinCluster {
                 }
             } catch {
                 throw StartFailure(
-                    "E-JOIN-UNREACHABLE",
-                    "Cannot connect to the cluster at \(token.address): \(error)",
-                    exitStatus: 75
+                    .joinUnreachable,
+                    "Cannot connect to the cluster at \(token.address): \(error)"
                 )
             }
             switch reply {
             case .admitted(let result): return result
             case .rejected(let why):
-                throw StartFailure("E-JOIN-REFUSED", why, exitStatus: 77)
+                throw StartFailure(.joinRefused, why)
             case .retryLater(let why): reason = why
             case .seedState: reason = "the reply is not a join reply"
             }
@@ -307,9 +298,8 @@ package struct JoinCluster {
             if attempt < Self.attemptsMax { sleep(1) }
         }
         throw StartFailure(
-            "E-JOIN-REFUSED",
-            "Cannot join the cluster yet: \(reason)",
-            exitStatus: 75
+            .joinUnreachable,
+            "Cannot join the cluster yet: \(reason)"
         )
     }
 
@@ -334,9 +324,8 @@ package struct JoinCluster {
             }
         } catch {
             throw StartFailure(
-                "E-LISTEN",
-                "Cannot listen on cluster port \(own.port): \(error)",
-                exitStatus: 75
+                .listen,
+                "Cannot listen on cluster port \(own.port): \(error)"
             )
         }
         return listener

@@ -39,9 +39,8 @@ package struct PeersFile: Equatable {
     private static func parse(_ text: String, at path: String) throws -> PeersFile {
         guard let file = PeersFile(text) else {
             throw StartFailure(
-                "E-NODE-PEERS",
-                "The cluster member list \(path) is corrupt.",
-                exitStatus: 78
+                .nodePeers,
+                "The cluster member list \(path) is corrupt."
             )
         }
         return file

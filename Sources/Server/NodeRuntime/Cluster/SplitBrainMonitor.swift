@@ -63,7 +63,7 @@ package final class SplitBrainMonitor: Sendable {
                 logger.log(
                     .error,
                     "split brain detected",
-                    [.code: "E-CLUSTER-SPLIT", .reason: LogValue(problem)]
+                    [.code: LogValue(.clusterSplit), .reason: LogValue(problem)]
                 )
             } else if problem == nil, wasReported {
                 logger.log(.notice, "split brain no longer detected")

@@ -52,9 +52,8 @@ package struct DataDirectoryIdentity {
         guard let text = try TextFile.read(path(in: directory)) else { return }
         func failure(_ reason: String) -> StartFailure {
             StartFailure(
-                "E-NODE-VERSION",
-                "The data directory \(directory) \(reason)",
-                exitStatus: 78
+                .nodeVersion,
+                "The data directory \(directory) \(reason)"
             )
         }
         let found = text.prefix { $0 != "\n" }
@@ -93,9 +92,8 @@ package struct DataDirectoryIdentity {
             let level = level(in: text)
         else {
             throw StartFailure(
-                "E-NODE-NAME",
-                "The identity file \(path(in: directory)) is missing or corrupt.",
-                exitStatus: 78
+                .nodeName,
+                "The identity file \(path(in: directory)) is missing or corrupt."
             )
         }
         return .init(serverName: words[1], partitions: partitions, mode: words[3], level: level)
@@ -108,15 +106,14 @@ package struct DataDirectoryIdentity {
         guard let found = try TextFile.read(path) else {
             guard !NodeFiles.hasLog(directory) else {
                 throw StartFailure(
-                    "E-NODE-NAME",
+                    .nodeName,
                     "The identity file \(path) is missing, so the node cannot verify that "
                         + "the log belongs to this server. Restore the file from a copy of this "
                         + "data directory. Writing a new file bypasses the format version check, "
                         + "so it is safe only if this same version of Warbler wrote the data. In "
                         + "that case, for the current configuration, it must contain the "
                         + "following lines. If the last upgrade was not finalized, use the "
-                        + "previous level.\n\(text)",
-                    exitStatus: 78
+                        + "previous level.\n\(text)"
                 )
             }
             try willBegin(directory)
@@ -129,18 +126,17 @@ package struct DataDirectoryIdentity {
         for (old, new) in zip(had, lines) where old != new {
             let code =
                 switch new.split(separator: " ").first {
-                case "partitions": "E-NODE-PARTITIONS"
-                case "mode": "E-NODE-BENCH"
-                default: "E-NODE-NAME"
+                case "partitions": ErrorCode.nodePartitions
+                case "mode": ErrorCode.nodeBench
+                default: ErrorCode.nodeName
                 }
             throw StartFailure(
                 code,
                 "The data directory was created with '\(old)', but the node was started "
-                    + "with '\(new)'. Use the original value or an empty data directory.",
-                exitStatus: 78
+                    + "with '\(new)'. Use the original value or an empty data directory."
             )
         }
-        throw StartFailure("E-NODE-NAME", "The identity file \(path) is corrupt.", exitStatus: 78)
+        throw StartFailure(.nodeName, "The identity file \(path) is corrupt.")
     }
 }
 

@@ -71,12 +71,11 @@ package struct NodeFiles: Sendable {
             let ring = ClusterKeyRingFile(directory: configuration.data.directory + "/keys")
             if ring.exists { try ring.destroy() }
             throw StartFailure(
-                "E-NODE-REMOVED",
+                .nodeRemoved,
                 "This node was removed from its cluster and its keys were destroyed, so "
                     + "the data in \(configuration.data.directory) cannot be decrypted. To "
                     + "rejoin, run `warbler cluster add NAME` on a cluster member, then run the "
-                    + "printed command on this machine.",
-                exitStatus: 78
+                    + "printed command on this machine."
             )
         }
         try JoinCluster.checkNotInterrupted(configuration.data.directory)
@@ -84,10 +83,9 @@ package struct NodeFiles: Sendable {
         try DataDirectoryIdentity(configuration, mode).check(in: configuration.data.directory) {
             guard !initialises, !mode.isBench else { return }
             throw StartFailure(
-                "E-NODE-EMPTY",
+                .nodeEmpty,
                 "The data directory \($0) is empty. If it should contain data, check that its disk "
-                    + "is mounted. To create a new server, run `warbler setup` or `warblerd --init`.",
-                exitStatus: 78
+                    + "is mounted. To create a new server, run `warbler setup` or `warblerd --init`."
             )
         }
         try RebuildCheck.removeLeftovers(in: configuration.data.directory)
@@ -281,9 +279,8 @@ package struct NodeFiles: Sendable {
         }
         guard errno != EEXIST else { return }
         throw StartFailure(
-            "E-DISK-IO",
-            "Cannot create the directory \(path): \(String(cString: strerror(errno)))",
-            exitStatus: 74
+            .diskIO,
+            "Cannot create the directory \(path): \(String(cString: strerror(errno)))"
         )
     }
 
@@ -296,9 +293,8 @@ package struct NodeFiles: Sendable {
         }
         guard flock(descriptor, LOCK_EX | LOCK_NB) == 0 else {
             throw StartFailure(
-                "E-NODE-LOCKED",
-                "Another process is using the data directory \(directory). Stop it first.",
-                exitStatus: 75
+                .nodeLocked,
+                "Another process is using the data directory \(directory). Stop it first."
             )
         }
     }
@@ -313,9 +309,8 @@ package struct NodeFiles: Sendable {
         guard descriptor >= 0, fsync(descriptor) == 0 else {
             let why = String(cString: strerror(errno))
             throw StartFailure(
-                "E-DISK-IO",
-                "Cannot sync the directory \(directoryPath): \(why)",
-                exitStatus: 74
+                .diskIO,
+                "Cannot sync the directory \(directoryPath): \(why)"
             )
         }
     }
@@ -325,7 +320,7 @@ package struct NodeFiles: Sendable {
     package func salvagedLog() throws(AdminFailure) -> SalvagedLog {
         do { return try logDatabase.salvage() } catch {
             let failure = StartFailure(error)
-            throw AdminFailure(code: failure.code, message: failure.message)
+            throw AdminFailure(failure.code, failure.message)
         }
     }
 
@@ -346,9 +341,8 @@ package struct NodeFiles: Sendable {
         guard let listing = opendir(path) else {
             let why = String(cString: strerror(errno))
             throw StartFailure(
-                "E-DISK-IO",
-                "Cannot list the directory \(path): \(why)",
-                exitStatus: 74
+                .diskIO,
+                "Cannot list the directory \(path): \(why)"
             )
         }
         defer { closedir(listing) }
@@ -432,14 +426,14 @@ extension NodeFiles {
             logger.log(
                 .warning,
                 "insecure root key location",
-                [.code: LogValue(warning.code.rawValue), .reason: LogValue(warning.fullMessage)]
+                [.code: LogValue(warning.code), .reason: LogValue(warning.fullMessage)]
             )
         }
         for warning in nodeRing.warnings + clusterRing.warnings {
             logger.log(
                 .warning,
                 "key ring file is corrupt or missing; using its second copy",
-                [.code: LogValue(warning.code.rawValue), .reason: LogValue(warning.message)]
+                [.code: LogValue(warning.code), .reason: LogValue(warning.message)]
             )
         }
     }

@@ -84,11 +84,10 @@ package enum RecoveredDirectory {
         guard words.count == 2, let old = words.last, old.hasPrefix(oldPrefix), !old.contains("/")
         else {
             throw StartFailure(
-                "E-DISK-CORRUPT",
+                .diskCorrupt,
                 "Cannot complete the quorum loss recovery: the file "
                     + "\(markerPath(in: directory)) is corrupt. This file names the directory that "
-                    + "contains the data from before the recovery.",
-                exitStatus: 74
+                    + "contains the data from before the recovery."
             )
         }
         let aside = "\(directory)/\(old)"
@@ -108,10 +107,9 @@ package enum RecoveredDirectory {
         for name in try fileNames(in: source) where (names + sealedNames).contains(name) {
             guard rename("\(source)/\(name)", "\(target)/\(name)") == 0 else {
                 throw StartFailure(
-                    "E-DISK-IO",
+                    .diskIO,
                     "Cannot move \(source)/\(name) to \(target): "
-                        + "\(String(cString: strerror(errno)))",
-                    exitStatus: 74
+                        + "\(String(cString: strerror(errno)))"
                 )
             }
         }
@@ -133,7 +131,7 @@ package enum RecoveredDirectory {
     package static func destroyOldKeyRings(in directory: String) throws(KeyError) {
         let names: [String]
         do { names = try oldNames(in: directory) } catch {
-            throw KeyError(.ringUnusable, "\(error)", remedy: "Check the disk")
+            throw KeyError(.keyringIO, "\(error)", remedy: "Check the disk")
         }
         for name in names { try destroyKeyRings(in: "\(directory)/\(name)") }
     }
@@ -165,7 +163,7 @@ package enum RecoveredDirectory {
     package static func remove(_ path: String) throws {
         try? destroyKeyRings(in: path)
         do { try removeTree(path) } catch {
-            throw StartFailure("E-DISK-IO", "\(error)", exitStatus: 74)
+            throw StartFailure(.diskIO, "\(error)")
         }
     }
 }

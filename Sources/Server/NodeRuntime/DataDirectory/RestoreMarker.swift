@@ -1,4 +1,5 @@
 import Glibc
+import Primitives
 
 /// The file that exists in a data directory while a restore is incomplete.
 package enum RestoreMarker {
@@ -9,10 +10,9 @@ package enum RestoreMarker {
     package static func checkIsAbsent(in directory: String) throws {
         guard access(path(in: directory), F_OK) != 0 else {
             throw StartFailure(
-                "E-RESTORE-INTERRUPTED",
+                .restoreInterrupted,
                 "A restore into \(directory) was interrupted. Run the same restore "
-                    + "command again.",
-                exitStatus: 78
+                    + "command again."
             )
         }
     }

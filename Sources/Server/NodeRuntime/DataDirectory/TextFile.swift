@@ -1,4 +1,5 @@
 import Glibc
+import Primitives
 
 /// Functions that read and write the small plain-text files of a data directory.
 package enum TextFile {
@@ -12,9 +13,8 @@ package enum TextFile {
         func failure() -> StartFailure {
             let why = String(cString: strerror(errno))
             return StartFailure(
-                "E-DISK-IO",
-                "Cannot read \(path): \(why). Check the disk and the permissions of the file.",
-                exitStatus: 74
+                .diskIO,
+                "Cannot read \(path): \(why). Check the disk and the permissions of the file."
             )
         }
         guard let file = fopen(path, "r") else {
@@ -37,7 +37,7 @@ package enum TextFile {
     package static func write(_ text: String, to path: String) throws {
         func failure() -> StartFailure {
             let why = String(cString: strerror(errno))
-            return StartFailure("E-DISK-IO", "Cannot write \(path): \(why)", exitStatus: 74)
+            return StartFailure(.diskIO, "Cannot write \(path): \(why)")
         }
         // Exclusive creation does not follow a planted link.
         unlink(path + ".new")

@@ -127,13 +127,13 @@ package final class Health: Sendable {
         + "`warbler cluster status` to see which nodes are unreachable."
 
     /// The error for a command that needs a quorum when there is none.
-    package static let withoutQuorum = AdminFailure(code: "E-CLUSTER-QUORUM", message: noQuorumHint)
+    package static let withoutQuorum = AdminFailure(.clusterQuorum, noQuorumHint)
 
     private static func describe(_ fault: PartitionFault) -> StatusResponse.Fault {
         let failure = StartFailure(fault)
         return .init(
             partition: fault.partition.description,
-            code: failure.code,
+            code: failure.code.rawValue,
             reason: failure.message
         )
     }

@@ -61,7 +61,7 @@ package final class QuorumMonitor: @unchecked Sendable {
                 .error,
                 "quorum lost; most partitions have no leader",
                 [
-                    .code: "E-CLUSTER-QUORUM",
+                    .code: LogValue(.clusterQuorum),
                     .reason: "the likely cause is a network partition, or nodes that are down",
                 ]
             )

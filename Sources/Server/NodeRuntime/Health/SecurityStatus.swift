@@ -63,10 +63,9 @@ package struct SecurityStatus {
     static func checkPrivateKey(at path: String) throws(StartFailure) {
         guard let exposure = SecretFile.exposure(of: path) else { return }
         throw StartFailure(
-            "E-TLS",
+            .tls,
             "The private key \(path) is accessible to other users: \(exposure). "
-                + SecretFile.remedy(for: path) + ".",
-            exitStatus: 78
+                + SecretFile.remedy(for: path) + "."
         )
     }
 
@@ -90,10 +89,9 @@ package struct SecurityStatus {
         for case (let key, let path?) in files
         where (try? TextFile.read(path))?.contains("CERTIFICATE-----") != true {
             throw StartFailure(
-                "E-CONFIG",
+                .config,
                 "Cannot read a PEM certificate from \(path) (`\(key)`). Check that the file exists "
-                    + "and that the user that runs the server can read it.",
-                exitStatus: 78
+                    + "and that the user that runs the server can read it."
             )
         }
     }

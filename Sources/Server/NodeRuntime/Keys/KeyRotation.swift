@@ -61,7 +61,7 @@ package final class KeyRotation: Sendable {
         let unused = epochs.dropLast(Self.epochsSpared).filter { !named.contains($0) }
         guard !unused.isEmpty else {
             throw KeyError(
-                .ringRefused,
+                .keyringState,
                 "The key ring is full, and its \(epochs.count) data keys are still in use",
                 remedy:
                     "Delete the *-before-loss-* and log-damaged-* directories that you no longer need "
@@ -98,11 +98,11 @@ package final class KeyRotation: Sendable {
                 try files.auditSpool.add(AuditEvent("keys.rotate"))
             }
         } catch {
-            let code = (error as? KeyError)?.code ?? .ringUnusable
+            let code = (error as? KeyError)?.code ?? .keyringIO
             logger.log(
                 .error,
                 "data key rotation failed",
-                [.code: LogValue(code.rawValue), .reason: LogValue("\(error)")]
+                [.code: LogValue(code), .reason: LogValue("\(error)")]
             )
         }
     }

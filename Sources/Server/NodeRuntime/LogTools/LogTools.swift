@@ -35,7 +35,7 @@ package struct LogTools<Log: KeyValueReader, Rows: KeyValueReader> {
 
     private func storing<Value>(_ body: () throws -> Value) throws(AdminFailure) -> Value {
         do { return try body() } catch {
-            throw AdminFailure(code: "E-DISK-CORRUPT", message: "\(error)")
+            throw AdminFailure(.diskCorrupt, "\(error)")
         }
     }
 

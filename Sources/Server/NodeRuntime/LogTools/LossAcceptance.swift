@@ -47,8 +47,8 @@ package struct LossAcceptance {
         let lossIDs = request.lossIDs
         guard !list.isEmpty else {
             throw AdminFailure(
-                code: "E-LOG-INTACT",
-                message: "The log is intact. Nothing was changed."
+                .logIntact,
+                "The log is intact. Nothing was changed."
             )
         }
         try check(lossIDs, against: list)
@@ -87,7 +87,7 @@ package struct LossAcceptance {
             try copy.replaceOriginal(keepingItAt: movedLog)
             logger.log(.warning, "previous log moved aside", [.file: LogValue(movedLog)])
             try files.watermark.save(watermarks)
-        } catch { throw AdminFailure(code: "E-DISK-IO", message: "\(error)") }
+        } catch { throw AdminFailure(.diskIO, "\(error)") }
         try files.auditSpool.add(offline: AdminRequest(\.logAcceptLoss, request))
         let left = list.lossIDs.filter { !lossIDs.contains($0) }
         return AcceptLossResponse(
@@ -128,13 +128,12 @@ package struct LossAcceptance {
     ) throws(AdminFailure) {
         let isShared: Bool
         do { isShared = try recovery.isReplicatedElsewhere() } catch {
-            throw AdminFailure(code: "E-DISK-IO", message: "\(error)")
+            throw AdminFailure(.diskIO, "\(error)")
         }
         guard isShared else { return }
         throw AdminFailure(
-            code: "E-LOG-REPLICATED",
-            message:
-                "This node is a member of a cluster, and the other nodes have copies of its log. "
+            .logReplicated,
+            "This node is a member of a cluster, and the other nodes have copies of its log. "
                 + "Start the node, and it repairs its log from them. If the other nodes are "
                 + "permanently lost, start this node and run `warbler cluster recover`."
         )
@@ -144,16 +143,14 @@ package struct LossAcceptance {
         let known = list.lossIDs
         guard !lossIDs.isEmpty else {
             throw AdminFailure(
-                code: "E-LOG-UNCONFIRMED",
-                message:
-                    "Pass the IDs of the losses to accept to --confirm-loss: \(known.joined(separator: " "))"
+                .logUnconfirmed,
+                "Pass the IDs of the losses to accept to --confirm-loss: \(known.joined(separator: " "))"
             )
         }
         for lossID in lossIDs where !known.contains(lossID) {
             throw AdminFailure(
-                code: "E-LOG-UNCONFIRMED",
-                message:
-                    "Unknown loss ID \(lossID). The valid IDs are: \(known.joined(separator: " "))"
+                .logUnconfirmed,
+                "Unknown loss ID \(lossID). The valid IDs are: \(known.joined(separator: " "))"
             )
         }
         // A lost end must be accepted first. Otherwise the entry that records another loss would
@@ -166,26 +163,23 @@ package struct LossAcceptance {
                 })
             else {
                 throw AdminFailure(
-                    code: "E-LOG-UNCONFIRMED",
-                    message:
-                        "The end of the log of partition \(partition) is also lost and must be "
+                    .logUnconfirmed,
+                    "The end of the log of partition \(partition) is also lost and must be "
                         + "accepted at the same time. Add \(item.lossID) to --confirm-loss."
                 )
             }
         }
         guard !list.isWatermarkMissing || known.allSatisfy(lossIDs.contains) else {
             throw AdminFailure(
-                code: "E-LOG-UNCONFIRMED",
-                message:
-                    "The durability watermark is missing, so you must confirm all losses together: "
+                .logUnconfirmed,
+                "The durability watermark is missing, so you must confirm all losses together: "
                     + known.joined(separator: " ")
             )
         }
         guard list.corruption.isEmpty || known.allSatisfy(lossIDs.contains) else {
             throw AdminFailure(
-                code: "E-LOG-UNCONFIRMED",
-                message:
-                    "A corrupt file can only be discarded completely, so you must confirm all losses together: "
+                .logUnconfirmed,
+                "A corrupt file can only be discarded completely, so you must confirm all losses together: "
                     + known.joined(separator: " ")
             )
         }

@@ -45,7 +45,7 @@ package struct RebuildCheck {
         do {
             return try exclusively { try run(map.groups, progress) }
         } catch let failure as CutFailure {
-            throw AdminFailure(code: "E-SNAPSHOT-BEHIND", message: failure.description)
+            throw AdminFailure(.snapshotBehind, failure.description)
         }
     }
 
@@ -63,9 +63,8 @@ package struct RebuildCheck {
         }
         guard let result else {
             throw AdminFailure(
-                code: "E-ADMIN-BUSY",
-                message:
-                    "A rebuild check or restore drill is already running. Try again when it has finished."
+                .adminBusy,
+                "A rebuild check or restore drill is already running. Try again when it has finished."
             )
         }
         return result

@@ -47,10 +47,9 @@ package struct NodeLog: Sendable {
         guard let path else { return nil }
         guard let opened = LogSink(file: path) else {
             throw StartFailure(
-                "E-DISK-IO",
+                .diskIO,
                 "Cannot open the log file \(path) for writing. Check `\(setting)` "
-                    + "and the permissions of its directory.",
-                exitStatus: 74
+                    + "and the permissions of its directory."
             )
         }
         return opened

@@ -86,7 +86,7 @@ final class SyslogForwarder: Sendable {
                 logger.log(
                     .error,
                     "log forwarding failed; retrying",
-                    [.code: "E-LOG-SYSLOG", .reason: LogValue("\(error)")]
+                    [.code: LogValue(.logSyslog), .reason: LogValue("\(error)")]
                 )
             }
             connection = Connection(sender: nil, isFailing: true)

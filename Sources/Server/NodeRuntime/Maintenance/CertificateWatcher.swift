@@ -2,6 +2,7 @@ import Glibc
 package import HTTPService
 package import Logging
 import Observability
+import Primitives
 import Synchronization
 
 /// A timer that reloads the TLS certificate when its files change.
@@ -74,7 +75,7 @@ package final class CertificateWatcher: Sendable {
             logger.log(
                 .error,
                 "TLS certificate reload failed; keeping the previous certificate",
-                [.code: "E-TLS", .file: LogValue(paths[0]), .reason: LogValue("\(error)")]
+                [.code: LogValue(.tls), .file: LogValue(paths[0]), .reason: LogValue("\(error)")]
             )
         }
     }

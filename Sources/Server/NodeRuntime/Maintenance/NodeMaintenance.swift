@@ -152,13 +152,13 @@ package final class NodeMaintenance: @unchecked Sendable {
             logger.log(
                 .error,
                 "disk space low; rejecting writes to partitions led by this node",
-                [.code: "E-DISK-LOW"]
+                [.code: LogValue(.diskLow)]
             )
         case .critical:
             logger.log(
                 .error,
                 "disk space critical; also rejecting redactions and logouts",
-                [.code: "E-DISK-CRITICAL"]
+                [.code: LogValue(.diskCritical)]
             )
         }
     }
@@ -187,7 +187,7 @@ package final class NodeMaintenance: @unchecked Sendable {
                 .error,
                 "peer clock is too far ahead; rejecting its messages",
                 [
-                    .code: "E-CLOCK-SKEW", .node: LogValue(refused.replica.node),
+                    .code: LogValue(.clockSkew), .node: LogValue(refused.replica.node),
                     .reason: LogValue("\(refused.aheadMilliseconds) ms ahead"),
                 ]
             )
@@ -197,7 +197,7 @@ package final class NodeMaintenance: @unchecked Sendable {
                 .error,
                 "clock skew detected; using the time of the majority",
                 [
-                    .code: "E-CLOCK-SKEW",
+                    .code: LogValue(.clockSkew),
                     .reason: LogValue("the local clock is \(-ahead) ms ahead of the majority"),
                 ]
             )
@@ -230,7 +230,10 @@ package final class NodeMaintenance: @unchecked Sendable {
                 logger.log(
                     .error,
                     "corrupt Raft snapshot detected; taking a new one",
-                    [.code: "E-LOG-CORRUPT", .partition: partition, .reason: LogValue(reason)]
+                    [
+                        .code: LogValue(.logCorrupt), .partition: partition,
+                        .reason: LogValue(reason),
+                    ]
                 )
             }
         }
@@ -313,7 +316,7 @@ extension Logger {
             .error,
             "corrupt log entry detected",
             [
-                .code: "E-LOG-CORRUPT", .partition: LogValue(finding.partition.description),
+                .code: LogValue(.logCorrupt), .partition: LogValue(finding.partition.description),
                 .reason: LogValue("\(finding.result)"),
             ]
         )

@@ -185,26 +185,26 @@ package final class ProviderSync: @unchecked Sendable {
             logger.log(
                 .error,
                 "OIDC revalidation failed; retrying",
-                [.code: "E-OIDC-UNREACHABLE", .reason: LogValue(reason)]
+                [.code: LogValue(.oidcUnreachable), .reason: LogValue(reason)]
             )
         case (.failed(let reason), _):
             logger.log(
                 .error,
                 "LDAP query failed; LDAP logins and sync are unavailable",
-                [.code: "E-LDAP-UNREACHABLE", .reason: LogValue(reason)]
+                [.code: LogValue(.ldapUnreachable), .reason: LogValue(reason)]
             )
         case (.suspicious(let missing, _), _):
             logger.log(
                 .error,
                 "too many users missing from LDAP; locking requires confirmation",
-                [.code: "E-LDAP-USERS-MISSING", .count: LogValue(missing)]
+                [.code: LogValue(.ldapUsersMissing), .count: LogValue(missing)]
             )
         case (.skipped(let users), _):
             for user in users.prefix(10) {
                 logger.log(
                     .error,
                     "account is unreadable; provider sync skipped it",
-                    [.code: "E-SSO-ACCOUNT-SKIPPED", .account: LogValue(user.raw)]
+                    [.code: LogValue(.ssoAccountSkipped), .account: LogValue(user.raw)]
                 )
             }
         }

@@ -1,7 +1,7 @@
 import Logging
 import Observability
 package import Partitions
-import Primitives
+package import Primitives
 
 /// A monitor that logs each problem with a Raft snapshot once, when it appears.
 struct SnapshotAlarms {
@@ -25,8 +25,8 @@ struct SnapshotAlarms {
 
 extension SnapshotStatus.Problem {
     /// The code in the error catalogue.
-    package var code: String {
-        self == .diverged ? "E-LOG-DIVERGED" : "E-LOG-SNAPSHOT"
+    package var code: ErrorCode {
+        self == .diverged ? ErrorCode.logDiverged : ErrorCode.logSnapshot
     }
 
     /// A description for the log and for `warbler status`.

@@ -1,5 +1,6 @@
 package import Configuration
 package import Egress
+import Primitives
 package import URLPreviews
 
 extension URLPreviewer {
@@ -19,9 +20,8 @@ extension URLPreviewer {
             )
         } catch {
             throw StartFailure(
-                "E-PREVIEWS-UNAVAILABLE",
-                "cannot enable `media.url_previews`: \(error)",
-                exitStatus: 78
+                .previewsUnavailable,
+                "cannot enable `media.url_previews`: \(error)"
             )
         }
     }

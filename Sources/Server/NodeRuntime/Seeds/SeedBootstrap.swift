@@ -109,7 +109,7 @@ package struct SeedBootstrap {
                 logger.log(.notice, "joined the cluster", [.address: LogValue(member.address)])
                 return nil
             } catch let failure as StartFailure
-                where ["E-JOIN-REFUSED", "E-JOIN-UNREACHABLE"].contains(failure.code)
+                where [ErrorCode.joinRefused, ErrorCode.joinUnreachable].contains(failure.code)
             {
                 reason = failure.message
             }

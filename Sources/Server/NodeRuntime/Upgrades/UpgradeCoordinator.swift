@@ -221,6 +221,6 @@ package final class UpgradeCoordinator: Sendable {
     }
 
     private static func refusal(_ reason: String) -> AdminFailure {
-        AdminFailure(code: "E-CLUSTER-UPGRADE", message: "Cannot finalize the upgrade. \(reason)")
+        AdminFailure(.clusterUpgrade, "Cannot finalize the upgrade. \(reason)")
     }
 }

@@ -31,7 +31,7 @@ struct ClusterCanStop: ParsableCommand {
     @OptionGroup var node: NodeOptions
 
     /// The refusals that can end without a change to the command line.
-    private static let temporaryCodes = ["E-CLUSTER-QUORUM", "E-CLUSTER-MEDIA", "E-NODE-REPLAY"]
+    private static let temporaryCodes: [ErrorCode?] = [.clusterQuorum, .clusterMedia, .nodeReplay]
 
     func validate() throws {
         try require(wait || timeout == nil, "--timeout requires --wait.")
@@ -49,7 +49,8 @@ struct ClusterCanStop: ParsableCommand {
             case .response(let response): return node.show(response)
             case .unreachable(let reason): obstacle = "The node is unreachable: \(reason)."
             case .refused(let failure):
-                guard Self.temporaryCodes.contains(failure.code), polling.seconds < Double(limit)
+                guard Self.temporaryCodes.contains(failure.errorCode),
+                    polling.seconds < Double(limit)
                 else { throw Outcome.refusal(failure, json: node.json) }
                 obstacle = failure.message
             }

@@ -4,6 +4,7 @@ import ArgumentParser
 import Configuration
 import Glibc
 import Observability
+import Primitives
 
 /// The `warbler explain` command.
 struct ExplainCommand: ParsableCommand {
@@ -22,13 +23,13 @@ struct ExplainCommand: ParsableCommand {
     func run() throws {
         guard let code else {
             let rows = ErrorCatalogue.all.map { entry -> AdminValue in
-                ["code": .string(entry.code), "title": .string(entry.title)]
+                ["code": .string(entry.code.rawValue), "title": .string(entry.title)]
             }
             Terminal.show(json ? AdminValue.array(rows).json(indented: true) : table(rows))
             return
         }
         guard let entry = ErrorCatalogue.entry(for: code) else {
-            let near = nearestWord(to: code.uppercased(), among: ErrorCatalogue.all.map(\.code))
+            let near = nearestWord(to: code.uppercased(), among: ErrorCode.allCases.map(\.rawValue))
             let hint =
                 near.map { "Did you mean \($0)?" } ?? "Run `warbler explain` to list all codes."
             throw Outcome.fail("Unknown error code \(code). \(hint)", Outcome.usage)
@@ -40,7 +41,7 @@ struct ExplainCommand: ParsableCommand {
 
     private func document(_ entry: ErrorCatalogue.Entry) -> AdminValue {
         [
-            "code": .string(entry.code), "title": .string(entry.title),
+            "code": .string(entry.code.rawValue), "title": .string(entry.title),
             "meaning": .string(entry.meaning), "remedy": .string(entry.remedy),
             "exit_status": entry.exitStatus.map { .integer(Int64($0)) } ?? .null,
         ]

@@ -82,7 +82,7 @@ struct SnapshotExport: ParsableCommand {
                 : "Choose a directory that has enough space and that you can write to."
             let message = "Cannot write the snapshot: \(failure). \(remedy)"
             throw Outcome.refusal(
-                AdminFailure(code: "E-SNAPSHOT-WRITE", message: message),
+                AdminFailure(.snapshotWrite, message),
                 json: node.json
             )
         }

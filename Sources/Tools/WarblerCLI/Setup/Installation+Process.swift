@@ -187,7 +187,7 @@ extension Configuration {
             )
             if let response = try? result.decode(Response.self, isReply: true) { return response }
         } catch .refused(let failure) {
-            throw SetupError(failure.message, code: failure.code)
+            throw SetupError(failure.message, code: failure.errorCode)
         } catch {}
         throw SetupError("The node at \(adminSocketPath) did not respond. Check its log.")
     }

@@ -1,14 +1,15 @@
 import Configuration
 import Glibc
 import Platform
+import Primitives
 
 /// A failure of `warbler setup`, described for the administrator.
 struct SetupError: Error, CustomStringConvertible {
     let description: String
     /// The error code that the server reported, if any.
-    var code: String?
+    var code: ErrorCode?
 
-    init(_ description: String, code: String? = nil) {
+    init(_ description: String, code: ErrorCode? = nil) {
         (self.description, self.code) = (description, code)
     }
 

@@ -41,7 +41,7 @@ struct TrialCluster {
         for (number, own) in started {
             do {
                 try node(number).waitUntilReady(own)
-            } catch let error as SetupError where error.code == "E-NODE-REMOVED" {
+            } catch let error as SetupError where error.code == .nodeRemoved {
                 try purge(number)
                 Terminal.show(
                     "Node \(number) was removed from the cluster. Its files were deleted."
