@@ -72,6 +72,18 @@ func library(_ path: String, linking libraries: [String] = []) -> Target {
     )
 }
 
+/// A plugin that generates source code during the build.
+func plugin(_ path: String) -> Target {
+    .plugin(name: name(at: path), capability: .buildTool(), path: "Sources/\(path)")
+}
+
+/// Compiles the PO files in a module's `Catalogues` directory into that module.
+func embeddingCatalogues(_ target: Target) -> Target {
+    target.exclude = ["Catalogues"]
+    target.plugins = [.plugin(name: "EmbedCatalogues")]
+    return target
+}
+
 func program(_ path: String, _ names: [String], named: String? = nil) -> Target {
     .executableTarget(
         name: named ?? name(at: path),
@@ -181,6 +193,7 @@ let package = Package(
         library("System/CBuildInfo"),
         library("System/CLibYAML", linking: ["yaml"]),
         library("System/CSemaphore"),
+        embeddingCatalogues(pure("System/Localization", [])),
         effectful("System/Platform", ["CSemaphore", "Primitives"]),
         effectful("System/AdminProtocol", ["MatrixModel"]),
         effectful("System/Observability", ["CBuildInfo", "Logging", "Primitives"]),
@@ -227,7 +240,7 @@ let package = Package(
             "Server/GatewayCore",
             ["CRE2", "Commands", "HTTPService", "Identity", "Media", "Observability", "Providers"]
         ),
-        effectful("Server/Accounts", ["GatewayCore"]),
+        effectful("Server/Accounts", ["GatewayCore", "Localization"]),
         effectful("Server/MCP", ["Accounts"]),
         effectful("Server/ClientAPI", ["Accounts", "URLPreviews"]),
         effectful("Server/Integrations", ["Accounts", "CCMark"]),
@@ -253,6 +266,7 @@ let package = Package(
         ),
 
         // MARK: Tools
+        plugin("Tools/EmbedCatalogues"),
         pure("Tools/DetectionSimulator", ["Detectors"]),
         pure("Tools/Simulator", ["Identity", "Queries"]),
         program(
@@ -344,6 +358,7 @@ let package = Package(
         ),
         tests("KeyFilesTests", at: "Store/KeyFilesTests", ["KeyFiles"]),
         tests("KeyValueConformanceTests", at: "Conformance/KeyValueConformance", ["RocksKeyValue"]),
+        tests("LocalizationTests", at: "System/LocalizationTests", ["Localization"]),
         tests("LogFilesTests", at: "Server/LogFilesTests", ["LogFiles", "TestLiterals"]),
         tests("MCPTests", at: "Server/MCPTests", ["MCP"]),
         tests("MatrixModelTests", at: "Core/MatrixModelTests", ["MatrixModel"]),

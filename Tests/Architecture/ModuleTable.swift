@@ -7,7 +7,7 @@ enum ModuleTable {
         case pure
         /// Code that may use threads, files, sockets and clocks.
         case effectful
-        /// C or C++ code with a C interface. These tests do not check its sources.
+        /// C or C++ code with a C interface, or a build plugin. These tests do not check its sources.
         case foreign
     }
 
@@ -51,15 +51,15 @@ enum ModuleTable {
     /// The list is empty if the manifest is unreadable, which fails the boundary tests.
     static let modules = parse((try? manifest) ?? "")
 
-    /// Returns the modules that a manifest declares with `pure`, `effectful`, `program` or `library`.
+    /// Returns the modules that a manifest declares with its helper functions.
     static func parse(_ manifest: String) -> [Module] {
-        let call = #/\b(pure|effectful|program|library)\(\s*"([^"]+)"(?:,\s*\[([^\]]*)\])?/#
+        let call = #/\b(pure|effectful|program|library|plugin)\(\s*"([^"]+)"(?:,\s*\[([^\]]*)\])?/#
         return manifest.matches(of: call).map { match in
             let (_, function, path, list) = match.output
             let kind: Kind =
                 switch function {
                 case "pure": .pure
-                case "library": .foreign
+                case "library", "plugin": .foreign
                 default: .effectful
                 }
             let names = (list ?? "").matches(of: #/\w+/#).map { String($0.output) }

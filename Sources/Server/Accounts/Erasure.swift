@@ -3,6 +3,7 @@ package import GatewayCore
 import HTTPService
 import Homeserver
 import Keyspace
+package import Localization
 package import MatrixModel
 import Primitives
 import Queries
@@ -148,35 +149,20 @@ extension AccountCall {
 extension PageLanguage {
     /// The explanation that a user reads before asking for an erasure that needs approval.
     package var erasureAfterApproval: String {
-        switch self {
-        case .english:
+        t(
             "Your account is deactivated at once. Your messages and files are erased only if an administrator approves the erasure."
-        case .german:
-            "Ihr Konto wird sofort deaktiviert. Ihre Nachrichten und Dateien werden nur gelöscht, wenn ein Administrator die Löschung genehmigt."
-        case .chinese: "您的账户将立即停用。只有在管理员批准后，您的消息和文件才会被删除。"
-        }
+        )
     }
 
     /// The explanation that a user reads before an immediate erasure.
     package var erasureAtOnce: String {
-        switch self {
-        case .english:
-            "An erasure takes effect at once, for all room members, and cannot be undone."
-        case .german:
-            "Eine Löschung gilt sofort für alle Raummitglieder und kann nicht rückgängig gemacht werden."
-        case .chinese: "删除将立即对所有房间成员生效，且无法撤销。"
-        }
+        t("An erasure takes effect at once, for all room members, and cannot be undone.")
     }
 
     /// The error message for a user who may not erase their account yet.
     package var eraseLater: String {
-        switch self {
-        case .english:
+        t(
             "This account cannot be erased yet, because an administrator granted access to it in the last 24 hours. Try again tomorrow."
-        case .german:
-            "Dieses Konto kann noch nicht gelöscht werden, weil ein Administrator in den letzten 24 Stunden Zugriff darauf gewährt hat. Versuchen Sie es morgen erneut."
-        case .chinese:
-            "管理员在过去 24 小时内授予过此账户的访问权限，因此暂时无法删除其数据。请明天再试。"
-        }
+        )
     }
 }

@@ -1,4 +1,5 @@
 package import Homeserver
+import Localization
 import MatrixModel
 import Primitives
 

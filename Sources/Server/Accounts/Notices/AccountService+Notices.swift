@@ -1,6 +1,7 @@
 import GatewayCore
 import HTTPService
 import Homeserver
+package import Localization
 package import MatrixModel
 import Platform
 import Primitives

@@ -27,14 +27,15 @@ extension Gateway {
         guard !recipients.isEmpty else {
             throw MatrixError.notFound("No user in `alerts.room_members` has an active account.")
         }
-        var strings = NoticeStrings.of(.english)
-        strings.roomName = "Server alerts (%)"
-        strings.topic = "Alerts about this server, for the users in alerts.room_members."
-        let sender = try await noticesUser(named: strings.senderName)
+        let heading = NoticeRoomHeading(
+            name: "Server alerts (\(settings.serverName))",
+            topic: "Alerts about this server, for the users in alerts.room_members."
+        )
+        let sender = try await noticesUser(named: "Server notices")
         let userIDs = recipients.map(\.userID)
         try await inNoticeRoom(of: sender.userID) { roomID in
             for recipient in recipients {
-                try await ensureJoined(roomID, for: recipient, by: sender, strings)
+                try await ensureJoined(roomID, for: recipient, by: sender, heading)
             }
             for member in try await noticeRoom(roomID)?.currentMembers() ?? []
             where member != sender.userID && !userIDs.contains(member) {

@@ -3,6 +3,7 @@ package import GatewayCore
 import Homeserver
 import Identity
 import Keyspace
+import Localization
 package import MatrixModel
 import MatrixRules
 import Primitives
@@ -27,15 +28,20 @@ extension Gateway {
             try pending.notice.waitsForDevices || !recipient.deviceIDs().isEmpty
         else { return }
         let language = try view.language(of: pending.userID) ?? pending.language
-        let strings = NoticeStrings.of(language)
         let text = NoticeText(
-            strings: strings,
+            language: language,
             accountURL: settings.oauth.map { $0.issuer + "account" }
         )
         .body(of: pending, count: count)
-        let noticesUser = try await noticesUser(named: strings.senderName)
+        let noticesUser = try await noticesUser(named: language.t("Server notices"))
+        let heading = NoticeRoomHeading(
+            name: language.t("Server notices (\(settings.serverName))"),
+            topic: language.t(
+                "Security alerts for your account. Other users cannot join this room."
+            )
+        )
         try await inNoticeRoom(of: pending.userID) { roomID in
-            try await ensureJoined(roomID, for: recipient, by: noticesUser, strings)
+            try await ensureJoined(roomID, for: recipient, by: noticesUser, heading)
             try await sendMessage(
                 text,
                 as: pending.id,
@@ -128,7 +134,7 @@ extension Gateway {
         _ roomID: RoomID,
         for recipient: AccountView,
         by noticesUser: Member,
-        _ strings: NoticeStrings
+        _ heading: NoticeRoomHeading
     ) async throws(MatrixError) {
         let room = try await noticeRoom(roomID)
         if room == nil {
@@ -136,7 +142,7 @@ extension Gateway {
                 creator: noticesUser,
                 version: noticeRoomVersion,
                 roomID: roomID,
-                events: try noticeRoomEvents(by: noticesUser, strings),
+                events: try noticeRoomEvents(by: noticesUser, heading),
                 isPublic: false,
                 alias: nil,
                 isDirect: false
@@ -180,12 +186,12 @@ extension Gateway {
     /// the server authorise the join without an invitation that the user would have to handle.
     private func noticeRoomEvents(
         by noticesUser: Member,
-        _ strings: NoticeStrings
+        _ heading: NoticeRoomHeading
     ) throws(MatrixError) -> [EventIntent] {
         let parameters: JSONValue = [
             "preset": "private_chat",
-            "name": .string(strings.roomName.filled(with: settings.serverName)),
-            "topic": .string(strings.topic),
+            "name": .string(heading.name),
+            "topic": .string(heading.topic),
             "creation_content": ["m.federate": false],
             "initial_state": [
                 [
@@ -278,4 +284,10 @@ extension ReadView {
             .compactMap { try? JSONValue(parsing: $0.content)["lang"]?.string }
             .compactMap { PageLanguage(tag: $0) }.first
     }
+}
+
+/// The name and the topic of a new server notice room.
+struct NoticeRoomHeading: Sendable {
+    let name: String
+    let topic: String
 }

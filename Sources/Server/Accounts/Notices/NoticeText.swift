@@ -1,10 +1,11 @@
 import HTTPService
+import Localization
 import Primitives
 
 /// A formatter for the text of a server notice: the event, its time and IP address, and what to do
 /// if it was unexpected.
 struct NoticeText: Sendable {
-    let strings: NoticeStrings
+    let language: PageLanguage
     /// The URL of the My account page, or nil if the server has none.
     let accountURL: String?
 
@@ -13,28 +14,36 @@ struct NoticeText: Sendable {
     /// - Parameter count: The number of occurrences. The other details describe the most recent
     ///   one.
     func body(of pending: PendingNotice, count: Int) -> String {
-        var first = strings.sentence(pending.notice)
+        var first = pending.notice.sentence[language]
         if pending.notice == .agentProposal {
-            return "\(first)\(strings.fullStop)\n\(accountURL ?? "")?proposal=\(pending.name ?? "")"
+            return
+                "\(first)\(language.t(".", context: "full stop"))\n\(accountURL ?? "")?proposal=\(pending.name ?? "")"
         }
         if let name = pending.name.map(Self.sanitized), !name.isEmpty {
-            first += strings.nameSuffix.filled(with: name)
+            first += language.t(": “\(name)”")
         }
-        var lines = [first + strings.fullStop]
-        if count > 1 { lines.append(strings.count.filled(with: String(count))) }
-        lines.append(
-            strings.time.filled(with: HTTPDate.plainText(Int64(pending.time.milliseconds / 1_000)))
-        )
-        if let address = pending.address { lines.append(strings.address.filled(with: address)) }
+        var lines = [first + language.t(".", context: "full stop")]
+        if count > 1 {
+            lines.append(
+                language.t("This happened \(count) times within an hour. Most recent occurrence:")
+            )
+        }
+        let time = HTTPDate.plainText(Int64(pending.time.milliseconds / 1_000))
+        lines.append(language.t("Time: \(language.localizingDate(in: time)) (UTC)"))
+        if let address = pending.address { lines.append(language.t("IP address: \(address)")) }
         let advice =
             if pending.notice.isAboutServer {
-                strings.checkAuditLog
+                language.t("If you did not expect this, check the audit log.")
             } else if pending.notice.isByAdministrator {
-                strings.contactAdministrator
+                language.t("If you did not request this, contact your administrator immediately.")
             } else if let accountURL {
-                strings.reviewAccount.filled(with: accountURL)
+                language.t(
+                    "If this was not you, change your password and sign out any devices that you do not recognise: \(accountURL)"
+                )
             } else {
-                strings.changePassword
+                language.t(
+                    "If this was not you, change your password and sign out any devices that you do not recognise."
+                )
             }
         return (lines + ["", advice]).joined(separator: "\n")
     }
@@ -53,7 +62,47 @@ struct NoticeText: Sendable {
     private static let nameCharactersMax = 80
 }
 
-extension PageLanguage {
-    /// Creates a language from a language tag and ignores the region, so `de-CH` is German.
-    package init?(tag: String) { self.init(rawValue: tag.prefix { $0.isLetter }.lowercased()) }
+extension AccountNotice {
+    /// The description of the event, without a full stop.
+    fileprivate var sentence: Text {
+        switch self {
+        case .newDevice: Text("A new device signed in to your account")
+        case .passwordChanged: Text("Your password was changed")
+        case .authenticatorAdded: Text("An authenticator app was added to your account")
+        case .authenticatorRemoved: Text("The authenticator app was removed from your account")
+        case .passkeyAdded: Text("A passkey was added to your account")
+        case .passkeyRemoved: Text("A passkey was removed from your account")
+        case .recoveryCodesMade:
+            Text(
+                "New recovery codes were generated for your account. The previous codes no longer work"
+            )
+        case .recoveryCodeUsed: Text("A recovery code was used to sign in to your account")
+        case .appPasswordMade: Text("An app password was created for your account")
+        case .appPasswordRemoved: Text("One of your app passwords was revoked")
+        case .accountLinked:
+            Text("An external account was linked to your account and can now be used to sign in")
+        case .accountUnlinked: Text("An external account was unlinked from your account")
+        case .oldTokenUsed:
+            Text(
+                "One of your devices was signed out because an old sign-in token was reused and may have been stolen"
+            )
+        case .doneOnMachine: Text("An administrative command was run locally on a server node")
+        case .approvalRequested:
+            Text(
+                "An erasure or another sensitive action is waiting for approval. To review the request, run"
+            )
+        case .integrationPaused:
+            Text("An integration was paused because its deliveries kept failing")
+        case .agentProposal:
+            Text("An AI agent has proposed a message in your name. Review it within ten minutes")
+        case .passwordSet:
+            Text(
+                "An administrator reset your password and removed your two-factor authentication methods"
+            )
+        case .rescued:
+            Text(
+                "An administrator removed your two-factor authentication methods and created an account recovery link"
+            )
+        }
+    }
 }

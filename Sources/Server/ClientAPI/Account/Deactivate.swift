@@ -4,6 +4,7 @@ import HTTPService
 import Homeserver
 import Identity
 import Keyspace
+import Localization
 import MatrixModel
 import Primitives
 import Queries

@@ -39,7 +39,7 @@ struct Chart {
         }
         let times = (0...4 as ClosedRange<Int64>).map { quarter -> HTML in
             let time = c.time(period.lowerBound + quarter * length / 4)
-            return "<span>\(String(time.dropFirst("2026-01-01 ".count).prefix(5)))</span>"
+            return "<span>\(String(time.dropLast(" UTC".count).suffix(5)))</span>"
         }
         let grid = [0, Self.size / 2, Self.size].map { "M0 \($0)H\(size)" }.joined()
         let lines = series.enumerated().map { index, series -> HTML in

@@ -1,5 +1,6 @@
 import AdminDefinitions
 import Homeserver
+import Localization
 import WebUI
 
 /// The meaning of a status colour. A colour always accompanies a text and never replaces it.
@@ -78,7 +79,7 @@ extension ConsoleContext {
     /// - Parameter headings: The column headings. An empty heading marks a column of buttons.
     func table(_ headings: [String], _ rows: [[HTML]], empty: HTML = "") -> HTML {
         guard !rows.isEmpty else { return empty }
-        let hidden = t("Actions", "Aktionen", "操作")
+        let hidden = t("Actions")
         let head = headings.map { heading -> HTML in
             heading.isEmpty
                 ? "<th scope=\"col\"><span class=\"hidden\">\(hidden)</span></th>"
@@ -170,7 +171,7 @@ extension ConsoleContext {
 
     /// A note that the results of `message` are not translated. It is empty on an English page.
     var englishOnlyHint: HTML {
-        hint(t("", "Diese Details sind nur auf Englisch verfügbar.", "这些详细信息仅提供英文版本。"))
+        hint(language == .english ? "" : t("These details are available only in English."))
     }
 
     // MARK: Navigation
@@ -212,7 +213,7 @@ extension ConsoleContext {
             return "<a href=\"\(url(page.path))\"\(current)>\(label)</a>"
         }
         guard links.count > 1 else { return "" }
-        let name = t("Sections", "Bereiche", "分区")
+        let name = t("Sections")
         return "<nav class=\"tabs\" aria-label=\"\(name)\">\(HTML(joining: links))</nav>"
     }
 
@@ -228,9 +229,9 @@ extension ConsoleContext {
         -> HTML
     {
         let links = [
-            first.map { linkButton(t("First page", "Erste Seite", "第一页"), $0) },
-            previous.map { linkButton(t("Previous", "Zurück", "上一页"), $0) },
-            next.map { linkButton(t("Next", "Weiter", "下一页"), $0) },
+            first.map { linkButton(t("First page"), $0) },
+            previous.map { linkButton(t("Previous"), $0) },
+            next.map { linkButton(t("Next"), $0) },
         ].compactMap { $0 }
         guard !summary.isEmpty || !links.isEmpty else { return "" }
         return "<div class=\"pager\">\(hint(summary))\(buttons(links))</div>"

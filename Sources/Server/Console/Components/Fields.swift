@@ -1,3 +1,4 @@
+import Localization
 import WebUI
 
 /// Form fields. Each field shows the value of the request's parameter with the same name, so a
@@ -62,7 +63,7 @@ extension ConsoleContext {
     func filterForm(_ fields: [HTML], button: String? = nil) -> HTML {
         """
         <form class="filters" role="search" action="\(url(path))">\(HTML(joining: fields))\
-        <button class="button quiet">\(button ?? t("Search", "Suchen", "搜索"))</button></form>
+        <button class="button quiet">\(button ?? t("Search"))</button></form>
         """
     }
 

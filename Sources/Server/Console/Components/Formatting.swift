@@ -1,5 +1,5 @@
-import Accounts
 import Homeserver
+import Localization
 import Platform
 import Primitives
 
@@ -8,31 +8,37 @@ import Primitives
 extension ConsoleContext {
     /// Returns a time such as `2026-11-21 10:15 UTC`.
     func time(_ milliseconds: Int64, withSeconds: Bool = false) -> String {
-        let text = readableUTC(WallTime(milliseconds: UInt64(clamping: milliseconds)))
+        let time = WallTime(milliseconds: UInt64(clamping: milliseconds))
+        let text = language.localizingDate(in: readableUTC(time))
         return withSeconds ? text : text.dropLast(":00 UTC".count) + " UTC"
+    }
+
+    /// Returns a date such as `2026-11-21`.
+    func date(_ milliseconds: Int64) -> String {
+        String(time(milliseconds).dropLast(" 10:15 UTC".count))
     }
 
     /// Returns the age of a time, such as `5 min ago`.
     func ago(_ milliseconds: Int64) -> String {
         let age = duration(Int64(clamping: now.milliseconds) - milliseconds)
-        return t("\(age) ago", "vor \(age)", "\(age)前")
+        return t("\(age) ago")
     }
 
     /// Returns a duration in its largest sensible unit, rounded down.
     func duration(_ milliseconds: Int64) -> String {
         let seconds = max(0, milliseconds) / 1_000
         let (minutes, hours, days) = (seconds / 60, seconds / 3_600, seconds / 86_400)
-        if days >= 2 { return t("\(days) days", "\(days) Tg.", "\(days) 天") }
-        if hours >= 2 { return t("\(hours) hours", "\(hours) Std.", "\(hours) 小时") }
-        if minutes >= 1 { return t("\(minutes) min", "\(minutes) Min.", "\(minutes) 分钟") }
-        return t("\(seconds) s", "\(seconds) Sek.", "\(seconds) 秒")
+        if days >= 2 { return t("\(days) days", context: "short duration") }
+        if hours >= 2 { return t("\(hours) hours") }
+        if minutes >= 1 { return t("\(minutes) min") }
+        return t("\(seconds) s")
     }
 
     /// Returns an integer with thousands separators.
     func number(_ value: some BinaryInteger) -> String {
         var digits = Array(String(value.magnitude))
         for index in stride(from: digits.count - 3, to: 0, by: -3) {
-            digits.insert(language == .german ? "." : ",", at: index)
+            digits.insert(contentsOf: language.thousandsSeparator, at: index)
         }
         return (value < 0 ? "-" : "") + String(digits)
     }
@@ -41,7 +47,7 @@ extension ConsoleContext {
     func decimal(_ value: Double) -> String {
         let tenths = Int64(value.isFinite ? min(max(value, 0), 1e15) * 10 + 0.5 : 0)
         guard tenths < 1_000, tenths % 10 != 0 else { return number((tenths + 5) / 10) }
-        return "\(tenths / 10)\(language == .german ? "," : ".")\(tenths % 10)"
+        return "\(tenths / 10)\(language.decimalSeparator)\(tenths % 10)"
     }
 
     /// Returns a size such as `1.5 GiB`.
@@ -55,14 +61,14 @@ extension ConsoleContext {
 
     func name(of role: Role) -> String {
         switch role {
-        case .owner: t("Owner", "Eigentümer", "所有者")
-        case .administrator: t("Administrator", "Administrator", "管理员")
-        case .operator: t("Operator", "Operator", "运维员")
-        case .moderator: t("Moderator", "Moderator", "审核员")
-        case .auditor: t("Auditor", "Auditor", "审计员")
-        case .support: t("Support", "Support", "支持人员")
-        case .user: t("User", "Benutzer", "用户")
-        case .bot: t("Bot", "Bot", "机器人")
+        case .owner: t("Owner")
+        case .administrator: t("Administrator")
+        case .operator: t("Operator")
+        case .moderator: t("Moderator")
+        case .auditor: t("Auditor")
+        case .support: t("Support")
+        case .user: t("User")
+        case .bot: t("Bot")
         }
     }
 }

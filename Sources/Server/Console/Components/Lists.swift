@@ -1,5 +1,6 @@
 import AdminDefinitions
 import Homeserver
+import Localization
 import MatrixModel
 import WebUI
 
@@ -15,7 +16,7 @@ extension ConsoleContext {
         let end = min(start + size, all.count)
         let (range, total) = ("\(number(start + 1))–\(number(end))", number(all.count))
         let links = pager(
-            t("\(range) of \(total)", "\(range) von \(total)", "第 \(range) 项，共 \(total) 项"),
+            t("\(range) of \(total)", context: "range of a list"),
             previous: start > 0 ? url(changing: ["skip": String(max(start - size, 0))]) : nil,
             next: end < all.count ? url(changing: ["skip": String(end)]) : nil
         )
@@ -36,21 +37,13 @@ extension ConsoleContext {
     func noMatches(hasMore: Bool) -> HTML {
         guard hasMore else {
             return empty(
-                t("No matches", "Keine Treffer", "没有匹配项"),
-                t(
-                    "Check the spelling, or remove a filter.",
-                    "Prüfen Sie die Schreibweise oder entfernen Sie einen Filter.",
-                    "请检查拼写或移除筛选条件。"
-                )
+                t("No matches"),
+                t("Check the spelling, or remove a filter.")
             )
         }
         return empty(
-            t("No matches so far", "Bisher keine Treffer", "暂未找到匹配项"),
-            t(
-                "The search has not reached the end of the list. Select Next to continue.",
-                "Die Suche hat das Ende der Liste noch nicht erreicht. Wählen Sie „Weiter“.",
-                "尚未搜索完整个列表。请选择“下一页”继续。"
-            )
+            t("No matches so far"),
+            t("The search has not reached the end of the list. Select Next to continue.")
         )
     }
 
@@ -82,20 +75,20 @@ extension ConsoleContext {
 
     func roleName(_ role: String) -> HTML { "\(Role(name: role).map(name(of:)) ?? role)" }
 
-    func yesOrNo(_ value: Bool) -> HTML { "\(value ? t("Yes", "Ja", "是") : t("No", "Nein", "否"))" }
+    func yesOrNo(_ value: Bool) -> HTML { "\(value ? t("Yes") : t("No"))" }
 
     func list(_ values: [String]) -> HTML {
-        "\(values.isEmpty ? t("None", "Keine", "无") : values.joined(separator: ", "))"
+        "\(values.isEmpty ? t("None") : values.joined(separator: ", "))"
     }
 
     // MARK: Labels
 
-    var userLabel: String { t("User", "Benutzer", "用户") }
-    var roomLabel: String { t("Room", "Raum", "房间") }
-    var roleLabel: String { t("Role", "Rolle", "角色") }
-    var statusLabel: String { t("Status", "Status", "状态") }
-    var createdLabel: String { t("Created", "Erstellt", "创建时间") }
-    var expiresLabel: String { t("Expires", "Läuft ab", "过期时间") }
-    var revokeLabel: String { t("Revoke", "Widerrufen", "撤销") }
-    var commandLineLabel: String { t("Command line", "Befehlszeile", "命令行") }
+    var userLabel: String { t("User") }
+    var roomLabel: String { t("Room") }
+    var roleLabel: String { t("Role") }
+    var statusLabel: String { t("Status") }
+    var createdLabel: String { t("Created") }
+    var expiresLabel: String { t("Expires") }
+    var revokeLabel: String { t("Revoke") }
+    var commandLineLabel: String { t("Command line") }
 }

@@ -1,10 +1,10 @@
-import Accounts
 import AdminAPI
 import AdminDefinitions
 import AdminProtocol
 import HTTPService
 import Homeserver
 import Identity
+import Localization
 import MatrixModel
 import Primitives
 
@@ -54,9 +54,13 @@ struct ConsoleContext: Sendable {
         return value
     }
 
-    /// Returns the translation for the user's language.
-    func t(_ english: String, _ german: String, _ chinese: String) -> String {
-        language.t(english, german, chinese)
+    /// Translates an English string literal into the user's language. See `PageLanguage.t`.
+    func t(_ english: Text.Template, context: String? = nil) -> String {
+        language.t(english, context: context)
+    }
+
+    func t(_ singular: Text.Template, plural: Text.Template, count: Int) -> String {
+        language.t(singular, plural: plural, count: count)
     }
 
     /// Returns the address of a page or an action. Parameters without a value are omitted.

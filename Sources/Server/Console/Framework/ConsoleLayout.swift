@@ -2,6 +2,7 @@ import Accounts
 import GatewayCore
 import HTTPService
 import Homeserver
+import Localization
 import MatrixModel
 import WebUI
 
@@ -25,17 +26,13 @@ struct ConsoleLayout {
 
     func response(title: String, status: Int, _ content: HTML) -> HTTPResponse {
         let (c, branding) = (context, call.settings.branding)
-        let lost = c.t(
-            "This page is out of date, because the node does not respond. Reconnecting…",
-            "Diese Seite ist veraltet, weil der Knoten nicht antwortet. Die Verbindung wird wiederhergestellt…",
-            "节点无响应，此页面内容已过时。正在重新连接…"
-        )
+        let lost = c.t("This page is out of date, because the node does not respond. Reconnecting…")
         let polled = isLive ? c.url(changing: [:]) : c.url("session")
         let body: HTML = """
-            <a class="skip" href="#content">\(c.t("Skip to content", "Zum Inhalt springen", "跳到正文"))</a>
+            <a class="skip" href="#content">\(c.t("Skip to content"))</a>
             <div class="shell" data-poll="\(polled)"\(isLive ? " data-live" : "")>
             <header class="identity"><a href="\(c.root)">\(branding.html)</a></header>
-            \(navigation("sidebar", c.t("Main", "Hauptmenü", "主导航")))
+            \(navigation("sidebar", c.t("Main")))
             \(topBar)
             <main tabindex="-1" id="main">
             <div id="offline" role="status" hidden>\(c.notice(.warning, lost))</div>
@@ -73,33 +70,30 @@ struct ConsoleLayout {
 
     private var topBar: HTML {
         let c = context
-        let names: [(language: PageLanguage, name: String)] = [
-            (.english, "English"), (.german, "Deutsch"), (.chinese, "中文"),
-        ]
-        let languages = names.map { language, name -> HTML in
+        let languages = PageLanguage.allCases.map { language -> HTML in
             let current: HTML = language == c.language ? " aria-current=\"true\"" : ""
             return """
                 <a lang="\(language.rawValue)" href="\(c.url(changing: ["lang": language.rawValue]))"\
-                \(current)>\(name)</a>
+                \(current)>\(language.name)</a>
                 """
         }
         let live: HTML =
             isLive
-            ? "<span class=\"live\">\(c.t("Page refreshes automatically", "Live-Ansicht", "页面自动刷新"))</span>"
+            ? "<span class=\"live\">\(c.t("Page refreshes automatically"))</span>"
             : ""
-        let (user, menu) = (c.holder.userID.raw, c.t("Menu", "Menü", "菜单"))
+        let (user, menu) = (c.holder.userID.raw, c.t("Menu"))
         return """
-            <aside class="top" aria-label="\(c.t("Account and language", "Konto und Sprache", "账户和语言"))">
-            <p class="server">\(c.t("Admin console", "Verwaltungskonsole", "管理控制台")) · \(c.serverName)\(live)</p>
+            <aside class="top" aria-label="\(c.t("Account and language"))">
+            <p class="server">\(c.t("Admin console")) · \(c.serverName)\(live)</p>
             <details class="menu" name="menu"><summary>\(Icon.language.html)\
-            <span>\(c.t("English", "Deutsch", "中文"))</span></summary>\
+            <span>\(c.language.name)</span></summary>\
             <div>\(HTML(joining: languages))</div></details>
             <details class="menu" name="menu" id="user-menu"><summary>\(Icon.account.html)<span>\(user)</span></summary>
             <div><p><strong>\(user)</strong><br><span class="small">\(c.name(of: c.holder.role))</span></p>
-            <a href="\(call.accountPath)?ui_locales=\(c.language.rawValue)">\(c.t("My account", "Mein Konto", "我的账户"))</a>
+            <a href="\(call.accountPath)?ui_locales=\(c.language.rawValue)">\(c.t("My account"))</a>
             <form method="post" action="\(c.url("sign-out"))">\
             <input type="hidden" name="csrf" value="\(c.formToken)">\
-            <button>\(c.t("Sign out", "Abmelden", "退出登录"))</button></form></div></details>
+            <button>\(c.t("Sign out"))</button></form></div></details>
             <details class="menu compact" name="menu"><summary>\(Icon.menu.html)<span>\(menu)</span></summary>\
             <div>\(navigation("pages", menu))</div></details>
             </aside>

@@ -1,4 +1,5 @@
 import AdminDefinitions
+import Localization
 import WebUI
 
 /// A page that shows the results of admin commands and changes nothing.

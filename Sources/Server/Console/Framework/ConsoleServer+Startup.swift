@@ -2,6 +2,7 @@ import Accounts
 import GatewayCore
 package import HTTPService
 import Homeserver
+import Localization
 package import NodeRuntime
 
 extension ConsoleServer {

@@ -3,6 +3,7 @@ package import AdminAPI
 import GatewayCore
 package import HTTPService
 import Homeserver
+import Localization
 import MatrixModel
 package import NodeRuntime
 import Platform

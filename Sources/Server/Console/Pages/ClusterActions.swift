@@ -1,20 +1,19 @@
 import AdminDefinitions
 import AdminProtocol
+import Localization
 import WebUI
 
 /// The actions on a node.
 extension ConsoleAction {
     static let drainNode = ConsoleAction(
         "cluster/drain",
-        Text("Drain node", "Knoten entlasten", "排空节点"),
+        Text("Drain node"),
         command: \.clusterDrain
     ) { c in
         let node = try c.selectedNode()
         return ActionForm(
             summary: c.t(
-                "Node \(node.name) hands its work over to the other nodes, so that you can stop it for maintenance. Users stay connected, and you can resume the node at any time.",
-                "Knoten \(node.name) übergibt seine Arbeit an die anderen Knoten, damit Sie ihn zur Wartung anhalten können. Die Benutzer bleiben verbunden, und Sie können den Knoten jederzeit wieder einsetzen.",
-                "节点 \(node.name) 会将工作移交给其他节点，以便停机维护。用户连接不受影响，您可以随时恢复该节点。"
+                "Node \(node.name) hands its work over to the other nodes, so that you can stop it for maintenance. Users stay connected, and you can resume the node at any time."
             ),
             details: try c.warningAndFacts(of: node)
         )
@@ -23,64 +22,46 @@ extension ConsoleAction {
         let change = try c.run(\.clusterDrain, NameRequest(name: name))
         let text =
             change.drained == true
-            ? c.t("Node \(name) is drained.", "Knoten \(name) ist entlastet.", "节点 \(name) 已排空。")
-            : c.t(
-                "Node \(name) is still draining.",
-                "Knoten \(name) wird noch entlastet.",
-                "节点 \(name) 仍在排空。"
-            )
+            ? c.t("Node \(name) is drained.")
+            : c.t("Node \(name) is still draining.")
         return .done(text, details: c.advice(after: change))
     }
 
     static let undrainNode = ConsoleAction(
         "cluster/undrain",
-        Text("Resume node", "Knoten wieder einsetzen", "恢复节点"),
+        Text("Resume node"),
         command: \.clusterUndrain
     ) { c in
         let node = try c.selectedNode()
         return ActionForm(
-            summary: c.t(
-                "Node \(node.name) takes over its share of the work again.",
-                "Knoten \(node.name) übernimmt wieder seinen Teil der Arbeit.",
-                "节点 \(node.name) 将重新承担其工作。"
-            ),
+            summary: c.t("Node \(node.name) takes over its share of the work again."),
             details: c.facts(of: node)
         )
     } perform: { c in
         let name = try c.required("name")
         try c.run(\.clusterUndrain, NameRequest(name: name))
         return .done(
-            c.t(
-                "Node \(name) is back in service.",
-                "Knoten \(name) ist wieder im Einsatz.",
-                "节点 \(name) 已恢复服务。"
-            )
+            c.t("Node \(name) is back in service.")
         )
     }
 
     static let removeNode = ConsoleAction(
         "cluster/remove",
-        Text("Remove node", "Knoten entfernen", "移除节点"),
+        Text("Remove node"),
         command: \.clusterRemove,
         isDestructive: true
     ) { c in
         let node = try c.selectedNode()
         return ActionForm(
             summary: c.t(
-                "Node \(node.name) leaves the cluster permanently and destroys its encryption keys. This cannot be undone. To use the machine again, you must add it as a new node.",
-                "Knoten \(node.name) verlässt den Cluster dauerhaft und vernichtet seine Schlüssel. Dies lässt sich nicht rückgängig machen. Um den Rechner wieder zu verwenden, müssen Sie ihn als neuen Knoten hinzufügen.",
-                "节点 \(node.name) 将永久退出集群并销毁其加密密钥。此操作无法撤销。如需再次使用该机器，必须将其作为新节点添加。"
+                "Node \(node.name) leaves the cluster permanently and destroys its encryption keys. This cannot be undone. To use the machine again, you must add it as a new node."
             ),
             details: try c.warningAndFacts(of: node),
             typedConfirmation: node.name
         )
     } perform: { c in
         let name = try c.required("name")
-        let text = c.t(
-            "Node \(name) is removed.",
-            "Knoten \(name) ist entfernt.",
-            "节点 \(name) 已移除。"
-        )
+        let text = c.t("Node \(name) is removed.")
         return try c.run(\.clusterRemove, NodeRemoveRequest(name: name)).result { change in
             .done(text, details: c.advice(after: change))
         }
@@ -101,14 +82,10 @@ extension ConsoleContext {
 
     fileprivate func facts(of node: NodeResponse) -> HTML {
         let rows: [(String, String?)] = [
-            (t("Node", "Knoten", "节点"), node.name), (t("Address", "Adresse", "地址"), node.address),
-            (t("Region", "Region", "区域"), node.region),
+            (t("Node"), node.name), (t("Address"), node.address),
+            (t("Region"), node.region),
             (
-                t(
-                    "Partitions led (including internal)",
-                    "Geführte Partitionen (inkl. interner)",
-                    "主导分区数（含内部分区）"
-                ), number(node.leaderCount)
+                t("Partitions led (including internal)"), number(node.leaderCount)
             ),
         ]
         return facts(

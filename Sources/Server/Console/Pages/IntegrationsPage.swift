@@ -1,22 +1,19 @@
 import AdminDefinitions
+import Localization
 import WebUI
 
 extension ConsolePage {
     /// The integrations with their rights, owner, health and backlog.
     static let integrations = ConsolePage(
         "integrations",
-        Text("Integrations", "Integrationen", "集成"),
+        Text("Integrations"),
         icon: .integrations,
         isAllowed: { $0.can(\.integrationList) }
     ) { c in
         let list = try c.run(\.integrationList)
         let header = c.header(
-            c.t("Integrations", "Integrationen", "集成"),
-            c.t(
-                "Webhooks and assistants do not work in end-to-end encrypted rooms.",
-                "Webhooks und Assistenten funktionieren nicht in Ende-zu-Ende-verschlüsselten Räumen.",
-                "Webhook 和助手无法在端到端加密的房间中使用。"
-            ),
+            c.t("Integrations"),
+            c.t("Webhooks and assistants do not work in end-to-end encrypted rooms."),
             actions: [c.button(list.agentsStopped ? .resumeAgents : .stopAgents)]
         )
         let stop: HTML = list.agentsStopped ? c.notice(.warning, c.agentsAreStopped) : ""
@@ -31,9 +28,7 @@ extension ConsolePage {
 extension ConsoleContext {
     var agentsAreStopped: String {
         t(
-            "All agents are stopped. No assistant or connected agent works until an administrator resumes them.",
-            "Alle Agenten sind gestoppt. Assistenten und verbundene Agenten arbeiten erst wieder, wenn ein Administrator sie fortsetzt.",
-            "所有智能体均已停止。在管理员恢复之前，助手和已连接的智能体均不会运行。"
+            "All agents are stopped. No assistant or connected agent works until an administrator resumes them."
         )
     }
 
@@ -41,45 +36,25 @@ extension ConsoleContext {
     fileprivate var firstIntegration: HTML {
         let examples: [HTML] = [
             hint(
-                t(
-                    "Let a monitoring system or another program post to a room:",
-                    "Ein Monitoring-System oder ein anderes Programm in einen Raum schreiben lassen:",
-                    "让监控系统或其他程序向房间发送消息："
-                )
+                t("Let a monitoring system or another program post to a room:")
             ),
             command("warbler webhook add NAME --room ROOM"),
             hint(
-                t(
-                    "Send the messages of a room to another system:",
-                    "Die Nachrichten eines Raums an ein anderes System senden:",
-                    "将房间的消息发送到其他系统："
-                )
+                t("Send the messages of a room to another system:")
             ),
             command("warbler webhook add NAME --room ROOM --url URL"),
             hint(
-                t(
-                    "Answer questions with a language model:",
-                    "Fragen mit einem Sprachmodell beantworten:",
-                    "使用语言模型回答问题："
-                )
+                t("Answer questions with a language model:")
             ),
             command("warbler assistant add NAME --url URL --model MODEL"),
             hint(
-                t(
-                    "Connect another chat network through a bridge:",
-                    "Ein anderes Chat-Netzwerk über eine Bridge anbinden:",
-                    "通过桥接连接其他聊天网络："
-                )
+                t("Connect another chat network through a bridge:")
             ),
             command("warbler appservice add FILE"),
         ]
         return card(
-            t("No integrations", "Keine Integrationen", "没有集成"),
-            t(
-                "An owner or an administrator can add one on the command line.",
-                "Ein Eigentümer oder Administrator kann eine Integration auf der Befehlszeile hinzufügen.",
-                "所有者或管理员可以通过命令行添加集成。"
-            ),
+            t("No integrations"),
+            t("An owner or an administrator can add one on the command line."),
             HTML(joining: examples)
         )
     }
@@ -89,16 +64,16 @@ extension ConsoleContext {
         let owner = integration.owner
         var rows: [(String, HTML)] = [
             (statusLabel, state(of: integration)),
-            (t("Health", "Zustand", "运行状况"), health(of: integration)),
+            (t("Health"), health(of: integration)),
         ]
         if let backlog = integration.backlog {
-            rows.append((t("Backlog", "Rückstand", "积压事件"), "\(number(backlog))"))
+            rows.append((t("Backlog"), "\(number(backlog))"))
         }
         rows += [
-            (t("Rights", "Rechte", "权限"), HTML(joining: rights)),
-            (t("Bot account", "Bot-Konto", "机器人账户"), userLink(integration.account)),
+            (t("Rights"), HTML(joining: rights)),
+            (t("Bot account"), userLink(integration.account)),
             (
-                t("Owner", "Verantwortlich", "负责人"),
+                t("Owner", context: "of an integration"),
                 owner.hasPrefix("@") ? userLink(owner) : "\(commandLineLabel) (\(owner))"
             ),
             (createdLabel, "\(time(integration.createdAt))"),
@@ -106,9 +81,9 @@ extension ConsoleContext {
         let name: KeyValuePairs<String, String?> = ["name": integration.name]
         let toggle =
             integration.state == "paused"
-            ? button(.resumeIntegration, name, label: t("Resume", "Fortsetzen", "恢复"))
-            : button(.pauseIntegration, name, label: t("Pause", "Pausieren", "暂停"))
-        let remove = button(.removeIntegration, name, label: t("Remove", "Entfernen", "移除"))
+            ? button(.resumeIntegration, name, label: t("Resume"))
+            : button(.pauseIntegration, name, label: t("Pause"))
+        let remove = button(.removeIntegration, name, label: t("Remove"))
         let content = card(
             integration.name,
             kind(of: integration),
@@ -117,7 +92,7 @@ extension ConsoleContext {
         )
         var cards = [content]
         if let events = integration.failingEvents {
-            let title = t("Failing events", "Fehlgeschlagene Ereignisse", "失败的事件")
+            let title = t("Failing events")
             cards.append(
                 card(
                     title,
@@ -128,7 +103,7 @@ extension ConsoleContext {
             )
         }
         if let count = integration.setAside, let events = integration.setAsideEvents {
-            let title = t("Events set aside", "Zurückgestellte Ereignisse", "已搁置的事件")
+            let title = t("Events set aside")
             let actions = [button(.resendEvents, name), button(.discardEvents, name)]
             cards.append(
                 card(
@@ -144,8 +119,8 @@ extension ConsoleContext {
 
     private func table(of events: [FailedEventResponse]) -> HTML {
         let headings = [
-            t("Event and room", "Ereignis und Raum", "事件和房间"), userLabel, t("Time", "Zeit", "时间"),
-            t("Cause", "Ursache", "原因"),
+            t("Event and room"), userLabel, t("Time"),
+            t("Cause"),
         ]
         let rows = events.map { event -> [HTML] in
             [
@@ -160,9 +135,7 @@ extension ConsoleContext {
     fileprivate func card(of grants: [AgentGrantSummary]?) -> HTML {
         guard let grants else {
             let text = t(
-                "The connected agents cannot be listed, because a partition is unavailable.",
-                "Die verbundenen Agenten können nicht angezeigt werden, weil eine Partition nicht verfügbar ist.",
-                "由于某个分区不可用，无法列出已连接的智能体。"
+                "The connected agents cannot be listed, because a partition is unavailable."
             )
             return notice(.warning, text)
         }
@@ -177,55 +150,47 @@ extension ConsoleContext {
             ]
         }
         let headings = [
-            t("Agent", "Agent", "智能体"), userLabel, t("Rights", "Rechte", "权限"),
-            t("Rooms", "Räume", "房间数"), expiresLabel, "",
+            t("Agent"), userLabel, t("Rights"),
+            t("Rooms", context: "number of rooms"), expiresLabel, "",
         ]
         return card(
-            t("Connected agents", "Verbundene Agenten", "已连接的智能体"),
-            t(
-                "Users have connected these agents through MCP. Their names are not verified.",
-                "Benutzer haben diese Agenten über MCP verbunden. Die Namen werden nicht geprüft.",
-                "用户通过 MCP 连接了这些智能体，其名称未经验证。"
-            ),
+            t("Connected agents"),
+            t("Users have connected these agents through MCP. Their names are not verified."),
             "\(table(headings, rows))\(page.pager)"
         )
     }
 
     private func kind(of integration: IntegrationResponse) -> String {
         switch integration.kind {
-        case "incoming-webhook": t("Incoming webhook", "Eingehender Webhook", "传入 Webhook")
-        case "outgoing-webhook": t("Outgoing webhook", "Ausgehender Webhook", "传出 Webhook")
-        case "application-service": t("Application service", "Anwendungsdienst", "应用服务")
-        case "assistant": t("Assistant", "Assistent", "助手")
+        case "incoming-webhook": t("Incoming webhook")
+        case "outgoing-webhook": t("Outgoing webhook")
+        case "application-service": t("Application service")
+        case "assistant": t("Assistant")
         default: integration.kind
         }
     }
 
     private func state(of integration: IntegrationResponse) -> HTML {
         switch integration.state {
-        case "active": badge(t("Active", "Aktiv", "已启用"), .good)
-        case "paused": badge(t("Paused", "Pausiert", "已暂停"), .warning)
-        default: badge(t("Stopped", "Gestoppt", "已停止"), .warning)
+        case "active": badge(t("Active"), .good)
+        case "paused": badge(t("Paused"), .warning)
+        default: badge(t("Stopped"), .warning)
         }
     }
 
     private func health(of integration: IntegrationResponse) -> HTML {
         var parts: [HTML]
         switch integration.health {
-        case "healthy": parts = [badge(t("Healthy", "In Ordnung", "正常"), .good)]
-        case "failing": parts = [badge(t("Failing", "Gestört", "故障"), .bad)]
-        default: parts = [badge(t("Unknown", "Unbekannt", "未知"))]
+        case "healthy": parts = [badge(t("Healthy"), .good)]
+        case "failing": parts = [badge(t("Failing", context: "integrations"), .bad)]
+        default: parts = [badge(t("Unknown"))]
         }
         if let since = integration.failingSince.map({ time($0) }) {
-            parts.append("\(t("Since \(since)", "Seit \(since)", "自 \(since) 起"))")
+            parts.append("\(t("Since \(since)", context: "integrations"))")
         }
         if let failure = integration.failure { parts.append(message(failure)) }
         if let missed = integration.missedAt.map({ time($0) }) {
-            let text = t(
-                "Events expired before they were delivered (\(missed)).",
-                "Ereignisse sind vor der Zustellung abgelaufen (\(missed)).",
-                "部分事件在投递前已过期（\(missed)）。"
-            )
+            let text = t("Events expired before they were delivered (\(missed)).")
             parts.append(notice(.warning, text))
         }
         return HTML(joining: parts.map { part -> HTML in "<div>\(part)</div>" })

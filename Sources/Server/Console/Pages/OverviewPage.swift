@@ -1,5 +1,6 @@
 import AdminDefinitions
 import AdminProtocol
+import Localization
 import Primitives
 import WebUI
 
@@ -7,7 +8,7 @@ extension ConsolePage {
     /// A summary of the cluster's health and usage.
     static let overview = ConsolePage(
         "overview",
-        Text("Overview", "Übersicht", "概览"),
+        Text("Overview"),
         icon: .overview,
         isLive: true,
         isAllowed: { $0.can(\.clusterStatus) },
@@ -45,7 +46,7 @@ private struct OverviewPage {
         let above: HTML = alerts.isEmpty ? "" : alertsCard
         let below: HTML = alerts.isEmpty ? alertsCard : ""
         return """
-            \(c.header(c.t("Overview", "Übersicht", "概览")))
+            \(c.header(c.t("Overview")))
             <div id="health">\(health)</div>\(attention)\(c.stats(tiles))<div>\(above)</div>\
             \(charts)<div>\(below)</div><div id="checks">\(checks)</div>
             """
@@ -58,17 +59,13 @@ private struct OverviewPage {
         let count = alerts.count
         guard count == 0 else {
             let text = c.t(
-                "All nodes are running, but \(count == 1 ? "1 alert is" : "\(count) alerts are") open.",
-                "Alle Knoten laufen, aber \(count == 1 ? "1 Alarm ist" : "\(count) Alarme sind") offen.",
-                "所有节点均在运行，但有 \(count) 条告警未解决。"
+                "All nodes are running, but 1 alert is open.",
+                plural: "All nodes are running, but \(count) alerts are open.",
+                count: count
             )
             return c.notice(alertTone, text)
         }
-        let text = c.t(
-            "All nodes are running, and there are no open alerts.",
-            "Alle Knoten laufen, und es gibt keine offenen Alarme.",
-            "所有节点均在运行，没有未解决的告警。"
-        )
+        let text = c.t("All nodes are running, and there are no open alerts.")
         return c.notice(.good, text)
     }
 
@@ -82,17 +79,13 @@ private struct OverviewPage {
         )
         let note =
             alerts.isEmpty
-            ? c.t("No alerts are open", "Keine Alarme sind offen", "没有未解决的告警")
-            : c.t(
-                "\(critical) critical, \(silenced) silenced",
-                "\(critical) kritisch, \(silenced) stummgeschaltet",
-                "\(critical) 条严重，\(silenced) 条已静默"
-            )
+            ? c.t("No alerts are open")
+            : c.t("\(critical) critical, \(silenced) silenced")
         return c.stat(c.openAlertsTitle, c.number(alerts.count), note, tone: alertTone)
     }
 
     private var alertsCard: HTML {
-        let all = c.link(c.t("All alerts", "Alle Alarme", "全部告警"), c.url("alerts"))
+        let all = c.link(c.t("All alerts"), c.url("alerts"))
         let shown = Array(alerts.prefix(Self.alertsMax))
         return c.card(c.openAlertsTitle, actions: [all], c.openAlerts(shown, isDetailed: false))
     }
@@ -104,13 +97,9 @@ private struct OverviewPage {
         let count = findings.count
         guard count > 0 else { return "" }
         let text = c.t(
-            count == 1
-                ? "1 installation check needs attention"
-                : "\(count) installation checks need attention",
-            count == 1
-                ? "1 Prüfung der Installation meldet ein Problem"
-                : "\(count) Prüfungen der Installation melden Probleme",
-            "\(count) 项安装检查需要处理"
+            "1 installation check needs attention",
+            plural: "\(count) installation checks need attention",
+            count: count
         )
         let isCritical = findings.contains { $0.severity == .critical }
         let tone: Tone = isCritical ? .bad : .warning
@@ -125,32 +114,24 @@ private struct OverviewPage {
             """
             <li><div><p>\(c.severityBadge(isCritical: finding.severity == .critical))\
             \(c.message(finding.evidence))</p>\
-            <p class="hint">\(c.t("Fix:", "Abhilfe:", "解决方法：")) \(c.message(finding.fix))</p></div></li>
+            <p class="hint">\(c.t("Fix:")) \(c.message(finding.fix))</p></div></li>
             """
         }
         let (passed, skipped) = (report.passed.count, report.skipped.count)
         let (total, node) = (passed + skipped + findings.count, report.node ?? "")
-        var subtitle = c.t(
-            "\(passed) of \(total) checks passed on \(node).",
-            "\(passed) von \(total) Prüfungen auf \(node) bestanden.",
-            "\(node) 上的 \(total) 项检查中有 \(passed) 项通过。"
-        )
+        var subtitle = c.t("\(passed) of \(total) checks passed on \(node).")
         if skipped > 0 {
-            subtitle += c.t(
-                " \(skipped) could not run.",
-                " \(skipped) konnten nicht laufen.",
-                "\(skipped) 项无法运行。"
-            )
+            subtitle += c.t(" \(skipped) could not run.")
         }
         let rest = Array(findings.dropFirst(Self.findingsMax))
-        let label = c.t("\(rest.count) more", "\(rest.count) weitere", "另外 \(rest.count) 项")
+        let label = c.t("\(rest.count) more")
         let more: HTML = rest.isEmpty ? "" : c.disclosure(label, c.items(rest))
         let body: HTML =
             findings.isEmpty
-            ? c.empty(c.t("No problems found", "Keine Probleme gefunden", "未发现问题"), icon: .good)
+            ? c.empty(c.t("No problems found"), icon: .good)
             : "\(c.items(Array(findings.prefix(Self.findingsMax))))\(more)\(c.englishOnlyHint)"
         return c.card(
-            c.t("Installation checks", "Prüfung der Installation", "安装检查"),
+            c.t("Installation checks"),
             subtitle,
             body
         )
@@ -168,9 +149,9 @@ private struct OverviewPage {
         let end = (now / unit + 1) * unit
         let period = (end - hours * 3_600_000)...end
         let subtitle = c.t(
-            hours == 1 ? "Last hour, times in UTC" : "Last \(hours) hours, times in UTC",
-            hours == 1 ? "Letzte Stunde, Zeiten in UTC" : "Letzte \(hours) Stunden, Zeiten in UTC",
-            "最近 \(hours) 小时，UTC 时间"
+            "Last hour, times in UTC",
+            plural: "Last \(hours) hours, times in UTC",
+            count: Int(hours)
         )
         func series(_ name: String, _ value: (HistoryResponse.Bucket) -> Double?) -> Chart.Series {
             var points: [(time: Int64, value: Double)] = []
@@ -181,27 +162,27 @@ private struct OverviewPage {
         }
         func card(_ title: String, _ lines: [Chart.Series]) -> HTML {
             guard let peak = lines.flatMap(\.points).map(\.value).max() else {
-                let text = c.t("No data yet", "Noch keine Daten", "暂无数据")
+                let text = c.t("No data yet")
                 return c.card(title, subtitle, c.empty(text))
             }
-            let highest = c.t("Highest value", "Höchstwert", "最高值")
+            let highest = c.t("Highest value")
             let description = "\(title). \(subtitle). \(highest): \(c.decimal(peak))"
             let chart = Chart(series: lines, period: period, stepMilliseconds: step)
             return c.card(title, subtitle, chart.html(c, description: description))
         }
         let per = c.duration(step)
-        let messages = series(c.t("Sent per \(per)", "Gesendet pro \(per)", "每 \(per)发送量")) {
+        let messages = series(c.t("Sent per \(per)")) {
             Double($0.messages)
         }
-        let users = series(c.t("Users per \(per)", "Benutzer pro \(per)", "每 \(per)用户数")) {
+        let users = series(c.t("Users per \(per)")) {
             Double($0.activeUsers)
         }
-        let median = series(c.t("Median", "Median", "中位数")) { $0.latencyP50Ms }
-        let slowest = series(c.t("Slowest 1%", "Langsamste 1 %", "最慢的 1%")) { $0.latencyP99Ms }
+        let median = series(c.t("Median")) { $0.latencyP50Ms }
+        let slowest = series(c.t("Slowest 1%")) { $0.latencyP99Ms }
         return c.columns([
-            card(c.t("Messages", "Nachrichten", "消息"), [messages]),
-            card(c.t("Active users", "Aktive Benutzer", "活跃用户"), [users]),
-            card(c.t("Response time (ms)", "Antwortzeit (ms)", "响应时间（毫秒）"), [median, slowest]),
+            card(c.t("Messages"), [messages]),
+            card(c.t("Active users"), [users]),
+            card(c.t("Response time (ms)"), [median, slowest]),
         ])
     }
 }

@@ -2,6 +2,7 @@ import Accounts
 import GatewayCore
 import HTTPService
 import Identity
+import Localization
 import MatrixModel
 
 /// `GET /_matrix/client/v1/auth_metadata`

@@ -4,6 +4,7 @@ package import GatewayCore
 package import HTTPService
 import Homeserver
 import Identity
+package import Localization
 import MatrixModel
 import Primitives
 
@@ -119,14 +120,13 @@ package struct Page: Sendable {
         after login: PageLogin
     ) -> HTTPResponse {
         guard case .site = client.target else { return redirect(to: address) }
-        let language = PageLanguage(rawValue: login.language) ?? .english
-        let strings = LoginStrings.of(language)
+        let language = login.pageLanguage
         var response = Page(
-            title: strings.returningToApp,
+            title: language.t("Returning to your app"),
             language: language,
             content: """
-                <h1>\(strings.returningToApp)</h1>
-                <a class="button" href="\(address)">\(FactorStrings.of(language).continueButton)</a>
+                <h1>\(language.t("Returning to your app"))</h1>
+                <a class="button" href="\(address)">\(language.t("Continue"))</a>
                 """
         ).response
         response.headers.append(HTTPHeader("Refresh", "0;url=" + address))
@@ -138,7 +138,7 @@ package struct Page: Sendable {
     }
 }
 
-extension LoginStrings {
+extension PageLanguage {
     /// Returns the error box of a form. An error that has no translation shows its own message.
     func alert(for problem: MatrixError) -> HTML {
         "<p id=\"problem\" role=\"alert\">\(translation(of: problem) ?? problem.message)</p>"
@@ -147,15 +147,22 @@ extension LoginStrings {
     /// Returns the text for an error that means the same on every form, or nil for other errors.
     func translation(of problem: MatrixError) -> String? {
         switch problem {
-        case .passwordTooLong: passwordTooLong
-        case .tooManyPasskeys: tooManyPasskeys.filled(with: String(Factors.passkeysMax))
-        case .tooManyAppPasswords: tooManyAppPasswords.filled(with: String(Factors.appPasswordsMax))
+        case .passwordTooLong: t("This password is too long. Use a shorter one.")
+        case .tooManyPasskeys:
+            t("You can have at most \(Factors.passkeysMax) passkeys. Remove one first.")
+        case .tooManyAppPasswords:
+            t("You can have at most \(Factors.appPasswordsMax) app passwords. Revoke one first.")
         case .tooManyLinkedAccounts:
-            tooManyLinkedAccounts.filled(with: String(Factors.identitiesMax))
+            t("You can link at most \(Factors.identitiesMax) accounts. Unlink one first.")
         case _ where problem.status == 429:
-            tooManyAttempts.filled(with: String(problem.retryAfterSeconds ?? 1))
-        case _ where problem.status >= 500: busy
-        default: problem.code == .weakPassword ? weakPassword : nil
+            t("Too many attempts. Try again in \(problem.retryAfterSeconds ?? 1) sec.")
+        case _ where problem.status >= 500:
+            t("The server is temporarily unavailable. Try again in a moment.")
+        default:
+            problem.code == .weakPassword
+                ? t(
+                    "This password is too short or too easy to guess. Choose a longer one, such as four unrelated words."
+                ) : nil
         }
     }
 }
@@ -188,28 +195,33 @@ enum PageError: Error, Sendable {
     case badRequest(String)
 
     func response(status: Int, in language: PageLanguage) -> HTTPResponse {
-        let strings = LoginStrings.of(language)
         let text: HTML =
             switch self {
-            case .stale: "<p>\(strings.stale)</p>"
-            case .busy: "<p>\(strings.busy)</p>"
-            case .locked: "<p>\(strings.locked)</p>"
-            case .addressNotAllowed: "<p>\(strings.addressNotAllowed)</p>"
-            case .noRole: "<p>\(CLILoginStrings.of(language).noRole)</p>"
-            case .linkExpired: "<p>\(strings.linkExpired)</p>"
+            case .stale:
+                "<p>\(language.t("This page has expired or was opened in a different browser. Make sure that cookies are enabled, then return to your app and start again."))</p>"
+            case .busy:
+                "<p>\(language.t("The server is temporarily unavailable. Try again in a moment."))</p>"
+            case .locked:
+                "<p>\(language.t("This account is locked. Contact your administrator."))</p>"
+            case .addressNotAllowed:
+                "<p>\(language.t("Access is not allowed from this network. Connect to your organisation’s network or VPN, or contact your administrator."))</p>"
+            case .noRole:
+                "<p>\(language.t("This account has no administrative role, so it cannot use the console or the CLI. Ask a server owner to assign you a role."))</p>"
+            case .linkExpired:
+                "<p>\(language.t("This link has expired or has already been used. Request a new link."))</p>"
             case .pagesDisabled:
                 """
-                <p>\(strings.pagesDisabled)</p>
+                <p>\(language.t("The sign-in pages of this server are disabled. Sign in with your password in your app, or send these details to your administrator:"))</p>
                 <p lang="en"><code>server.public_base_url is not set, or OAuth is turned off</code></p>
                 """
             case .badRequest(let details):
-                "<p>\(strings.badRequest)</p><p lang=\"en\"><code>\(details)</code></p>"
+                "<p>\(language.t("The app sent an invalid or unsupported request. Send these details to your administrator or the developer of the app:"))</p><p lang=\"en\"><code>\(details)</code></p>"
             }
         return Page(
-            title: strings.errorTitle,
+            title: language.t("Unable to continue"),
             status: status,
             language: language,
-            content: "<h1>\(strings.errorTitle)</h1>\(text)"
+            content: "<h1>\(language.t("Unable to continue"))</h1>\(text)"
         ).response
     }
 }

@@ -3,6 +3,7 @@ import GatewayCore
 import HTTPService
 import Homeserver
 import Identity
+import Localization
 import MatrixModel
 import Primitives
 import Queries
@@ -40,21 +41,23 @@ extension Endpoint {
 extension Page {
     fileprivate static func askingForCode(in language: PageLanguage, wasWrong: Bool) -> HTTPResponse
     {
-        let strings = CLILoginStrings.of(language)
-        let note: HTML = wasWrong ? "<p id=\"problem\" role=\"alert\">\(strings.wrongCode)</p>" : ""
+        let note: HTML =
+            wasWrong
+            ? "<p id=\"problem\" role=\"alert\">\(language.t("This code is incorrect, has expired or has already been used. Run “warbler login” to get a new code."))</p>"
+            : ""
         let field: HTML = wasWrong ? " aria-invalid=\"true\" aria-describedby=\"problem\"" : ""
         return Page(
-            title: strings.title,
+            title: language.t("Sign in to the Warbler CLI"),
             status: wasWrong ? 400 : 200,
             language: language,
             content: """
-                <h1>\(strings.title)</h1>
+                <h1>\(language.t("Sign in to the Warbler CLI"))</h1>
                 <form action="device">
                 \(note)
-                <label for="code">\(strings.code)</label>
+                <label for="code">\(language.t("Code shown in your terminal"))</label>
                 <input id="code" name="user_code" autocomplete="off" autocapitalize="characters" spellcheck="false" \
                 required autofocus\(field)>
-                <button>\(FactorStrings.of(language).continueButton)</button>
+                <button>\(language.t("Continue"))</button>
                 </form>
                 """
         ).response
@@ -63,27 +66,29 @@ extension Page {
 
 extension AccountCall {
     func cliConsentPage(_ code: String, on form: LoginForm) -> HTTPResponse {
-        let (strings, user) = (CLILoginStrings.of(form.language), form.login.user?.userID)
+        let user = form.login.user?.userID
         let role = user.map { gateway.role(of: $0) } ?? .user
         let isSameNetwork = accounts.deviceGrant.wasRequested(
             code,
             from: request.remoteAddress.household.description
         )
         let warning: HTML =
-            isSameNetwork ? "" : "<p id=\"problem\" role=\"alert\">\(strings.differentNetwork)</p>"
+            isSameNetwork
+            ? ""
+            : "<p id=\"problem\" role=\"alert\">\(form.language.t("This request came from a different network than this browser. If someone sent you this link or code, select “Cancel”."))</p>"
         return form.page(
-            strings.consentTitle,
+            form.language.t("Authorise the Warbler CLI?"),
             status: 200,
             """
-            <h1>\(strings.consentTitle)</h1>
-            <p>\(form.strings.signedInAs.filled(with: user?.raw ?? ""))</p>
-            <p>\(strings.permissions.filled(with: role.name))</p>
-            <p class="note">\(strings.onlyIfYours)<br><code>\(Base32.grouped(code, by: "-"))</code></p>
+            <h1>\(form.language.t("Authorise the Warbler CLI?"))</h1>
+            <p>\(form.language.t("Signed in as \(user?.raw ?? "")"))</p>
+            <p>\(form.language.t("For 8 hours, the CLI will have all the permissions of your role (\(role.name)). It will not appear in your list of devices."))</p>
+            <p class="note">\(form.language.t("Continue only if you just ran “warbler login” yourself and your terminal shows this code:"))<br><code>\(Base32.grouped(code, by: "-"))</code></p>
             \(warning)
             <form method="post" action="login">
             \(form.stateField)
-            <button name="answer" value="allow">\(strings.allow)</button>
-            <button name="answer" value="refuse" class="quiet">\(form.strings.cancel)</button>
+            <button name="answer" value="allow">\(form.language.t("Authorise"))</button>
+            <button name="answer" value="refuse" class="quiet">\(form.language.t("Cancel"))</button>
             </form>
             """
         )
@@ -109,18 +114,17 @@ extension AccountCall {
             guard error.code == .forbidden else { throw error }
             return invalidCodePage
         }
-        let strings = CLILoginStrings.of(form.language)
         let confirmationCode = Base32.grouped(
             try await issueConfirmationCode(to: code, for: approval),
             by: "-"
         )
         return form.page(
-            strings.enterConfirmationCode,
+            form.language.t("Enter this confirmation code in your terminal"),
             status: 200,
             """
-            <h1>\(strings.enterConfirmationCode)</h1>
+            <h1>\(form.language.t("Enter this confirmation code in your terminal"))</h1>
             <p class="note"><strong><code>\(confirmationCode)</code></strong></p>
-            <p>\(strings.doNotShare)</p>
+            <p>\(form.language.t("Never share this code or enter it on a website. An attacker could use it to administer this server as you."))</p>
             """
         )
     }

@@ -1,6 +1,7 @@
 import AdminDefinitions
 import AdminProtocol
 import Homeserver
+import Localization
 import WebUI
 
 /// The readable form of an audit entry. Specs/Reference/Formats/Audit.md defines its details.
@@ -37,9 +38,9 @@ struct AuditEntryView {
         guard !isByDetector, let actor = self["actor"] else {
             // Only a request from the network has an address.
             guard !isByDetector, let address = self["address"] else {
-                return c.titled("\(c.t("Server", "Server", "服务器"))", node ?? "")
+                return c.titled("\(c.t("Server"))", node ?? "")
             }
-            return c.titled("\(c.t("Not signed in", "Nicht angemeldet", "未登录"))", address)
+            return c.titled("\(c.t("Not signed in"))", address)
         }
         guard actor.hasPrefix("unix:") else {
             return c.titled(c.breakable(actor), self["address"] ?? "")
@@ -60,27 +61,27 @@ struct AuditEntryView {
             if let command = self["command"] {
                 return c.label(ofAction: String(command.prefix { $0 != " " }))
             }
-            return entry.outcome == "succeeded" ? c.t("Erase data", "Daten löschen", "清除数据") : nil
+            return entry.outcome == "succeeded" ? c.t("Erase data") : nil
         }
         if entry.outcome == "started", self["actor"] == nil, self["address"] != nil {
-            return c.t("first step", "erster Schritt", "第一步")
+            return c.t("first step")
         }
         guard CommandRule.all[entry.action]?.audit == .write, self["actor"] != nil,
             entry.outcome != "denied"
         else { return nil }
-        if entry.outcome == "started" { return c.t("command received", "Befehl erhalten", "已收到命令") }
+        if entry.outcome == "started" { return c.t("command received") }
         return self["before"] == nil && self["after"] == nil
-            ? c.t("command finished", "Befehl beendet", "命令已结束")
-            : c.t("change saved", "Änderung gespeichert", "更改已保存")
+            ? c.t("command finished")
+            : c.t("change saved")
     }
 
     var outcome: HTML {
-        if isDetection { return c.badge(c.t("Recorded", "Protokolliert", "已记录")) }
+        if isDetection { return c.badge(c.t("Recorded")) }
         return switch entry.outcome {
-        case "succeeded": c.badge(c.t("Succeeded", "Erfolgreich", "成功"), .good)
-        case "started": c.badge(c.t("Started", "Begonnen", "已开始"))
-        case "failed": c.badge(c.t("Failed", "Fehlgeschlagen", "失败"), .warning)
-        case "denied": c.badge(c.t("Denied", "Verweigert", "已拒绝"), .bad)
+        case "succeeded": c.badge(c.t("Succeeded"), .good)
+        case "started": c.badge(c.t("Started", context: "audit entry"))
+        case "failed": c.badge(c.t("Failed"), .warning)
+        case "denied": c.badge(c.t("Denied"), .bad)
         default: c.badge(entry.outcome)
         }
     }
@@ -108,7 +109,7 @@ struct AuditEntryView {
         let facts = members.map { member -> (String, HTML) in
             (label(of: member.name), "<bdi>\(value(of: member))</bdi>")
         }
-        return c.facts([(c.t("Action ID", "Aktions-ID", "操作 ID"), c.code(entry.action))] + facts)
+        return c.facts([(c.t("Action ID"), c.code(entry.action))] + facts)
     }
 
     private func value(of member: AdminValue.Member) -> String {
@@ -122,8 +123,8 @@ struct AuditEntryView {
         case "arg_survive": failureDomain(text)
         // The value is a JSON array, which a long list splits into several details.
         case _ where member.name.hasPrefix("arg_networks"): networks(text)
-        case _ where text == "true": c.t("yes", "ja", "是")
-        case _ where text == "false": c.t("no", "nein", "否")
+        case _ where text == "true": c.t("yes")
+        case _ where text == "false": c.t("no")
         default: text
         }
     }
@@ -138,10 +139,10 @@ struct AuditEntryView {
 
     private func ipRuleEdit(_ edit: String) -> String {
         switch edit {
-        case "allow": c.t("Allow networks", "Netze erlauben", "允许网络")
-        case "deny": c.t("Deny networks", "Netze sperren", "拒绝网络")
-        case "remove": c.t("Remove rule", "Regel entfernen", "移除规则")
-        case "clear": c.t("Clear rules", "Regeln leeren", "清空规则")
+        case "allow": c.t("Allow networks")
+        case "deny": c.t("Deny networks")
+        case "remove": c.t("Remove rule")
+        case "clear": c.t("Clear rules")
         default: edit
         }
     }
@@ -149,9 +150,9 @@ struct AuditEntryView {
     private func failureDomain(_ goal: String) -> String {
         switch goal {
         case "region":
-            c.t("Survive the loss of one region", "Ausfall einer Region verkraften", "可承受一个区域故障")
+            c.t("Survive the loss of one region")
         case "zone":
-            c.t("Survive the loss of one zone", "Ausfall einer Zone verkraften", "可承受一个可用区故障")
+            c.t("Survive the loss of one zone")
         default: goal
         }
     }
@@ -164,26 +165,26 @@ struct AuditEntryView {
 
     private func label(of name: String) -> String {
         switch name {
-        case "address": return c.t("IP address", "IP-Adresse", "IP 地址")
-        case "device", "arg_device": return c.t("Device", "Gerät", "设备")
-        case "role": return c.t("Acting as", "In der Rolle", "操作者角色")
+        case "address": return c.t("IP address")
+        case "device", "arg_device": return c.t("Device")
+        case "role": return c.t("Acting as")
         case "arg_role": return c.roleLabel
         case "arg_listener": return c.trafficLabel
-        case "arg_networks": return c.t("Networks", "Netze", "网络")
-        case "scope": return c.t("Applies to", "Gilt für", "适用范围")
-        case "arg_survive": return c.t("Goal", "Ziel", "目标")
-        case "arg_home_region": return c.t("Home region", "Heimatregion", "主区域")
-        case "node": return c.t("Handled by node", "Bearbeitet von Knoten", "处理节点")
-        case "target_node": return c.t("Changed node", "Geänderter Knoten", "目标节点")
-        case "before": return c.t("Before", "Vorher", "更改前")
-        case "after": return c.t("After", "Nachher", "更改后")
-        case "change", "arg_edit": return c.t("Change", "Änderung", "更改")
-        case "method": return c.t("Method", "Methode", "方式")
-        case "mfa": return c.t("Two-factor", "Zweiter Faktor", "双重验证")
-        case "reason": return c.t("Reason", "Grund", "原因")
-        case "code": return c.t("Error", "Fehler", "错误")
-        case "count": return c.t("Times", "Anzahl", "次数")
-        case "approver": return c.t("Approved by", "Genehmigt von", "批准人")
+        case "arg_networks": return c.t("Networks")
+        case "scope": return c.t("Applies to", context: "audit entry")
+        case "arg_survive": return c.t("Goal")
+        case "arg_home_region": return c.t("Home region")
+        case "node": return c.t("Handled by node")
+        case "target_node": return c.t("Changed node")
+        case "before": return c.t("Before")
+        case "after": return c.t("After")
+        case "change", "arg_edit": return c.t("Change")
+        case "method": return c.t("Method")
+        case "mfa": return c.t("Two-factor")
+        case "reason": return c.t("Reason")
+        case "code": return c.t("Error")
+        case "count": return c.t("Times")
+        case "approver": return c.t("Approved by")
         default:
             let words = (name.hasPrefix("arg_") ? name.dropFirst(4) : name[...])
                 .split(separator: "_").joined(separator: " ")

@@ -1,12 +1,13 @@
 import AdminDefinitions
 import AdminProtocol
+import Localization
 import WebUI
 
 /// The list of audit entries with the log's verification status, and the page of one entry.
 extension ConsolePage {
     static let audit = ConsolePage(
         "audit",
-        Text("Audit log", "Audit-Log", "审计日志"),
+        Text("Audit log"),
         icon: .audit,
         isAllowed: { $0.can(\.auditList) }
     ) { c in
@@ -23,23 +24,19 @@ extension ConsolePage {
         }
         let table = c.table(
             [
-                c.t("Time", "Zeit", "时间"), c.t("Action", "Aktion", "操作"),
-                c.t("By", "Von", "操作者"), c.t("Affects", "Betrifft", "对象"),
-                c.t("Result", "Ergebnis", "结果"),
+                c.t("Time"), c.t("Action"),
+                c.t("By"), c.t("Affects"),
+                c.t("Result"),
             ],
             rows,
             empty: c.noMatches(hasMore: page.next != nil)
         )
         let header = c.header(
-            c.t("Audit log", "Audit-Log", "审计日志"),
-            c.t(
-                "A tamper-evident record of sign-ins, account changes and administrative actions.",
-                "Ein Protokoll von Anmeldungen, Kontoänderungen und Verwaltungsaktionen, in dem Manipulationen erkennbar sind.",
-                "登录、账户变更和管理操作的防篡改记录。"
-            )
+            c.t("Audit log"),
+            c.t("A tamper-evident record of sign-ins, account changes and administrative actions.")
         )
         let list = c.card(
-            c.t("Entries", "Einträge", "记录"),
+            c.t("Entries"),
             "\(c.auditFilters)<div class=\"audit\">\(table)</div>\(c.cursorPager(next: page.next.map { String($0) }))"
         )
         return "\(header)\(c.verification(try c.run(\.auditStatus), cluster))\(list)"
@@ -47,7 +44,7 @@ extension ConsolePage {
 
     static let auditEntry = ConsolePage(
         "audit/show",
-        Text("Audit entry", "Audit-Eintrag", "审计记录"),
+        Text("Audit entry"),
         isAllowed: { $0.can(\.auditShow) }
     ) { c in
         guard let number = Int64(try c.required("entry")) else {
@@ -57,25 +54,25 @@ extension ConsolePage {
         let entry = AuditEntryView(c: c, entry: response, cluster: try c.quickClusterStatus())
         let signature =
             try c.run(\.auditStatus).lastSignedEntry >= number
-            ? c.badge(c.t("Signed", "Signiert", "已签名"), .good)
+            ? c.badge(c.t("Signed"), .good)
             : c.badge(
-                c.t("Not yet signed", "Noch nicht signiert", "尚未签名")
+                c.t("Not yet signed")
             )
         let header = c.header(
             c.label(ofAction: response.action),
-            c.t("Entry \(number)", "Eintrag \(number)", "第 \(number) 条记录"),
-            parent: (c.t("Audit log", "Audit-Log", "审计日志"), c.url("audit"))
+            c.t("Entry \(number)"),
+            parent: (c.t("Audit log"), c.url("audit"))
         )
         let overview = c.facts([
-            (c.t("Time", "Zeit", "时间"), entry.time),
-            (c.t("By", "Von", "操作者"), entry.actor),
-            (c.t("Affects", "Betrifft", "对象"), entry.subject),
-            (c.t("Result", "Ergebnis", "结果"), entry.outcome),
-            (c.t("Signature", "Signatur", "签名"), signature),
+            (c.t("Time"), entry.time),
+            (c.t("By"), entry.actor),
+            (c.t("Affects"), entry.subject),
+            (c.t("Result"), entry.outcome),
+            (c.t("Signature"), signature),
         ])
         let cards = [
-            c.card(c.t("Summary", "Übersicht", "摘要"), overview),
-            c.card(c.t("Details", "Details", "详情"), entry.details),
+            c.card(c.t("Summary"), overview),
+            c.card(c.t("Details"), entry.details),
         ]
         return "\(header)\(c.columns(cards))"
     }
@@ -107,39 +104,39 @@ extension ConsoleContext {
 
     fileprivate var auditFilters: HTML {
         let groups = [
-            ("", t("All actions", "Alle Aktionen", "所有操作")),
-            ("login", t("Sign-ins", "Anmeldungen", "登录")),
-            ("account", t("Changes by users", "Änderungen durch Benutzer", "用户自行更改")),
-            ("user", t("User management", "Benutzerverwaltung", "用户管理")),
-            ("invitation", t("Invitations", "Einladungen", "邀请")),
-            ("role", t("Roles", "Rollen", "角色")),
-            ("approval", t("Approvals", "Genehmigungen", "审批")),
-            ("access", t("IP rules", "IP-Regeln", "IP 规则")),
-            ("detection", t("Detections", "Erkennungen", "异常检测")),
-            ("token", t("Tokens", "Token", "令牌")),
-            ("integration", t("Integrations", "Integrationen", "集成")),
-            ("appservice", t("Application services", "Anwendungsdienste", "应用服务")),
-            ("webhook", t("Webhooks", "Webhooks", "Webhook")),
-            ("assistant", t("Assistants", "Assistenten", "助手")),
-            ("agent", t("Agents", "Agenten", "智能体")),
-            ("media", t("Files", "Dateien", "文件")),
-            ("hold", t("Legal holds", "Löschsperren", "法律保留")),
-            ("keys", t("Keys", "Schlüssel", "密钥")), ("backup", t("Backups", "Backups", "备份")),
-            ("cluster", t("Cluster", "Cluster", "集群")),
-            ("config", t("Settings", "Einstellungen", "设置")),
+            ("", t("All actions")),
+            ("login", t("Sign-ins")),
+            ("account", t("Changes by users")),
+            ("user", t("User management")),
+            ("invitation", t("Invitations")),
+            ("role", t("Roles")),
+            ("approval", t("Approvals")),
+            ("access", t("IP rules")),
+            ("detection", t("Detections")),
+            ("token", t("Tokens")),
+            ("integration", t("Integrations")),
+            ("appservice", t("Application services")),
+            ("webhook", t("Webhooks")),
+            ("assistant", t("Assistants")),
+            ("agent", t("Agents")),
+            ("media", t("Files")),
+            ("hold", t("Legal holds")),
+            ("keys", t("Keys")), ("backup", t("Backups")),
+            ("cluster", t("Cluster")),
+            ("config", t("Settings")),
         ]
         return filterForm(
             [
                 textField(
                     "user",
-                    t("By or affecting user", "Von oder betrifft Benutzer", "操作者或相关用户")
+                    t("By or affecting user")
                 ),
-                selectField("action", t("Action", "Aktion", "操作"), groups),
-                textField("since", t("From (UTC)", "Ab (UTC)", "起始日期（UTC）"), type: "date"),
-                textField("until", t("Before (UTC)", "Vor (UTC)", "早于（UTC）"), type: "date"),
-                checkbox("reads", t("Include read-only actions", "Auch Lesezugriffe", "包含只读操作")),
+                selectField("action", t("Action"), groups),
+                textField("since", t("From (UTC)"), type: "date"),
+                textField("until", t("Before (UTC)"), type: "date"),
+                checkbox("reads", t("Include read-only actions")),
             ],
-            button: t("Filter", "Filtern", "筛选")
+            button: t("Filter")
         )
     }
 
@@ -150,61 +147,45 @@ extension ConsoleContext {
     ) -> HTML {
         let (signed, total) = (number(status.lastSignedEntry), number(status.entries))
         let signatures = stat(
-            t("Signed entries", "Signierte Einträge", "已签名的记录"),
-            t("\(signed) of \(total)", "\(signed) von \(total)", "\(signed) / \(total)"),
-            t(
-                "The server signs new entries every minute",
-                "Der Server signiert neue Einträge jede Minute",
-                "服务器每分钟为新记录签名"
-            )
+            t("Signed entries"),
+            t("\(signed) of \(total)"),
+            t("The server signs new entries every minute")
         )
         return stats([copies(cluster), signatures, forwarding(status.syslog)])
     }
 
     /// Returns the tile that shows whether the nodes' copies of the log are identical.
     private func copies(_ cluster: ClusterStatusResponse) -> HTML {
-        let label = t("Verification", "Prüfung", "校验")
+        let label = t("Verification")
         if let result = cluster.auditVerification, !result.diverged {
             let (matching, total) = (result.matchingNodes, result.totalNodes)
-            let note = t(
-                "Identical on \(matching) of \(total) nodes",
-                "Identisch auf \(matching) von \(total) Knoten",
-                "\(total) 个节点中有 \(matching) 个一致"
-            )
-            return stat(label, t("Verified", "Geprüft", "已通过"), note, tone: .good)
+            let note = t("Identical on \(matching) of \(total) nodes")
+            return stat(label, t("Verified"), note, tone: .good)
         }
         guard cluster.auditVerification == nil else {
             let state = cluster.auditLog
-            return stat(label, t("Copies differ", "Kopien weichen ab", "副本不一致"), state, tone: .bad)
+            return stat(label, t("Copies differ"), state, tone: .bad)
         }
         return stat(
             label,
-            t("Not yet verified", "Noch nicht geprüft", "尚未校验"),
-            t(
-                "The nodes compare their copies regularly",
-                "Die Knoten vergleichen ihre Kopien regelmäßig",
-                "各节点会定期比对副本"
-            )
+            t("Not yet verified"),
+            t("The nodes compare their copies regularly")
         )
     }
 
     private func forwarding(_ syslog: SyslogStatus?) -> HTML {
-        let label = t("External copy", "Externe Kopie", "外部副本")
+        let label = t("External copy")
         guard let syslog else {
             return stat(
                 label,
-                t("Not set up", "Nicht eingerichtet", "未设置"),
-                t(
-                    "No syslog receiver is configured",
-                    "Kein Syslog-Empfänger konfiguriert",
-                    "未配置 syslog 接收端"
-                )
+                t("Not set up", context: "audit"),
+                t("No syslog receiver is configured")
             )
         }
         if let error = syslog.error {
             return stat(
                 label,
-                t("Failing", "Gestört", "发送失败"),
+                t("Failing"),
                 "\(syslog.receiver): \(error)",
                 tone: .bad
             )
@@ -212,7 +193,7 @@ extension ConsoleContext {
         let count = number(syslog.lastDeliveredEntry)
         return stat(
             label,
-            t("\(count) sent", "\(count) gesendet", "已发送 \(count) 条"),
+            t("\(count) sent"),
             syslog.receiver,
             tone: .good
         )

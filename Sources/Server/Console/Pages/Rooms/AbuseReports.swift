@@ -1,12 +1,13 @@
 import AdminDefinitions
 import AdminProtocol
+import Localization
 import WebUI
 
 extension ConsolePage {
     /// The open abuse reports, newest first.
     static let abuseReports = ConsolePage(
         "rooms/reports",
-        Text("Reports", "Meldungen", "举报"),
+        Text("Reports"),
         isAllowed: { $0.can(\.reportList) }
     ) { c in
         let reports = try c.run(\.reportList).reports.sorted { $0.reportedAt > $1.reportedAt }
@@ -16,7 +17,7 @@ extension ConsolePage {
             let review = c.button(
                 .closeReport,
                 ["id": report.id],
-                label: c.t("Review", "Prüfen", "查看")
+                label: c.t("Review")
             )
             return """
                 <li><div><p><strong>\(c.title(of: report))</strong></p>\
@@ -24,15 +25,11 @@ extension ConsolePage {
                 """
         }
         let none = c.empty(
-            c.t("No open reports", "Keine offenen Meldungen", "没有待处理的举报"),
-            c.t(
-                "Users can report a message, a room or a user in their Matrix app.",
-                "Benutzer können in ihrer Matrix-App Nachrichten, Räume oder Benutzer melden.",
-                "用户可在 Matrix 应用中举报消息、房间或用户。"
-            )
+            c.t("No open reports"),
+            c.t("Users can report a message, a room or a user in their Matrix app.")
         )
         let list: HTML = "<ul class=\"items\">\(HTML(joining: items))</ul>\(page.pager)"
-        let title = c.t("Open abuse reports", "Offene Meldungen", "待处理的举报")
+        let title = c.t("Open abuse reports")
         return "\(c.roomsHeader)\(c.card(title, items.isEmpty ? none : list))"
     }
 }
@@ -40,41 +37,39 @@ extension ConsolePage {
 extension ConsoleAction {
     static let closeReport = ConsoleAction(
         "rooms/close-report",
-        Text("Close report", "Meldung schließen", "关闭举报"),
+        Text("Close report"),
         command: \.reportClose,
         back: { $0.url("rooms/reports") }
     ) { c in
         let id = try c.required("id")
         guard let report = try c.run(\.reportList).reports.first(where: { $0.id == id }) else {
             throw AdminFailure.badArgument(
-                c.t("This report is not open.", "Diese Meldung ist nicht offen.", "该举报不存在或已关闭。")
+                c.t("This report is not open.")
             )
         }
         let rooms = c.roomNames([report.roomID].compactMap { $0 })
         var facts = c.details(of: report, rooms, charactersMax: .max)
         if let event = report.eventID {
-            facts.append((c.t("Message ID", "Nachrichten-ID", "消息 ID"), c.code(event)))
+            facts.append((c.t("Message ID"), c.code(event)))
         }
         return ActionForm(
             summary: c.t(
-                "The report by \(report.reportedBy) will be removed from the list. Closing it does not change any message, room or account.",
-                "Die Meldung von \(report.reportedBy) wird aus der Liste entfernt. Nachrichten, Räume und Konten bleiben unverändert.",
-                "\(report.reportedBy) 的举报将从列表中移除。关闭举报不会更改任何消息、房间或账户。"
+                "The report by \(report.reportedBy) will be removed from the list. Closing it does not change any message, room or account."
             ),
             details: c.facts(facts)
         )
     } perform: { c in
         try c.run(\.reportClose, IDRequest(id: c.required("id")))
-        return .done(c.t("The report has been closed.", "Die Meldung wurde geschlossen.", "举报已关闭。"))
+        return .done(c.t("The report has been closed."))
     }
 }
 
 extension ConsoleContext {
     fileprivate func title(of report: AbuseReportSummary) -> String {
-        if report.userID != nil { return t("Reported user", "Gemeldeter Benutzer", "被举报的用户") }
+        if report.userID != nil { return t("Reported user") }
         return report.eventID == nil
-            ? t("Reported room", "Gemeldeter Raum", "被举报的房间")
-            : t("Reported message", "Gemeldete Nachricht", "被举报的消息")
+            ? t("Reported room")
+            : t("Reported message")
     }
 
     fileprivate func details(
@@ -85,19 +80,19 @@ extension ConsoleContext {
         var facts: [(String, HTML)] = []
         if let user = report.userID { facts.append((userLabel, userLink(user))) }
         if let sender = report.sender {
-            facts.append((t("Sender", "Absender", "发送者"), userLink(sender)))
+            facts.append((t("Sender"), userLink(sender)))
         }
         if let room = report.roomID { facts.append((roomLabel, rooms(room))) }
         let reporter = titled(userLink(report.reportedBy), time(report.reportedAt))
         let reason = reason(of: report, charactersMax: charactersMax)
-        facts.append((t("Reported by", "Gemeldet von", "举报人"), reporter))
-        facts.append((t("Reporter’s reason", "Begründung des Melders", "举报人给出的理由"), reason))
+        facts.append((t("Reported by"), reporter))
+        facts.append((t("Reporter’s reason"), reason))
         return facts
     }
 
     private func reason(of report: AbuseReportSummary, charactersMax: Int) -> HTML {
         guard let reason = report.reason, !reason.isEmpty else {
-            return hint(t("No reason given", "Keine Begründung", "未提供理由"))
+            return hint(t("No reason given"))
         }
         let cut = reason.count > charactersMax ? "…" : ""
         return "<q><bdi>\(String(reason.prefix(charactersMax)))\(cut)</bdi></q>"

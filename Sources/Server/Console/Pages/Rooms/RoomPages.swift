@@ -1,11 +1,12 @@
 import AdminDefinitions
+import Localization
 import WebUI
 
 /// The list of rooms and the page of one room. Neither shows message content.
 extension ConsolePage {
     static let rooms = ConsolePage(
         "rooms",
-        Text("Rooms", "Räume", "房间"),
+        Text("Rooms"),
         icon: .rooms,
         isAllowed: { $0.can(\.roomList) }
     ) { c in
@@ -32,24 +33,16 @@ extension ConsolePage {
             c["q"] != nil || page.next != nil
             ? c.noMatches(hasMore: page.next != nil)
             : c.empty(
-                c.t("No rooms yet", "Noch keine Räume", "暂无房间"),
-                c.t(
-                    "Users create rooms in their Matrix app.",
-                    "Benutzer erstellen Räume in ihrer Matrix-App.",
-                    "用户可在 Matrix 应用中创建房间。"
-                ),
+                c.t("No rooms yet"),
+                c.t("Users create rooms in their Matrix app."),
                 icon: .rooms
             )
         let search = c.searchForm(
-            c.t("Name, address or room ID", "Name, Adresse oder Raum-ID", "名称、地址或房间 ID")
+            c.t("Name, address or room ID")
         )
         let list = c.card(
             c.allRoomsLabel,
-            c.t(
-                "The size counts events: messages, reactions and changes of members or settings.",
-                "Die Größe zählt Ereignisse: Nachrichten, Reaktionen und Änderungen von Mitgliedern oder Einstellungen.",
-                "大小按事件计数，包括消息、回应以及成员或设置的变更。"
-            ),
+            c.t("The size counts events: messages, reactions and changes of members or settings."),
             "\(search)\(c.table(headings, rows, empty: empty))\(c.cursorPager(next: page.next))"
         )
         return "\(c.roomsHeader)\(list)"
@@ -57,7 +50,7 @@ extension ConsolePage {
 
     static let room = ConsolePage(
         "rooms/show",
-        Text("Room", "Raum", "房间"),
+        Text("Room"),
         isAllowed: { $0.can(\.roomShow) }
     ) { c in
         let room = try c.requestedRoom()
@@ -65,26 +58,24 @@ extension ConsolePage {
         let header = c.header(
             c.title(of: summary),
             summary.roomID,
-            parent: (c.t("Rooms", "Räume", "房间"), c.url("rooms")),
+            parent: (c.t("Rooms"), c.url("rooms")),
             actions: [c.button(summary.held ? .liftHold : .placeHold, ["room": summary.roomID])]
         )
         let about = c.card(
-            c.t("About this room", "Über diesen Raum", "房间信息"),
+            c.t("About this room"),
             c.facts([
-                (c.t("Addresses", "Adressen", "地址"), c.list(room.aliases)),
-                (c.t("Created by", "Erstellt von", "创建者"), c.userLink(room.creator)),
+                (c.t("Addresses"), c.list(room.aliases)),
+                (c.t("Created by"), c.userLink(room.creator)),
                 (
-                    c.t("In room directory", "Im Raumverzeichnis", "列入房间目录"),
+                    c.t("In room directory"),
                     c.yesOrNo(room.published)
                 ),
-                (c.t("Room version", "Raumversion", "房间版本"), "\(room.version)"),
+                (c.t("Room version"), "\(room.version)"),
             ])
         )
-        let anyRegion = c.t("Not tied to a region", "An keine Region gebunden", "未绑定区域")
+        let anyRegion = c.t("Not tied to a region")
         let advice = c.t(
-            "An administrator can erase this room permanently on the command line. For details, run:",
-            "Ein Administrator kann diesen Raum auf der Befehlszeile endgültig löschen. Einzelheiten zeigt:",
-            "管理员可在命令行中永久清除此房间。运行以下命令可查看详情："
+            "An administrator can erase this room permanently on the command line. For details, run:"
         )
         let help = c.command("warbler keys shred-room --help")
         let erasure: HTML = summary.erased ? "" : "\(c.hint(advice))\(help)"
@@ -94,19 +85,19 @@ extension ConsolePage {
             (c.regionLabel, "\(summary.region ?? anyRegion)"),
             (c.retentionLabel, c.lifetime(summary.retention)),
         ])
-        let storage = c.card(c.t("Storage", "Speicherung", "存储"), "\(storageFacts)\(erasure)")
+        let storage = c.card(c.t("Storage"), "\(storageFacts)\(erasure)")
         let rows = room.members.map { member -> [HTML] in
             [c.userLink(member.userID), c.badge(ofMembership: member.membership)]
         }
         let table = c.table(
             [c.userLabel, c.statusLabel],
             rows,
-            empty: c.empty(c.t("No members", "Keine Mitglieder", "没有成员"), icon: .users)
+            empty: c.empty(c.t("No members"), icon: .users)
         )
         let count = c.number(summary.joinedMembers)
         let members = c.card(
             c.membersLabel,
-            c.t("\(count) joined", "\(count) beigetreten", "\(count) 人已加入"),
+            c.t("\(count) joined"),
             "\(table)\(c.cursorPager(next: room.next))"
         )
         return "\(header)\(c.columns([about, storage]))\(members)"
@@ -114,23 +105,19 @@ extension ConsolePage {
 }
 
 extension ConsoleContext {
-    fileprivate var allRoomsLabel: String { t("All rooms", "Alle Räume", "所有房间") }
-    fileprivate var membersLabel: String { t("Members", "Mitglieder", "成员") }
-    fileprivate var sizeLabel: String { t("Size (events)", "Größe (Ereignisse)", "大小（事件数）") }
-    fileprivate var regionLabel: String { t("Region", "Region", "区域") }
-    fileprivate var retentionLabel: String { t("Messages kept", "Aufbewahrung", "消息保留") }
+    fileprivate var allRoomsLabel: String { t("All rooms") }
+    fileprivate var membersLabel: String { t("Members") }
+    fileprivate var sizeLabel: String { t("Size (events)") }
+    fileprivate var regionLabel: String { t("Region") }
+    fileprivate var retentionLabel: String { t("Messages kept") }
 
     var roomsHeader: HTML {
         let heading = header(
             ConsolePage.rooms.title[language],
-            t(
-                "Inspect and moderate rooms. The console never shows the content of messages.",
-                "Räume prüfen und moderieren. Die Konsole zeigt nie den Inhalt von Nachrichten.",
-                "查看和管理房间。控制台从不显示消息内容。"
-            )
+            t("Inspect and moderate rooms. The console never shows the content of messages.")
         )
         let pages: [ConsolePage] = [.rooms, .abuseReports, .media, .legalHolds, .retention]
-        return "\(heading)\(tabs(pages, firstLabel: t("All", "Alle", "全部")))"
+        return "\(heading)\(tabs(pages, firstLabel: t("All")))"
     }
 
     /// Returns the room that the parameter `room` identifies, with one page of its members.
@@ -144,35 +131,35 @@ extension ConsoleContext {
 
     func title(of room: RoomSummary) -> String {
         [room.name, room.alias].compactMap { $0 }.first { !$0.allSatisfy(\.isWhitespace) }
-            ?? t("Unnamed room", "Unbenannter Raum", "未命名房间")
+            ?? t("Unnamed room")
     }
 
     /// Formats a lifetime of the retention commands, such as `90d` or `forever`.
     func lifetime(_ text: String) -> HTML {
-        if text == "forever" { return "\(t("Forever", "Unbegrenzt", "永久"))" }
+        if text == "forever" { return "\(t("Forever"))" }
         guard text.hasSuffix("d"), let days = Int(text.dropLast()), days > 1 else {
             return "\(text)"
         }
-        return "\(t("\(days) days", "\(days) Tage", "\(days) 天"))"
+        return "\(t("\(days) days"))"
     }
 
     fileprivate func badges(of room: RoomSummary) -> HTML {
         let encryption =
             room.encrypted
-            ? badge(t("End-to-end encrypted", "Ende-zu-Ende-verschlüsselt", "端到端加密"), .good)
-            : badge(t("Not end-to-end encrypted", "Nicht Ende-zu-Ende-verschlüsselt", "未端到端加密"))
+            ? badge(t("End-to-end encrypted"), .good)
+            : badge(t("Not end-to-end encrypted"))
         return HTML(joining: [
-            room.erased ? badge(t("Erased", "Gelöscht", "已清除"), .bad) : encryption,
-            room.held ? badge(t("Legal hold", "Löschsperre", "法律保留"), .warning) : "",
+            room.erased ? badge(t("Erased"), .bad) : encryption,
+            room.held ? badge(t("Legal hold"), .warning) : "",
         ])
     }
 
     fileprivate func badge(ofMembership membership: String) -> HTML {
         switch membership {
-        case "join": badge(t("Joined", "Beigetreten", "已加入"), .good)
-        case "invite": badge(t("Invited", "Eingeladen", "已邀请"), .information)
-        case "knock": badge(t("Asked to join", "Beitritt angefragt", "已申请加入"), .information)
-        case "ban": badge(t("Banned", "Gebannt", "已封禁"), .bad)
+        case "join": badge(t("Joined"), .good)
+        case "invite": badge(t("Invited"), .information)
+        case "knock": badge(t("Asked to join"), .information)
+        case "ban": badge(t("Banned"), .bad)
         default: badge(membership)
         }
     }

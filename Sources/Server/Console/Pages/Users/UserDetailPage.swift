@@ -1,5 +1,6 @@
 import AdminDefinitions
 import Homeserver
+import Localization
 import MatrixModel
 import WebUI
 
@@ -7,7 +8,7 @@ extension ConsolePage {
     /// One account, with its sign-in methods and devices.
     static let user = ConsolePage(
         "users/show",
-        Text("User", "Benutzer", "用户"),
+        Text("User"),
         isAllowed: { $0.can(\.userShow) }
     ) { c in
         let user = try c.requestedUser()
@@ -15,7 +16,7 @@ extension ConsolePage {
         let header = c.header(
             user.summary.displayName ?? user.summary.userID,
             user.summary.displayName == nil ? "" : user.summary.userID,
-            parent: (c.t("Users", "Benutzer", "用户"), c.url("users")),
+            parent: (c.t("Users"), c.url("users")),
             actions: view.links
         )
         return
@@ -46,11 +47,11 @@ private struct UserDetails {
 
     var links: [HTML] {
         let files = c.linkButton(
-            c.t("Uploaded files", "Hochgeladene Dateien", "上传的文件"),
+            c.t("Uploaded files", context: "media"),
             c.url("rooms/media", ["name": name])
         )
         let audit = c.linkButton(
-            c.t("Audit entries", "Audit-Einträge", "审计记录"),
+            c.t("Audit entries"),
             c.url("audit", ["user": name])
         )
         return [c.can(\.mediaList) ? files : "", c.can(\.auditList) ? audit : ""]
@@ -58,34 +59,34 @@ private struct UserDetails {
 
     var account: HTML {
         c.card(
-            c.t("Account", "Konto", "账户"),
+            c.t("Account"),
             actions: [button(.assignRole)],
             c.facts([
                 (c.statusLabel, c.status(of: user.summary)),
                 (c.roleLabel, c.roleName(user.summary.role)),
                 (c.createdLabel, "\(c.time(user.summary.createdAt))"),
-                (c.t("Rooms", "Räume", "房间"), "\(c.number(user.roomsJoined))"),
-                (c.t("Single sign-on", "Single Sign-on", "单点登录"), c.list(user.linkedIdentities)),
+                (c.t("Rooms"), "\(c.number(user.roomsJoined))"),
+                (c.t("Single sign-on"), c.list(user.linkedIdentities)),
             ])
         )
     }
 
     var signIn: HTML {
         c.card(
-            c.t("Sign-in", "Anmeldung", "登录"),
+            c.t("Sign-in"),
             actions: [c.isOwnAccount(user) ? "" : button(.recoverUser)],
             c.facts([
-                (c.t("Two-factor", "Zweiter Faktor", "双重验证"), c.mfaBadge(user.summary.mfaEnabled)),
+                (c.t("Two-factor"), c.mfaBadge(user.summary.mfaEnabled)),
                 (
-                    c.t("Authenticator app", "Authenticator-App", "身份验证器应用"),
+                    c.t("Authenticator app"),
                     c.yesOrNo(user.authenticatorApp)
                 ),
-                (c.t("Passkeys", "Passkeys", "通行密钥"), "\(c.number(user.passkeys))"),
+                (c.t("Passkeys"), "\(c.number(user.passkeys))"),
                 (
-                    c.t("Recovery codes", "Wiederherstellungs\u{AD}codes", "恢复代码"),
+                    c.t("Recovery codes"),
                     "\(c.number(user.recoveryCodes))"
                 ),
-                (c.t("App passwords", "App-Passwörter", "应用专用密码"), c.list(user.appPasswords)),
+                (c.t("App passwords"), c.list(user.appPasswords)),
             ])
         )
     }
@@ -103,31 +104,27 @@ private struct UserDetails {
                     .endSessions,
                     ["name": name, "device": device.id],
                     on: Role(name: user.summary.role),
-                    label: c.t("Sign out", "Abmelden", "退出登录")
+                    label: c.t("Sign out")
                 ),
             ]
         }
         let table = c.table(
             [
-                c.t("Device", "Gerät", "设备"), c.t("Signed in", "Angemeldet", "登录时间"),
-                c.t("Last used around", "Zuletzt benutzt um", "最近使用（大约）"), "",
+                c.t("Device"), c.t("Signed in"),
+                c.t("Last used around"), "",
             ],
             rows,
             empty: c.empty(
-                c.t("No devices", "Keine Geräte", "没有设备"),
-                c.t(
-                    "The user is not signed in to any Matrix app.",
-                    "Der Benutzer ist in keiner Matrix-App angemeldet.",
-                    "该用户未登录任何 Matrix 应用。"
-                )
+                c.t("No devices"),
+                c.t("The user is not signed in to any Matrix app.")
             )
         )
         return c.card(
-            c.t("Devices", "Geräte", "设备"),
+            c.t("Devices"),
             actions: [
                 button(
                     .endSessions,
-                    label: c.t("Sign out all devices", "Alle Geräte abmelden", "退出所有设备")
+                    label: c.t("Sign out all devices")
                 )
             ],
             "\(table)\(page.pager)"
@@ -143,16 +140,14 @@ private struct UserDetails {
         let deactivate = c.buttons([button(.deactivateUser)])
         guard !buttons.text.isEmpty || !deactivate.text.isEmpty else { return "" }
         let note = c.hint(
-            c.t("Deactivation is permanent.", "Die Deaktivierung ist endgültig.", "停用后无法恢复。")
+            c.t("Deactivation is permanent.")
         )
         let permanent: HTML =
             deactivate.text.isEmpty ? "" : "<div class=\"submit\">\(deactivate)\(note)</div>"
         return c.card(
-            c.t("Restrict access", "Zugriff einschränken", "限制访问"),
+            c.t("Restrict access"),
             c.t(
-                "A locked user can do nothing, and a suspended user can only read. Locking and suspension can be undone.",
-                "Ein gesperrter Benutzer kann nichts tun, ein eingeschränkter nur lesen. Beides lässt sich rückgängig machen.",
-                "被锁定的用户无法进行任何操作，被暂停的用户只能阅读。锁定和暂停均可撤销。"
+                "A locked user can do nothing, and a suspended user can only read. Locking and suspension can be undone."
             ),
             "\(buttons)\(permanent)"
         )

@@ -1,12 +1,13 @@
 import AdminDefinitions
 import Homeserver
+import Localization
 import WebUI
 
 /// The lists of accounts, invitations and administrative roles.
 extension ConsolePage {
     static let users = ConsolePage(
         "users",
-        Text("Users", "Benutzer", "用户"),
+        Text("Users"),
         icon: .users,
         isAllowed: { $0.can(\.userList) }
     ) { c in
@@ -26,22 +27,22 @@ extension ConsolePage {
         let filters = c.filterForm([
             c.textField(
                 "q",
-                c.t("Name or user ID", "Name oder Benutzer-ID", "名称或用户 ID"),
+                c.t("Name or user ID"),
                 type: "search"
             ),
             c.selectField(
                 "mfa",
-                c.t("Show", "Anzeigen", "显示"),
+                c.t("Show"),
                 [
-                    ("", c.t("All users", "Alle Benutzer", "所有用户")),
-                    ("off", c.t("Without two-factor", "Ohne zweiten Faktor", "未启用双重验证")),
+                    ("", c.t("All users")),
+                    ("off", c.t("Without two-factor")),
                 ]
             ),
         ])
         let table = c.table(
             [
                 c.userLabel, c.roleLabel, c.statusLabel,
-                c.t("Two-factor", "Zweiter Faktor", "双重验证"),
+                c.t("Two-factor"),
                 c.createdLabel,
             ],
             rows,
@@ -53,7 +54,7 @@ extension ConsolePage {
 
     static let invitations = ConsolePage(
         "users/invitations",
-        Text("Invitations", "Einladungen", "邀请"),
+        Text("Invitations"),
         isAllowed: { $0.can(\.invitationList) }
     ) { c in
         let page = c.page(of: try c.run(\.invitationList).invitations)
@@ -72,35 +73,31 @@ extension ConsolePage {
         }
         let table = c.table(
             [
-                c.userLabel, c.roleLabel, c.t("Invited by", "Eingeladen von", "邀请人"),
+                c.userLabel, c.roleLabel, c.t("Invited by"),
                 c.expiresLabel, "",
             ],
             rows,
             empty: c.empty(
-                c.t("No pending invitations", "Keine offenen Einladungen", "没有待接受的邀请"),
-                c.t(
-                    "An invitation appears here until its link is used or expires.",
-                    "Eine Einladung erscheint hier, bis ihr Link verwendet wird oder abläuft.",
-                    "邀请会显示在此处，直到其链接被使用或过期。"
-                )
+                c.t("No pending invitations"),
+                c.t("An invitation appears here until its link is used or expires.")
             )
         )
-        let title = c.t("Pending invitations", "Offene Einladungen", "待接受的邀请")
+        let title = c.t("Pending invitations")
         return "\(c.usersHeader)\(c.card(title, "\(table)\(page.pager)"))"
     }
 
     static let roles = ConsolePage(
         "users/roles",
-        Text("Roles", "Rollen", "角色"),
+        Text("Roles"),
         isAllowed: { $0.can(\.roleList) }
     ) { c in
         let page = c.page(of: try c.run(\.roleList).roles)
         let rows = page.items.map { holder -> [HTML] in
             let source =
                 holder.groupProvider.map {
-                    c.t("Groups of \($0)", "Gruppen von \($0)", "\($0) 的群组")
+                    c.t("Groups of \($0)")
                 }
-                ?? c.t("Assigned directly", "Direkt zugewiesen", "直接分配")
+                ?? c.t("Assigned directly")
             let note: HTML =
                 holder.note.map {
                     "<p class=\"hint\">\(c.message("The user \($0)."))</p>"
@@ -111,14 +108,10 @@ extension ConsolePage {
             ]
         }
         let holders = c.card(
-            c.t("Assigned roles", "Zugewiesene Rollen", "已分配的角色"),
-            c.t(
-                "All other accounts have the role User.",
-                "Alle anderen Konten haben die Rolle Benutzer.",
-                "其他所有账户的角色均为“用户”。"
-            ),
+            c.t("Assigned roles"),
+            c.t("All other accounts have the role User."),
             """
-            \(c.table([c.userLabel, c.roleLabel, c.t("Source", "Herkunft", "来源"), ""], rows))\
+            \(c.table([c.userLabel, c.roleLabel, c.t("Source"), ""], rows))\
             \(page.pager)
             """
         )
@@ -127,34 +120,30 @@ extension ConsolePage {
 }
 
 extension ConsoleContext {
-    fileprivate var accountsLabel: String { t("Accounts", "Konten", "账户") }
+    fileprivate var accountsLabel: String { t("Accounts") }
 
     fileprivate var usersHeader: HTML {
         let heading = header(
             ConsolePage.users.title[language],
-            t(
-                "Find, invite and manage the accounts on this server.",
-                "Konten auf diesem Server suchen, einladen und verwalten.",
-                "查找、邀请和管理此服务器上的账户。"
-            ),
+            t("Find, invite and manage the accounts on this server."),
             actions: [button(.inviteUser, isPrimary: true)]
         )
         return "\(heading)\(tabs([.users, .invitations, .roles], firstLabel: accountsLabel))"
     }
 
     func status(of user: UserSummary) -> HTML {
-        if user.deactivated { return badge(t("Deactivated", "Deaktiviert", "已停用")) }
-        if user.locked { return badge(t("Locked", "Gesperrt", "已锁定"), .bad) }
-        if user.suspended { return badge(t("Suspended", "Nur Lesen", "已暂停"), .warning) }
-        if user.note != nil { return badge(t("System account", "Systemkonto", "系统账户")) }
-        return badge(t("Active", "Aktiv", "正常"), .good)
+        if user.deactivated { return badge(t("Deactivated")) }
+        if user.locked { return badge(t("Locked"), .bad) }
+        if user.suspended { return badge(t("Suspended", context: "user"), .warning) }
+        if user.note != nil { return badge(t("System account")) }
+        return badge(t("Active", context: "user"), .good)
     }
 
     func mfaBadge(_ isEnabled: Bool) -> HTML {
-        isEnabled ? badge(t("On", "An", "已启用"), .good) : badge(t("Off", "Aus", "未启用"))
+        isEnabled ? badge(t("On"), .good) : badge(t("Off", context: "user"))
     }
 
-    var legendTitle: String { t("What each role can do", "Was die Rollen dürfen", "各角色的权限") }
+    var legendTitle: String { t("What each role can do") }
 
     /// Returns a description of each role.
     func legend(of roles: [Role]) -> HTML {
@@ -164,49 +153,21 @@ extension ConsoleContext {
     private func purpose(of role: Role) -> String {
         switch role {
         case .owner:
-            t(
-                "Can do everything, and can assign any role.",
-                "Darf alles und kann jede Rolle zuweisen.",
-                "拥有全部权限，可分配任何角色。"
-            )
+            t("Can do everything, and can assign any role.")
         case .administrator:
-            t(
-                "Manages users, rooms and the cluster, but cannot read the audit log.",
-                "Verwaltet Benutzer, Räume und den Cluster, darf aber das Audit-Log nicht lesen.",
-                "管理用户、房间和集群，但不能查看审计日志。"
-            )
+            t("Manages users, rooms and the cluster, but cannot read the audit log.")
         case .operator:
-            t(
-                "Manages the cluster, but not users or rooms.",
-                "Verwaltet den Cluster, aber keine Benutzer oder Räume.",
-                "管理集群，但不能管理用户或房间。"
-            )
+            t("Manages the cluster, but not users or rooms.")
         case .moderator:
-            t(
-                "Handles abuse reports and uploaded files, and can erase rooms.",
-                "Bearbeitet Meldungen und hochgeladene Dateien und kann Räume löschen.",
-                "处理举报和上传的文件，并可清除房间。"
-            )
+            t("Handles abuse reports and uploaded files, and can erase rooms.")
         case .auditor:
-            t(
-                "Reads the audit log, accounts and the cluster status.",
-                "Liest das Audit-Log, Konten und den Clusterstatus.",
-                "可查看审计日志、账户和集群状态。"
-            )
+            t("Reads the audit log, accounts and the cluster status.")
         case .support:
-            t(
-                "Unlocks and resets the accounts of users and bots.",
-                "Entsperrt Konten von Benutzern und Bots und setzt sie zurück.",
-                "解锁和重置用户及机器人的账户。"
-            )
+            t("Unlocks and resets the accounts of users and bots.")
         case .user:
-            t("Uses chat only.", "Nutzt nur den Chat.", "仅可使用聊天功能。")
+            t("Uses chat only.")
         case .bot:
-            t(
-                "Uses chat only, and can have separate IP rules.",
-                "Nutzt nur den Chat und kann eigene IP-Regeln haben.",
-                "仅可使用聊天功能，可设置单独的 IP 规则。"
-            )
+            t("Uses chat only, and can have separate IP rules.")
         }
     }
 }

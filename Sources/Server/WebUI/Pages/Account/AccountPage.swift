@@ -4,6 +4,7 @@ import GatewayCore
 import HTTPService
 import Homeserver
 import Identity
+import Localization
 import MatrixModel
 import Primitives
 import Queries
@@ -142,7 +143,7 @@ extension AccountCall {
         by owner: AccountOwner,
         in language: PageLanguage
     ) async throws -> HTTPResponse {
-        let (authenticatedUser, strings) = (owner.authenticatedUser, AccountStrings.of(language))
+        let authenticatedUser = owner.authenticatedUser
         func done(_ note: String) async throws -> HTTPResponse {
             guard let now = try await accountOwner() else { return Page.redirect(to: "account") }
             return try await page(of: now, in: language, note: note)
@@ -160,7 +161,7 @@ extension AccountCall {
             guard let device = DeviceID(fields["device"] ?? "") else { throw PageError.stale }
             let removal = RemoveDevices(userID: authenticatedUser.userID, deviceIDs: [device])
             try await perform(.removeDevices(removal), confirmedBy: authenticatedUser)
-            return try await done(strings.deviceSignedOut)
+            return try await done(language.t("The device has been signed out."))
         case .leaveEverywhere:
             let revocation = RevokeCredentials(userID: authenticatedUser.userID)
             try await perform(.revokeCredentials(revocation), confirmedBy: authenticatedUser)
@@ -176,7 +177,9 @@ extension AccountCall {
             // Recovery codes only back up the other factors, so they are removed with the last one.
             let rest: [FactorChange] = owner.factors.passkeys.isEmpty ? [.setRecoveryCodes([])] : []
             try await self.change(authenticatedUser, [.removeAuthenticator] + rest)
-            return try await doneWithNewVersion(strings.authenticatorRemoved)
+            return try await doneWithNewVersion(
+                language.t("The authenticator app has been removed.")
+            )
         case .newRecoveryCodes:
             let codes = freshRecoveryCodes()
             try await self.change(
@@ -187,26 +190,36 @@ extension AccountCall {
         case .beginPasskey: return newPasskeyPage(owner, language)
         case .addPasskey:
             if let page = try await addPasskey(fields, owner, language) { return page }
-            return try await doneWithNewVersion(PasskeyStrings.of(language).added)
+            return try await doneWithNewVersion(
+                language.t(
+                    "The passkey has been added. You can now use it after your password when you sign in."
+                )
+            )
         case .removePasskey:
             try await removePasskey(fields, owner)
-            return try await doneWithNewVersion(PasskeyStrings.of(language).removed)
+            return try await doneWithNewVersion(language.t("The passkey has been removed."))
         case .decideProposal: return try await decideProposal(fields, by: owner, in: language)
         case .revokeAgent:
             guard let id = AgentGrantID(fields["grant"] ?? "") else { throw PageError.stale }
             try await revokeGrant(id, of: authenticatedUser.userID)
-            return try await done(AgentStrings.of(language).disconnected)
+            return try await done(language.t("The agent was disconnected."))
         case .showFiles: return try await filesPage(of: authenticatedUser.userID, fields, language)
         case .withdrawFile:
             try await withdrawFile(fields["file"] ?? "", of: authenticatedUser, language)
-            return try await done(FileStrings.of(language).wasWithdrawn)
+            return try await done(
+                language.t("The file was withdrawn and can no longer be downloaded.")
+            )
         case .addAppPassword: return try await addAppPassword(fields, owner, language)
         case .removeAppPassword:
             guard let mac = Base64.decode(fields["password"] ?? "", urlSafe: true),
                 mac.count <= Digest.count
             else { throw PageError.stale }
             try await self.change(authenticatedUser, [.removeAppPassword(mac)])
-            return try await done(strings.appPasswordRevoked)
+            return try await done(
+                language.t(
+                    "The app password has been revoked, and the devices that used it have been signed out."
+                )
+            )
         case .changePassword:
             return try await changePassword(fields, owner, language)
         case .allowReset:
@@ -216,10 +229,18 @@ extension AccountCall {
                 until: time.adding(milliseconds: 10 * 60 * 1_000)
             )
             try await self.change(authenticatedUser, [.approve(approval)])
-            return try await done(strings.resetAllowed)
+            return try await done(
+                language.t(
+                    "Return to your app and complete the encryption reset within 10 minutes."
+                )
+            )
         case .linkDirectory:
             try await linkLDAP(authenticatedUser, by: fields, in: language)
-            return try await done(LDAPStrings.of(language).linked.filled(with: ldapTitle))
+            return try await done(
+                language.t(
+                    "Your account is linked to \(ldapTitle). You can sign in with that username and password."
+                )
+            )
         case .unlink:
             let identity = ExternalIdentity(
                 provider: fields["provider"] ?? "",
@@ -230,11 +251,19 @@ extension AccountCall {
             guard !identity.isLDAP else { throw PageError.stale }
             guard owner.factors.identities.contains(identity) else { throw PageError.stale }
             guard !gateway.enforcesSSO(for: [identity]) else {
-                throw MatrixError.forbidden(ProviderStrings.of(language).enforced)
+                throw MatrixError.forbidden(
+                    language.t(
+                        "Your account uses single sign-on. You cannot set a password here or remove the link."
+                    )
+                )
             }
             let isLast = owner.factors.identities == [identity]
             guard try !isLast || owner.account.hasPassword else {
-                throw MatrixError.invalidParam(ProviderStrings.of(language).passwordFirst)
+                throw MatrixError.invalidParam(
+                    language.t(
+                        "Set a password first. This linked account is currently your only way to sign in."
+                    )
+                )
             }
             try await accounts.unlink(identity, from: authenticatedUser.userID) { change in
                 try await self.change(authenticatedUser, [change])
@@ -242,11 +271,17 @@ extension AccountCall {
             return try await pageKeepingSession(
                 authenticatedUser,
                 in: language,
-                ProviderStrings.of(language).unlinked
+                language.t(
+                    "The external account has been unlinked. You can no longer use it to sign in."
+                )
             )
         case .close:
             guard UserID(fields["sure"] ?? "") == authenticatedUser.userID else {
-                throw MatrixError.invalidParam(strings.typeName)
+                throw MatrixError.invalidParam(
+                    language.t(
+                        "To confirm, enter your full Matrix ID, including the @ and the server name."
+                    )
+                )
             }
             let erase = fields["erase"] != nil
             if erase, try await !mayAskForErasure(authenticatedUser.userID) {
@@ -255,7 +290,11 @@ extension AccountCall {
             do {
                 try await deactivate(confirmedBy: authenticatedUser, erase: erase)
             } catch let error as MatrixError where error == .lastOwner {
-                throw MatrixError.invalidParam(strings.lastOwner)
+                throw MatrixError.invalidParam(
+                    language.t(
+                        "You are the last owner of this server. Assign the owner role to another user before you deactivate your account."
+                    )
+                )
             }
             var page = AccountPages.deactivated(language)
             page.headers += clearSessionCookies()
@@ -313,11 +352,15 @@ extension AccountCall {
         _ language: PageLanguage
     ) async throws -> HTTPResponse {
         guard gateway.allowsAppPasswords(of: owner.account.userID) else {
-            throw MatrixError.forbidden(AccountStrings.of(language).appPasswordsDisabled)
+            throw MatrixError.forbidden(
+                language.t("Your administrator has disabled app passwords for your account.")
+            )
         }
         let name = (fields["name"] ?? "").filter { !$0.isNewline }
         guard !name.isEmpty, name.utf8.count <= Factors.nameBytesMax else {
-            throw MatrixError.invalidParam(AccountStrings.of(language).nameMissing)
+            throw MatrixError.invalidParam(
+                language.t("The name is empty or too long. Enter a short name.")
+            )
         }
         let (now, day) = (time, UInt64(86_400_000))
         let daysText = (fields["days"] ?? "").filter { !$0.isWhitespace }
@@ -325,9 +368,11 @@ extension AccountCall {
         guard let days = daysText.isEmpty ? daysMax ?? 0 : UInt64(daysText),
             daysText.isEmpty || (1...(daysMax ?? 3_650)).contains(days)
         else {
-            let strings = AccountStrings.of(language)
             throw MatrixError.invalidParam(
-                daysMax.map { strings.daysLimit.filled(with: String($0)) } ?? strings.daysWrong
+                daysMax.map { language.t("Enter a number of days from 1 to \(String($0)).") }
+                    ?? language.t(
+                        "Enter a number of days from 1 to 3,650, or leave the field empty for no expiry."
+                    )
             )
         }
         let text = GeneratedSecrets.appPassword(gateway.node.random(20))
@@ -347,7 +392,11 @@ extension AccountCall {
         _ language: PageLanguage
     ) async throws -> HTTPResponse {
         guard try gateway.maySetOwnPassword(owner.account) else {
-            throw MatrixError.forbidden(ProviderStrings.of(language).enforced)
+            throw MatrixError.forbidden(
+                language.t(
+                    "Your account uses single sign-on. You cannot set a password here or remove the link."
+                )
+            )
         }
         let password = fields["new"] ?? ""
         try settings.checkNewPassword(password)
@@ -359,8 +408,12 @@ extension AccountCall {
         )
         try await perform(change, confirmedBy: owner.authenticatedUser)
         notify(owner.authenticatedUser.userID, .passwordChanged)
-        let strings = AccountStrings.of(language)
-        let note = keepsDevices ? strings.passwordChanged : strings.passwordChangedAndRevoked
+        let note =
+            keepsDevices
+            ? language.t("Your password has been changed. Your devices are still signed in.")
+            : language.t(
+                "Your password has been changed. Your devices have been signed out, and your app passwords have been revoked."
+            )
         return try await pageKeepingSession(owner.authenticatedUser, in: language, note)
     }
 

@@ -4,6 +4,7 @@ import GatewayCore
 import HTTPService
 import Homeserver
 import Identity
+import Localization
 import MatrixModel
 import Platform
 import Primitives
@@ -33,29 +34,29 @@ struct AccountPages: Sendable {
     /// The address of the console, or nil if the user has no administrative role.
     let consoleURL: String?
 
-    private var strings: AccountStrings { .of(language) }
-
     func response(note: String?, problem: MatrixError?) -> HTTPResponse {
         let message: HTML =
-            problem.map(LoginStrings.of(language).alert)
+            problem.map(language.alert)
             ?? note.map { "<p class=\"note\" role=\"status\">\($0)</p>" } ?? ""
-        let console: HTML? = consoleURL.map { " · <a href=\"\($0)\">\(strings.console)</a>" }
+        let console: HTML? = consoleURL.map {
+            " · <a href=\"\($0)\">\(language.t("Admin console"))</a>"
+        }
         let sections = sections
         let links = sections.map { "<a href=\"#\($0.id)-section\">\($0.title)</a>" as HTML }
         let cards = sections.map { "<section id=\"\($0.id)-section\">\($0.html)</section>" as HTML }
         return Page(
-            title: strings.account,
+            title: language.t("My account"),
             status: problem?.status ?? 200,
             language: language,
             layout: .custom(.account),
             content: """
                 <header><div>\(Branding.current?.html ?? "")
-                \(form(.leave, strings.signOutOfPage, isQuiet: true))</div></header>
+                \(form(.leave, language.t("Sign out of this page"), isQuiet: true))</div></header>
                 <main>
-                <div class="title"><h1>\(strings.account)</h1>
-                <p>\(LoginStrings.of(language).signedInAs.filled(with: owner.authenticatedUser.userID.raw))\
+                <div class="title"><h1>\(language.t("My account"))</h1>
+                <p>\(language.t("Signed in as \(owner.authenticatedUser.userID.raw)"))\
                 \(console ?? "")</p></div>
-                <nav aria-label="\(strings.account)">\(HTML(joining: links))</nav>
+                <nav aria-label="\(language.t("My account"))">\(HTML(joining: links))</nav>
                 <div>\(message)
                 \(HTML(joining: cards))</div>
                 </main>
@@ -66,16 +67,16 @@ struct AccountPages: Sendable {
     /// The sections that apply to this user. The section for which a client opened the page is first.
     private var sections: [(id: String, title: String, html: HTML)] {
         let all: [(id: String, title: String, html: HTML)] = [
-            ("reset", strings.reset, action == .reset ? resetSection : ""),
-            ("devices", strings.devicesHeading, deviceSection),
-            ("factors", strings.factors, factorSection),
-            ("password", LoginStrings.of(language).password, maySetPassword ? passwordSection : ""),
-            ("app-passwords", strings.appPasswords, appPasswordSection),
-            ("agents", AgentStrings.of(language).heading, agentSection),
-            ("linked-accounts", ProviderStrings.of(language).linkedAccounts, linkedAccounts),
-            ("files", FileStrings.of(language).heading, filesSection),
-            ("reset", strings.reset, action == .reset ? "" : resetSection),
-            ("close", strings.deactivate, deactivationSection),
+            ("reset", language.t("Reset encryption"), action == .reset ? resetSection : ""),
+            ("devices", language.t("Devices"), deviceSection),
+            ("factors", language.t("Two-factor authentication"), factorSection),
+            ("password", language.t("Password"), maySetPassword ? passwordSection : ""),
+            ("app-passwords", language.t("App passwords"), appPasswordSection),
+            ("agents", language.t("AI agents"), agentSection),
+            ("linked-accounts", language.t("Linked accounts"), linkedAccounts),
+            ("files", language.t("Uploaded files"), filesSection),
+            ("reset", language.t("Reset encryption"), action == .reset ? "" : resetSection),
+            ("close", language.t("Deactivate account"), deactivationSection),
         ]
         return all.filter { !$0.html.text.allSatisfy(\.isWhitespace) }
     }
@@ -109,42 +110,44 @@ struct AccountPages: Sendable {
                 "<input type=\"hidden\" name=\"device\" value=\"\(device.id.raw)\">"
             return """
                 <li><div><strong>\(device.name ?? device.id.raw)</strong><br>
-                <span class="small">\(device.id.raw)\(seen.map { " · \($0.address) · \(Self.formatted($0.time))" } ?? "")</span></div>
-                \(form(.removeDevice, strings.logOut, isQuiet: true, field))</li>
+                <span class="small">\(device.id.raw)\(seen.map { " · \($0.address) · \(language.formatted($0.time))" } ?? "")</span></div>
+                \(form(.removeDevice, language.t("Sign out"), isQuiet: true, field))</li>
                 """ as HTML
         }
         return """
-            <h2 id="devices">\(strings.devicesHeading)</h2>
-            <p>\(strings.whyDevices)</p>
-            \(list(rows, whenEmpty: strings.noDevices))
-            <p class="small">\(strings.signOutEverywhereEffect)</p>
-            \(form(.leaveEverywhere, strings.signOutEverywhere, isQuiet: true))
+            <h2 id="devices">\(language.t("Devices"))</h2>
+            <p>\(language.t("These apps are signed in to your account. Sign out any device that you do not recognise."))</p>
+            \(list(rows, whenEmpty: language.t("No devices yet. Sign in with a Matrix app to start chatting.")))
+            <p class="small">\(language.t("Signing out of all devices also revokes your app passwords and disconnects your AI agents."))</p>
+            \(form(.leaveEverywhere, language.t("Sign out of all devices"), isQuiet: true))
             """
     }
 
     private var factorSection: HTML {
         let authenticator =
             owner.factors.authenticator == nil
-            ? "\(form(.beginAuthenticator, strings.setUpAuthenticator))"
+            ? "\(form(.beginAuthenticator, language.t("Set up authenticator app")))"
             : """
-            <p>\(strings.hasAuthenticator)</p>
-            <div class="actions">\(form(.beginAuthenticator, strings.replaceAuthenticator, isQuiet: true))
-            \(form(.removeAuthenticator, strings.removeAuthenticator, isQuiet: true))</div>
+            <p>\(language.t("Your authenticator app is active."))</p>
+            <div class="actions">\(form(.beginAuthenticator, language.t("Replace authenticator app"), isQuiet: true))
+            \(form(.removeAuthenticator, language.t("Remove authenticator app"), isQuiet: true))</div>
             """ as HTML
         let left = owner.factors.recoveryCodes.count
         let codes: HTML =
             owner.factors.requiresSecondFactor
             ? """
-            <h3>\(strings.recoveryCodes)</h3>
-            <p>\(strings.codesLeft.filled(with: String(left)))</p>
-            \(form(.newRecoveryCodes, strings.newRecoveryCodes, isQuiet: true))
+            <h3>\(language.t("Recovery codes", context: "account"))</h3>
+            <p>\(language.t("Unused recovery codes: \(left)"))</p>
+            \(form(.newRecoveryCodes, language.t("Generate new recovery codes"), isQuiet: true))
             """ : ""
         let (tone, state) =
-            owner.factors.requiresSecondFactor ? ("good", strings.isOn) : ("warn", strings.isOff)
+            owner.factors.requiresSecondFactor
+            ? ("good", language.t("On", context: "account"))
+            : ("warn", language.t("Off", context: "account"))
         return """
-            <h2 id="factors">\(strings.factors) <span class="badge \(tone)">\(state)</span></h2>
-            <p>\(strings.whyFactors)</p>
-            <h3>\(strings.authenticator)</h3>
+            <h2 id="factors">\(language.t("Two-factor authentication")) <span class="badge \(tone)">\(state)</span></h2>
+            <p>\(language.t("Two-factor authentication protects your account even if your password is stolen."))</p>
+            <h3>\(language.t("Authenticator app"))</h3>
             \(authenticator)
             \(passkeys)
             \(codes)
@@ -156,32 +159,33 @@ struct AccountPages: Sendable {
             let name = Base64.encode(password.mac, urlSafe: true)
             let end: HTML =
                 password.expiresAt == .zero
-                ? "" : "<br>\(strings.until.filled(with: Self.formatted(password.expiresAt)))"
+                ? ""
+                : "<br>\(language.t("Expires \(language.formatted(password.expiresAt))", context: "account"))"
             return """
                 <li><div><strong>\(password.name)</strong><br>
-                <span class="small">\(Self.formatted(password.createdAt))\(end)</span></div>
+                <span class="small">\(language.formatted(password.createdAt))\(end)</span></div>
                 \(form(
                     .removeAppPassword,
-                    strings.revoke,
+                    language.t("Revoke"),
                     isQuiet: true,
                     "<input type=\"hidden\" name=\"password\" value=\"\(name)\">"
                 ))</li>
                 """ as HTML
         }
         let fields: HTML = """
-            <label for="name">\(strings.appPasswordFor)</label>
+            <label for="name">\(language.t("App name"))</label>
             <input id="name" name="name" maxlength="100" autocomplete="off" required>
-            <label for="days">\(strings.days)</label>
+            <label for="days">\(language.t("Days until expiry (optional)"))</label>
             <input id="days" name="days" type="number" min="1" max="3650" autocomplete="off">
             """
         let creation: HTML =
             allowsAppPasswords
-            ? form(.addAppPassword, strings.addAppPassword, isQuiet: true, fields)
-            : "<p>\(strings.appPasswordsDisabled)</p>"
+            ? form(.addAppPassword, language.t("Create app password"), isQuiet: true, fields)
+            : "<p>\(language.t("Your administrator has disabled app passwords for your account."))</p>"
         return """
-            <h2 id="app-passwords">\(strings.appPasswords)</h2>
-            <p>\(strings.whyAppPasswords)</p>
-            \(list(rows, whenEmpty: strings.noAppPasswords))
+            <h2 id="app-passwords">\(language.t("App passwords"))</h2>
+            <p>\(language.t("Use app passwords for bots and older apps that do not support two-factor authentication. You can revoke each one separately."))</p>
+            \(list(rows, whenEmpty: language.t("You have no app passwords.")))
             \(creation)
             """
     }
@@ -190,15 +194,15 @@ struct AccountPages: Sendable {
         // Password managers store the new password under the name in this hidden field.
         let field: HTML = """
             <input name="user" value="\(owner.authenticatedUser.userID.raw)" autocomplete="username" hidden>
-            <label for="new">\(LoginStrings.of(language).newPassword)</label>
+            <label for="new">\(language.t("New password"))</label>
             <input id="new" name="new" type="password" autocomplete="new-password" required \
             aria-describedby="rule">
-            <p class="small" id="rule">\(LoginStrings.of(language).passwordRule.filled(with: String(passwordCharactersMin)))</p>
-            <label><input type="checkbox" name="keep_devices" value="yes"> \(strings.keepDevices)</label>
+            <p class="small" id="rule">\(language.t("Use at least \(passwordCharactersMin) characters. Common passwords are not accepted."))</p>
+            <label><input type="checkbox" name="keep_devices" value="yes"> \(language.t("Keep my devices signed in and keep my app passwords"))</label>
             """
         return """
-            <h2 id="password">\(LoginStrings.of(language).password)</h2>
-            \(form(.changePassword, strings.changePassword, isQuiet: true, field))
+            <h2 id="password">\(language.t("Password"))</h2>
+            \(form(.changePassword, language.t("Change password"), isQuiet: true, field))
             """
     }
 
@@ -209,58 +213,51 @@ struct AccountPages: Sendable {
             return "<option value=\"\(device.id.raw)\"\(state)>\(label)</option>" as HTML
         }
         let field: HTML = """
-            <label for="reset-device">\(strings.resetDevice)</label>
+            <label for="reset-device">\(language.t("Device on which you are resetting encryption"))</label>
             <select id="reset-device" name="device" required><option></option>\(HTML(joining: options))</select>
             """
         return """
-            <h2 id="reset">\(strings.reset)</h2>
-            <p>\(strings.whyReset)</p>
-            \(form(.allowReset, strings.allowReset, isQuiet: action != .reset, field))
+            <h2 id="reset">\(language.t("Reset encryption"))</h2>
+            <p>\(language.t("Reset end-to-end encryption only if you have lost your recovery key and all your verified devices. You will not be able to read old messages whose keys are lost, and your contacts will need to verify you again."))</p>
+            \(form(.allowReset, language.t("Allow reset for 10 minutes"), isQuiet: action != .reset, field))
             """
     }
 
     private var deactivationSection: HTML {
         let fields: HTML = """
-            <label for="sure">\(strings.typeName)</label>
+            <label for="sure">\(language.t("To confirm, enter your full Matrix ID, including the @ and the server name."))</label>
             <input id="sure" name="sure" autocomplete="off" autocapitalize="none" spellcheck="false" required>
-            <label><input type="checkbox" name="erase" value="yes"> \(strings.erase)</label>
+            <label><input type="checkbox" name="erase" value="yes"> \(language.t("Also erase all my messages and files"))</label>
             <p>\(erasureNeedsApproval ? language.erasureAfterApproval : language.erasureAtOnce)</p>
             """
         return """
-            <h2 id="close">\(strings.deactivate)</h2>
-            <p>\(strings.deactivationWarning)</p>
-            <details\(action == .deactivation ? " open" : "")><summary>\(strings.deactivate)…</summary>
-            \(form(.close, strings.deactivateNow, isQuiet: true, fields))
+            <h2 id="close">\(language.t("Deactivate account"))</h2>
+            <p>\(language.t("Deactivation is permanent. You will leave all rooms, and your username cannot be used again."))</p>
+            <details\(action == .deactivation ? " open" : "")><summary>\(language.t("Deactivate account"))…</summary>
+            \(form(.close, language.t("Deactivate account"), isQuiet: true, fields))
             </details>
             """
-    }
-
-    /// Formats a time in UTC, in a form that does not depend on the reader's locale.
-    static func formatted(_ time: WallTime) -> String {
-        let text = utc(time)
-        return "\(text.prefix(10)) \(text.dropFirst(11).prefix(5)) UTC"
     }
 
     // MARK: Other pages
 
     static func left(_ language: PageLanguage) -> HTTPResponse {
-        let strings = AccountStrings.of(language)
-        return Page(
-            title: strings.signedOut,
+        Page(
+            title: language.t("You have signed out"),
             language: language,
             content: """
-                <h1>\(strings.signedOut)</h1>
-                <a class="button" href="account">\(LoginStrings.of(language).login)</a>
+                <h1>\(language.t("You have signed out"))</h1>
+                <a class="button" href="account">\(language.t("Sign in"))</a>
                 """
         ).response
     }
 
     static func deactivated(_ language: PageLanguage) -> HTTPResponse {
-        let strings = AccountStrings.of(language)
-        return Page(
-            title: strings.deactivated,
+        Page(
+            title: language.t("Your account has been deactivated"),
             language: language,
-            content: "<h1>\(strings.deactivated)</h1><p>\(strings.deactivatedEffect)</p>"
+            content:
+                "<h1>\(language.t("Your account has been deactivated"))</h1><p>\(language.t("All your devices have been signed out. You can close this page."))</p>"
         ).response
     }
 
@@ -269,42 +266,42 @@ struct AccountPages: Sendable {
         _ account: AccountView,
         isWrong: Bool
     ) -> HTTPResponse {
-        let strings = FactorStrings.of(form.language)
         let note: HTML =
-            isWrong ? "<p id=\"problem\" role=\"alert\">\(form.strings.wrongCode)</p>" : ""
+            isWrong
+            ? "<p id=\"problem\" role=\"alert\">\(form.language.t("The code is incorrect or has already been used. Try again with a new code."))</p>"
+            : ""
         // The field gets the focus only after an error, so that a first-time reader starts at the
         // top of the page.
         let focus: HTML =
             isWrong ? " autofocus aria-invalid=\"true\" aria-describedby=\"problem\"" : ""
         return Page(
-            title: strings.setUp,
+            title: form.language.t("Set up authenticator app"),
             status: isWrong ? 403 : 200,
             language: form.language,
             content: """
-                <h1>\(strings.setUp)</h1>
-                \(AuthenticatorQRCode(form.login.newSecret, form.server, account.userID, strings).html)
+                <h1>\(form.language.t("Set up authenticator app"))</h1>
+                \(AuthenticatorQRCode(form.login.newSecret, form.server, account.userID, in: form.language).html)
                 <form method="post" action="account">
                 \(note)
-                <label for="code">\(strings.firstCode)</label>
+                <label for="code">\(form.language.t("6-digit code from the app"))</label>
                 <input id="code" name="code" inputmode="numeric" autocomplete="one-time-code" required\(focus)>
                 \(account.signOutChoice(in: form.language))
                 \(form.stateField)
                 <input type="hidden" name="do" value="\(AccountChange.setAuthenticator.rawValue)">
-                <button>\(strings.verify)</button>
+                <button>\(form.language.t("Verify"))</button>
                 </form>
-                <p><a href="account">\(form.strings.cancel)</a></p>
+                <p><a href="account">\(form.language.t("Cancel"))</a></p>
                 """
         ).response
     }
 
     static func codes(_ codes: [String], _ language: PageLanguage) -> HTTPResponse {
-        let strings = FactorStrings.of(language)
-        return Page(
-            title: strings.recoveryCodes,
+        Page(
+            title: language.t("Save your recovery codes"),
             language: language,
             content: """
-                \(RecoveryCodeList(codes, strings).html)
-                <a class="button" href="account">\(strings.codesSaved)</a>
+                \(RecoveryCodeList(codes, in: language).html)
+                <a class="button" href="account">\(language.t("I have saved my codes"))</a>
                 """
         ).response
     }
@@ -314,16 +311,23 @@ struct AccountPages: Sendable {
         _ name: String,
         _ language: PageLanguage
     ) -> HTTPResponse {
-        let strings = AccountStrings.of(language)
-        return Page(
-            title: strings.appPasswords,
+        Page(
+            title: language.t("App passwords"),
             language: language,
             content: """
-                <h1>\(strings.newAppPassword.filled(with: name))</h1>
+                <h1>\(language.t("App password for “\(name)”"))</h1>
                 <p><code>\(text)</code></p>
-                <p>\(strings.shownOnce)</p>
-                <a class="button" href="account">\(strings.done)</a>
+                <p>\(language.t("Enter this password in the app instead of your account password. Copy it now, because it will not be shown again."))</p>
+                <a class="button" href="account">\(language.t("Done"))</a>
                 """
         ).response
+    }
+}
+
+extension PageLanguage {
+    /// Formats a time in UTC, to the minute.
+    func formatted(_ time: WallTime) -> String {
+        let text = utc(time)
+        return localizingDate(in: "\(text.prefix(10)) \(text.dropFirst(11).prefix(5)) UTC")
     }
 }

@@ -3,6 +3,7 @@ import GatewayCore
 import HTTPService
 import Homeserver
 import Identity
+import Localization
 import MatrixModel
 import Primitives
 import Providers
@@ -15,23 +16,26 @@ extension AccountCall {
 
     func ldapSection(of owner: AccountOwner, in language: PageLanguage) -> HTML {
         guard accounts.ldap != nil else { return "" }
-        let strings = LDAPStrings.of(language)
         let heading: HTML = "<h2 id=\"directory\">\(ldapTitle)</h2>"
         guard !owner.factors.identities.contains(where: \.isLDAP) else {
-            return "\(heading)<p>\(strings.linked.filled(with: ldapTitle))</p>"
+            return
+                "\(heading)<p>\(language.t("Your account is linked to \(ldapTitle). You can sign in with that username and password."))</p>"
         }
-        let login = LoginStrings.of(language)
-        let effect = settings.login.enforcesSSO ? ProviderStrings.of(language).replacesPassword : ""
+        let effect =
+            settings.login.enforcesSSO
+            ? language.t(
+                "A linked account replaces your password for this server, and only your administrator can remove the link."
+            ) : ""
         return """
             \(heading)
-            <p>\(strings.why.filled(with: ldapTitle)) \(effect)</p>
+            <p>\(language.t("Link your \(ldapTitle) account to sign in with its username and password.")) \(effect)</p>
             <form method="post" action="account">
-            <label for="directory-user">\(login.userName)</label>
+            <label for="directory-user">\(language.t("Username"))</label>
             <input id="directory-user" name="user" autocomplete="off" autocapitalize="none" spellcheck="false" required>
-            <label for="directory-password">\(login.password)</label>
+            <label for="directory-password">\(language.t("Password"))</label>
             <input id="directory-password" name="password" type="password" autocomplete="off" required>
             <input type="hidden" name="do" value="\(AccountChange.linkDirectory.rawValue)">
-            <button class="quiet">\(ProviderStrings.of(language).link.filled(with: ldapTitle))</button>
+            <button class="quiet">\(language.t("Link \(ldapTitle)"))</button>
             </form>
             """
     }
@@ -41,7 +45,6 @@ extension AccountCall {
         by fields: OAuthFields,
         in language: PageLanguage
     ) async throws {
-        let strings = LDAPStrings.of(language)
         let factors = try await gateway.account(authenticatedUser.userID)?.factors()
         // A user can link only one LDAP identity.
         guard factors?.identities.contains(where: \.isLDAP) == false else {
@@ -52,7 +55,9 @@ extension AccountCall {
         try settings.checkPasswordSize(password)
         guard let found = try await ldapUser(named: fields["user"] ?? "", password) else {
             reportLogin(.wrongPassword, of: nil, claiming: localUser(fields["user"] ?? ""))
-            throw MatrixError.invalidParam(strings.wrong.filled(with: ldapTitle))
+            throw MatrixError.invalidParam(
+                language.t("Incorrect username or password for \(ldapTitle).")
+            )
         }
         do {
             try await accounts.link(
@@ -64,45 +69,10 @@ extension AccountCall {
                 try await self.change(authenticatedUser, [change])
             }
         } catch ExternalIdentityError.linked {
-            let text = ProviderStrings.of(language).linked.filled(with: ldapTitle)
+            let text = language.t(
+                "This \(ldapTitle) account is already linked to another account on this server."
+            )
             throw MatrixError.invalidParam(text)
         }
     }
-}
-
-/// The localised strings about LDAP in one language. `%` is the configured title of the LDAP
-/// directory.
-struct LDAPStrings: Sendable {
-    let why: String
-    let linked: String
-    let wrong: String
-
-    static func of(_ language: PageLanguage) -> LDAPStrings {
-        switch language {
-        case .english: english
-        case .german: german
-        case .chinese: chinese
-        }
-    }
-
-    private static let english = LDAPStrings(
-        why:
-            "Link your % account to sign in with its username and password.",
-        linked: "Your account is linked to %. You can sign in with that username and password.",
-        wrong: "Incorrect username or password for %."
-    )
-
-    private static let german = LDAPStrings(
-        why:
-            "Verknüpfen Sie Ihr Konto bei %, um sich mit dessen Benutzernamen und Passwort anzumelden.",
-        linked:
-            "Ihr Konto ist mit % verknüpft. Sie können sich mit den dortigen Zugangsdaten anmelden.",
-        wrong: "Benutzername oder Passwort für % ist falsch."
-    )
-
-    private static let chinese = LDAPStrings(
-        why: "关联 % 账户后，即可使用其用户名和密码登录。",
-        linked: "您的账户已关联 %，可以使用其用户名和密码登录。",
-        wrong: "% 的用户名或密码不正确。"
-    )
 }

@@ -4,6 +4,7 @@ package import GatewayCore
 package import HTTPService
 import Homeserver
 import Identity
+import Localization
 import MatrixModel
 import Primitives
 import Queries
@@ -131,19 +132,5 @@ extension AccountCall {
         var response = consoleLoginRedirect
         response.headers += clearSessionCookies() + [setCookie("console", "", isExpired: true)]
         return response
-    }
-}
-
-/// The localised strings of the console's login page.
-struct ConsoleLoginStrings: Sendable {
-    let reason: String
-
-    static func of(_ language: PageLanguage) -> ConsoleLoginStrings {
-        switch language {
-        case .english: ConsoleLoginStrings(reason: "Sign in to open the admin console.")
-        case .german:
-            ConsoleLoginStrings(reason: "Melden Sie sich an, um die Verwaltungskonsole zu öffnen.")
-        case .chinese: ConsoleLoginStrings(reason: "请登录以打开管理控制台。")
-        }
     }
 }

@@ -4,6 +4,7 @@ import GatewayCore
 import HTTPService
 import Homeserver
 import Identity
+import Localization
 import MatrixModel
 import Primitives
 import Queries
@@ -163,25 +164,26 @@ extension AccountCall {
         problem: MatrixError? = nil
     ) -> HTTPResponse {
         let language = PageLanguage(self)
-        let strings = LinkStrings.of(language)
-        let title = link.kind == .invitation ? strings.welcome : strings.recover
-        let note = problem.map(LoginStrings.of(language).alert) ?? ""
+        let title =
+            link.kind == .invitation
+            ? language.t("Set up your account") : language.t("Recover your account")
+        let note = problem.map(language.alert) ?? ""
         return Page(
             title: title,
             status: problem?.status ?? 200,
             language: language,
             content: """
                 <h1>\(title)</h1>
-                <p>\(strings.yourName.filled(with: link.userID.raw))</p>
+                <p>\(language.t("Your Matrix ID is \(link.userID.raw). Choose a password for this account."))</p>
                 <form method="post" action="link">
                 \(note)
                 <input name="user" value="\(link.userID.raw)" autocomplete="username" hidden>
-                <label for="password">\(LoginStrings.of(language).newPassword)</label>
+                <label for="password">\(language.t("New password"))</label>
                 <input id="password" name="password" type="password" autocomplete="new-password" required autofocus \
                 aria-describedby="rule">
-                <p class="small" id="rule">\(LoginStrings.of(language).passwordRule.filled(with: String(settings.passwordCharactersMin)))</p>
+                <p class="small" id="rule">\(language.t("Use at least \(settings.passwordCharactersMin) characters. Common passwords are not accepted."))</p>
                 <input type="hidden" name="token" value="\(text)">
-                <button>\(strings.continueButton)</button>
+                <button>\(language.t("Continue"))</button>
                 </form>
                 """
         ).response.withRetryAfter(from: problem)

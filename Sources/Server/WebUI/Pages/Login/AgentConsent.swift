@@ -4,6 +4,7 @@ import HTTPService
 import Homeserver
 import Identity
 import Keyspace
+import Localization
 import MatrixModel
 import Primitives
 import Queries
@@ -40,39 +41,40 @@ extension AccountCall {
         guard let (name, request) = form.login.agentRequest, let user = form.login.user else {
             throw PageError.stale
         }
-        let strings = AgentStrings.of(form.language)
         func checkbox(_ name: String, _ label: HTML) -> HTML {
             let state: HTML = fields?[name] == nil ? "" : " checked"
             return """
                 <label><input type="checkbox" name="\(name)"\(state)> <span>\(label)</span></label>
                 """
         }
-        let scopes = request.agentScopes.map { checkbox($0.name, "\(strings.label(of: $0.scope))") }
+        let scopes = request.agentScopes.map {
+            checkbox($0.name, "\(form.language.label(of: $0.scope))")
+        }
         let rooms = try await grantableRooms(of: user.userID).map { checkbox($0.id.raw, $0.html) }
         let alert: HTML? = problem.map { "<p id=\"problem\" role=\"alert\">\($0)</p>" }
         return form.page(
-            strings.title,
+            form.language.t("Connect an AI agent"),
             status: problem == nil ? 200 : 400,
             """
-            <h1>\(strings.title)</h1>
-            <p>\(form.strings.signedInAs.filled(with: user.userID.raw))</p>
+            <h1>\(form.language.t("Connect an AI agent"))</h1>
+            <p>\(form.language.t("Signed in as \(user.userID.raw)"))</p>
             <p>\(form.accessRequest(of: name))</p>
             \(form.recipient(request.redirect))
-            <p class="small">\(strings.warning)</p>
+            <p class="small">\(form.language.t("Continue only if you have just started this connection yourself. The agent’s name is not verified. The agent’s operator receives everything that the agent reads."))</p>
             <form method="post" action="login">
             \(alert ?? "")
-            <div role="group" aria-labelledby="scopes"><h2 id="scopes">\(strings.scopes)</h2>
+            <div role="group" aria-labelledby="scopes"><h2 id="scopes">\(form.language.t("Permissions"))</h2>
             \(HTML(joining: scopes))</div>
-            <div role="group" aria-labelledby="rooms"><h2 id="rooms">\(strings.roomsHeading)</h2>
-            <p class="small">\(rooms.isEmpty ? strings.noRooms : strings.roomsNote)</p>
+            <div role="group" aria-labelledby="rooms"><h2 id="rooms">\(form.language.t("Rooms"))</h2>
+            <p class="small">\(rooms.isEmpty ? form.language.t("You are not a member of an unencrypted room that an agent can use.") : form.language.t("Agents cannot use end-to-end encrypted rooms."))</p>
             \(HTML(joining: rooms))</div>
-            <label for="days">\(strings.days)</label>
+            <label for="days">\(form.language.t("Days until access expires"))</label>
             <input id="days" name="days" type="number" min="1" max="\(String(Self.grantDaysMax))" \
             value="\(fields?["days"] ?? "30")" required>
             \(form.stateField)
-            <button name="answer" value="allow">\(form.strings.allow)</button>
-            <button name="answer" value="refuse" class="quiet" formnovalidate>\(form.strings.refuse)</button>
-            <button name="answer" value="another" class="quiet" formnovalidate>\(form.strings.another)</button>
+            <button name="answer" value="allow">\(form.language.t("Allow"))</button>
+            <button name="answer" value="refuse" class="quiet" formnovalidate>\(form.language.t("Deny"))</button>
+            <button name="answer" value="another" class="quiet" formnovalidate>\(form.language.t("Use another account"))</button>
             </form>
             """
         )
@@ -83,7 +85,7 @@ extension AccountCall {
         guard settings.mcp != nil, let (name, request) = login.agentRequest, let user = login.user,
             let account = try await gateway.account(user.userID)
         else { throw PageError.stale }
-        let strings = AgentStrings.of(PageLanguage(rawValue: login.language) ?? .english)
+        let language = login.pageLanguage
         func refusal(_ problem: String) async throws -> HTTPResponse {
             try await agentConsentPage(on: form(of: login), submitted: fields, problem: problem)
         }
@@ -92,13 +94,22 @@ extension AccountCall {
         let rooms = try await grantableRooms(of: user.userID).map(\.id)
             .filter { fields[$0.raw] != nil }
         guard !scopes.isEmpty, (1...AgentGrant.roomsMax).contains(rooms.count) else {
-            return try await refusal(strings.choose.filled(with: String(AgentGrant.roomsMax)))
+            return try await refusal(
+                language.t("Select at least one permission, and 1 to \(AgentGrant.roomsMax) rooms.")
+            )
         }
         guard let days = UInt64(fields["days"] ?? ""), (1...Self.grantDaysMax).contains(days) else {
-            return try await refusal(strings.daysWrong.filled(with: String(Self.grantDaysMax)))
+            return try await refusal(
+                language.t(
+                    "Enter a number of days from 1 to \(Self.grantDaysMax).",
+                    context: "agent consent"
+                )
+            )
         }
         guard try gateway.agentGrants(of: account).count < AgentGrantsRow.grantsMax else {
-            return try await refusal(strings.tooMany)
+            return try await refusal(
+                language.t("Too many agents are connected. Disconnect one in My account.")
+            )
         }
         return try await finish(login) { codeID in
             let grant = AgentGrant(

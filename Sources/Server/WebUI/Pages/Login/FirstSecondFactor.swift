@@ -3,6 +3,7 @@ import GatewayCore
 import HTTPService
 import Homeserver
 import Identity
+import Localization
 import MatrixModel
 import Primitives
 import Queries
@@ -53,9 +54,9 @@ extension AccountView {
             return ""
         }
         return """
-            <p class="small">\(FactorStrings.of(language).signsDevicesOut)</p>
+            <p class="small">\(language.t("Turning on two-factor authentication signs out your devices and revokes your app passwords. You then need your app’s recovery key to read old encrypted messages."))</p>
             <label><input type="checkbox" name="keep_devices" value="yes"> \
-            \(AccountStrings.of(language).keepDevices)</label>
+            \(language.t("Keep my devices signed in and keep my app passwords"))</label>
             """
     }
 }

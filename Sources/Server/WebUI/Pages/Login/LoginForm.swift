@@ -1,8 +1,8 @@
-import Accounts
 import GatewayCore
 import HTTPService
 import Homeserver
 import Identity
+import Localization
 import MatrixModel
 import Providers
 
@@ -15,8 +15,7 @@ struct LoginForm: Sendable {
     let canRegister: Bool
     var providers: [OpenIDProvider] = []
 
-    var language: PageLanguage { PageLanguage(rawValue: login.language) ?? .english }
-    var strings: LoginStrings { .of(language) }
+    var language: PageLanguage { login.pageLanguage }
 
     /// Returns the page that asks for a user name and password.
     ///
@@ -29,30 +28,30 @@ struct LoginForm: Sendable {
         let register: HTML =
             canRegister && login.allowsRegistration
             ? """
-            <button name="answer" value="register" class="quiet" formnovalidate>\(strings.noAccount)</button>
+            <button name="answer" value="register" class="quiet" formnovalidate>\(language.t("Create account"))</button>
             """ : ""
         return page(
-            strings.login,
+            language.t("Sign in"),
             status: problem?.status ?? 200,
             """
-            <h1>\(strings.loginTo.filled(with: server))</h1>
+            <h1>\(language.t("Sign in to \(server)"))</h1>
             \(reason)
             \(providerLinks)
             <form method="post" action="login">
             \(errorMarkup.note)
-            <label for="user">\(strings.userName)</label>
+            <label for="user">\(language.t("Username"))</label>
             <input id="user" name="user" value="\(name)" autocomplete="username" autocapitalize="none" \
             spellcheck="false" required\(first)\(errorMarkup.field)>
-            <label for="password">\(strings.password)</label>
+            <label for="password">\(language.t("Password"))</label>
             <input id="password" name="password" type="password" autocomplete="current-password" \
             required\(second)\(errorMarkup.field)>
             \(recognitionField(after: problem))
             \(stateField)
-            <button name="answer" value="login">\(strings.login)</button>
+            <button name="answer" value="login">\(language.t("Sign in"))</button>
             \(register)
-            <button name="answer" value="refuse" class="quiet" formnovalidate>\(strings.cancel)</button>
+            <button name="answer" value="refuse" class="quiet" formnovalidate>\(language.t("Cancel"))</button>
             </form>
-            <footer><p class="small">\(strings.forgotPassword)</p></footer>
+            <footer><p class="small">\(language.t("Forgot your password? Ask your administrator for help."))</p></footer>
             """
         )
     }
@@ -64,19 +63,19 @@ struct LoginForm: Sendable {
             case .legacyClient(let address): accessRequest(of: "", at: address)
             case .account, .cliLogin, .console: ""
             case .confirmation(let confirmation):
-                "<p><strong>\(strings.action(confirmation.action))</strong></p><p>\(strings.onlyIfYou)</p>"
+                "<p><strong>\(language.description(ofRequest: confirmation.action))</strong></p><p>\(language.t("An app that is signed in to your account needs your confirmation. Continue only if you just started this action yourself."))</p>"
             }
         return page(
-            strings.consentTitle,
+            language.t("Allow access to your account?"),
             status: 200,
             """
-            <h1>\(isConfirmation ? strings.confirmQuestion : strings.consentTitle)</h1>
-            <p>\(strings.signedInAs.filled(with: userID?.raw ?? ""))</p>
+            <h1>\(isConfirmation ? language.t("Confirm this action") : language.t("Allow access to your account?"))</h1>
+            <p>\(language.t("Signed in as \(userID?.raw ?? "")"))</p>
             \(details)
             <form method="post" action="login">
             \(stateField)
-            <button name="answer" value="allow">\(isConfirmation ? strings.confirm : strings.allow)</button>
-            <button name="answer" value="refuse" class="quiet">\(isConfirmation ? strings.cancel : strings.refuse)</button>
+            <button name="answer" value="allow">\(isConfirmation ? language.t("Confirm") : language.t("Allow"))</button>
+            <button name="answer" value="refuse" class="quiet">\(isConfirmation ? language.t("Cancel") : language.t("Deny"))</button>
             \(isConfirmation ? "" : another)
             </form>
             """
@@ -85,7 +84,7 @@ struct LoginForm: Sendable {
 
     private var another: HTML {
         """
-        <button name="answer" value="another" class="quiet">\(strings.another)</button>
+        <button name="answer" value="another" class="quiet">\(language.t("Use another account"))</button>
         """
     }
 
@@ -99,23 +98,26 @@ struct LoginForm: Sendable {
         case .client(let name, _): "<p>\(accessRequest(of: name))</p>"
         case .legacyClient: "<p>\(accessRequest(of: ""))</p>"
         case .account: ""
-        case .console: "<p>\(ConsoleLoginStrings.of(language).reason)</p>"
-        case .cliLogin: "<p>\(CLILoginStrings.of(language).reason)</p>"
-        case .confirmation: "<p>\(strings.onlyIfYou)</p>"
+        case .console: "<p>\(language.t("Sign in to open the admin console."))</p>"
+        case .cliLogin:
+            "<p>\(language.t("The Warbler command-line tool (CLI) is requesting permission to administer this server as you."))</p>"
+        case .confirmation:
+            "<p>\(language.t("An app that is signed in to your account needs your confirmation. Continue only if you just started this action yourself."))</p>"
         }
     }
 
     func accessRequest(of name: String) -> String {
         name.isEmpty
-            ? strings.unnamedAppRequestsAccess : strings.appRequestsAccess.filled(with: name)
+            ? language.t("An unnamed app is requesting access to your account.")
+            : language.t("An app named “\(name)” is requesting access to your account.")
     }
 
     private func accessRequest(of name: String, at redirect: RedirectAddress) -> HTML {
         """
         <p>\(accessRequest(of: name))</p>
         \(recipient(redirect))
-        <p>\(strings.permissions)</p>
-        <p class="small">\(strings.warning)</p>
+        <p>\(language.t("The app will be able to read your messages and send messages as you until you sign it out."))</p>
+        <p class="small">\(language.t("App names are not verified. Allow access only if you just started this sign-in yourself and you recognise the website or app in the box above."))</p>
         """
     }
 
@@ -124,30 +126,33 @@ struct LoginForm: Sendable {
         let target =
             switch redirect.target {
             // Show the full URL, because some sites redirect to whatever the URL specifies.
-            case .site: strings.website.filled(with: redirect.text)
-            case .loopback: strings.program
-            case .app(let name): strings.app.filled(with: name)
+            case .site: language.t("The website \(redirect.text)")
+            case .loopback: language.t("A program on this device")
+            case .app(let name): language.t("The app “\(name)” on this device")
             }
-        return "<p class=\"note\">\(strings.accessGoesTo)<br><strong>\(target)</strong></p>"
+        return
+            "<p class=\"note\">\(language.t("Access will be granted to:"))<br><strong>\(target)</strong></p>"
     }
 
     /// The page that follows a confirmation. A client learns the result when it repeats its
     /// request. The script notifies clients that opened this page and are waiting for it.
     var confirmed: HTTPResponse {
         Page(
-            title: strings.confirmed,
+            title: language.t("Action confirmed"),
             language: language,
             script:
                 "if(window.onAuthDone)window.onAuthDone();else if(window.opener)window.opener.postMessage('authDone','*')",
-            content: "<h1>\(strings.confirmed)</h1><p>\(strings.goBack)</p>"
+            content:
+                "<h1>\(language.t("Action confirmed"))</h1><p>\(language.t("You can close this page and return to your app."))</p>"
         ).response
     }
 
     var refused: HTTPResponse {
         Page(
-            title: strings.cancelled,
+            title: language.t("Request cancelled"),
             language: language,
-            content: "<h1>\(strings.cancelled)</h1><p>\(strings.goBack)</p>"
+            content:
+                "<h1>\(language.t("Request cancelled"))</h1><p>\(language.t("You can close this page and return to your app."))</p>"
         ).response
     }
 
@@ -163,13 +168,24 @@ struct LoginForm: Sendable {
     }
 
     private func text(of problem: MatrixError) -> String {
-        if let text = strings.translation(of: problem) { return text }
+        if let text = language.translation(of: problem) { return text }
         return switch problem.code {
-        case .userInUse: strings.nameTaken
-        case .invalidUsername: strings.nameInvalid
-        case .unauthorized: strings.wrongToken
+        case .userInUse: language.t("This username is already taken. Choose a different one.")
+        case .invalidUsername:
+            language.t(
+                "A username can contain only the letters a to z, digits and these characters: . _ - / = +"
+            )
+        case .unauthorized:
+            language.t(
+                "The registration token is not valid. Check it, or contact your administrator."
+            )
         case .invalidParam where login.user != nil: problem.message
-        default: login.user == nil ? strings.wrongPassword : strings.wrongCode
+        default:
+            login.user == nil
+                ? language.t("Incorrect username or password.")
+                : language.t(
+                    "The code is incorrect or has already been used. Try again with a new code."
+                )
         }
     }
 
@@ -205,6 +221,32 @@ extension PageLogin {
         switch purpose {
         case .client, .legacyClient: true
         case .account, .confirmation, .cliLogin, .console: false
+        }
+    }
+}
+
+extension PageLogin {
+    /// The language of the login, or English if this node has no catalogue for that language.
+    var pageLanguage: PageLanguage { PageLanguage(rawValue: language) ?? .english }
+}
+
+extension PageLanguage {
+    /// Returns a description of the action that a client requests, given the method and path of its
+    /// request.
+    func description(ofRequest request: String) -> String {
+        let path = request.drop { $0 != " " }
+        return if path.hasSuffix("/account/password") {
+            t("Change your password")
+        } else if path.hasSuffix("/account/deactivate") {
+            t("Permanently deactivate your account")
+        } else if path.contains("/devices/") || path.hasSuffix("/delete_devices") {
+            t("Sign out devices")
+        } else if path.hasSuffix("/device_signing/upload") {
+            t("Reset encryption")
+        } else if path.hasSuffix("/login/get_token") {
+            t("Sign in on another device")
+        } else {
+            t("Change your account settings")
         }
     }
 }

@@ -4,6 +4,7 @@ import GatewayCore
 import HTTPService
 import Homeserver
 import Identity
+import Localization
 import MatrixModel
 import Primitives
 import Queries
@@ -64,12 +65,11 @@ extension LoginForm {
     /// Returns the optional field for a second factor if a rate limit has refused the password.
     func recognitionField(after problem: MatrixError?) -> HTML {
         guard problem?.status == 429 else { return "" }
-        let strings = FactorStrings.of(language)
         return """
-            <label for="proof">\(strings.anyCode)</label>
+            <label for="proof">\(language.t("Authenticator code or recovery code (optional)"))</label>
             <input id="proof" name="proof" autocomplete="one-time-code" autocapitalize="none" \
             spellcheck="false" aria-describedby="why-proof">
-            <p class="small" id="why-proof">\(strings.whyAnyCode)</p>
+            <p class="small" id="why-proof">\(language.t("If you use two-factor authentication, a code lets you sign in while someone else is guessing your password. On the next page, enter the next authenticator code or the same recovery code."))</p>
             """
     }
 }

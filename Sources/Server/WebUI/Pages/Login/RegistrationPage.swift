@@ -3,6 +3,7 @@ import GatewayCore
 import HTTPService
 import Homeserver
 import Identity
+import Localization
 import MatrixModel
 import Primitives
 
@@ -96,26 +97,26 @@ extension LoginForm {
         let token: HTML =
             asksForToken
             ? """
-            <label for="token">\(strings.token)</label>
+            <label for="token">\(language.t("Registration token"))</label>
             <input id="token" name="token" autocomplete="off" autocapitalize="none" spellcheck="false" required>
             """ : ""
         return page(
-            strings.register,
+            language.t("Create account"),
             status: problem?.status ?? 200,
             """
-            <h1>\(strings.registerOn.filled(with: server))</h1>
+            <h1>\(language.t("Create an account on \(server)"))</h1>
             \(reason)
             <form method="post" action="register">
             \(wrong.note)
-            <label for="user">\(strings.userName)</label>
+            <label for="user">\(language.t("Username"))</label>
             <input id="user" name="user" value="\(name)" autocomplete="username" autocapitalize="none" \
             spellcheck="false" required autofocus\(wrong.field)>
-            <label for="password">\(strings.newPassword)</label>
+            <label for="password">\(language.t("New password"))</label>
             <input id="password" name="password" type="password" autocomplete="new-password" required\(wrong.field)>
             \(token)
             \(stateField)
-            <button name="answer" value="register">\(strings.register)</button>
-            <button name="answer" value="back" class="quiet" formnovalidate>\(strings.haveAccount)</button>
+            <button name="answer" value="register">\(language.t("Create account"))</button>
+            <button name="answer" value="back" class="quiet" formnovalidate>\(language.t("Sign in instead"))</button>
             </form>
             """
         )

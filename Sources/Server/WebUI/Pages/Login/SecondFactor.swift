@@ -4,6 +4,7 @@ import GatewayCore
 import HTTPService
 import Homeserver
 import Identity
+import Localization
 import MatrixModel
 import Queries
 
@@ -129,42 +130,42 @@ extension LoginForm {
         passkey: PasskeyForm?,
         problem: MatrixError?
     ) -> HTTPResponse {
-        let (strings, wrong) = (FactorStrings.of(language), errorMarkup(problem))
+        let wrong = errorMarkup(problem)
         let code: HTML =
             !acceptsAuthenticator
             ? ""
             : """
             <form method="post" action="login">
-            <label for="code">\(strings.code)</label>
+            <label for="code">\(language.t("6-digit code from your authenticator app"))</label>
             <input id="code" name="code" inputmode="numeric" autocomplete="one-time-code" required autofocus\
             \(wrong.field)>
             \(stateField)
-            <button name="answer" value="code">\(strings.verify)</button>
+            <button name="answer" value="code">\(language.t("Verify"))</button>
             </form>
             """
         return page(
-            strings.secondFactor,
+            language.t("Two-factor authentication"),
             status: problem?.status ?? 200,
             script: passkey.map { _ in PasskeyForm.script },
             """
-            <h1>\(strings.secondFactor)</h1>
+            <h1>\(language.t("Two-factor authentication"))</h1>
             \(wrong.note)
-            \(isAuthenticatorExposed ? strings.exposureNote : "")
+            \(isAuthenticatorExposed ? "<p class=\"note\">\(language.t("The setup key of your authenticator app may have been stolen from this server. After you sign in, replace the app and change your password in My account."))</p>" as HTML : "")
             \(passkeyPart(passkey, of: factors))
             \(code)
             <details>
-            <summary>\(strings.useRecoveryCode)</summary>
+            <summary>\(language.t("Use a recovery code"))</summary>
             <form method="post" action="login">
-            <label for="recovery">\(strings.recoveryCode)</label>
+            <label for="recovery">\(language.t("Recovery code"))</label>
             <input id="recovery" name="recovery" autocomplete="off" autocapitalize="none" spellcheck="false" required>
             \(stateField)
-            <button name="answer" value="recovery">\(strings.verify)</button>
+            <button name="answer" value="recovery">\(language.t("Verify"))</button>
             </form>
-            <p class="small">\(strings.recoveryCodesLost)</p>
+            <p class="small">\(language.t("If you have also lost your recovery codes, ask your administrator to recover your account."))</p>
             </details>
             <form method="post" action="login">
             \(stateField)
-            <button name="answer" value="refuse" class="quiet">\(self.strings.cancel)</button>
+            <button name="answer" value="refuse" class="quiet">\(language.t("Cancel"))</button>
             </form>
             """
         )
@@ -175,24 +176,24 @@ extension LoginForm {
         passkey: PasskeyForm?,
         problem: MatrixError?
     ) -> HTTPResponse {
-        let (strings, wrong) = (FactorStrings.of(language), errorMarkup(problem))
+        let wrong = errorMarkup(problem)
         return page(
-            strings.setUp,
+            language.t("Set up authenticator app"),
             status: problem?.status ?? 200,
             script: passkey.map { _ in PasskeyForm.script },
             """
-            <h1>\(strings.setUp)</h1>
-            <p>\(strings.required)</p>
-            \(AuthenticatorQRCode(login.newSecret, server, account.userID, strings).html)
+            <h1>\(language.t("Set up authenticator app"))</h1>
+            <p>\(language.t("Your account requires two-factor authentication. Set it up now to continue."))</p>
+            \(AuthenticatorQRCode(login.newSecret, server, account.userID, in: language).html)
             <form method="post" action="login">
             \(wrong.note)
-            <label for="code">\(strings.firstCode)</label>
+            <label for="code">\(language.t("6-digit code from the app"))</label>
             <input id="code" name="code" inputmode="numeric" autocomplete="one-time-code" required\(wrong.field)\
             \(problem == nil ? "" : " autofocus")>
             \(account.signOutChoice(in: language))
             \(stateField)
-            <button name="answer" value="code">\(strings.verify)</button>
-            <button name="answer" value="refuse" class="quiet" formnovalidate>\(self.strings.cancel)</button>
+            <button name="answer" value="code">\(language.t("Verify"))</button>
+            <button name="answer" value="refuse" class="quiet" formnovalidate>\(language.t("Cancel"))</button>
             </form>
             \(newPasskeyPart(passkey, of: account))
             """
@@ -201,15 +202,14 @@ extension LoginForm {
 
     /// Returns the page that shows new recovery codes once.
     func recoveryCodesPage(_ codes: [String]) -> HTTPResponse {
-        let strings = FactorStrings.of(language)
-        return page(
-            strings.recoveryCodes,
+        page(
+            language.t("Save your recovery codes"),
             status: 200,
             """
-            \(RecoveryCodeList(codes, strings).html)
+            \(RecoveryCodeList(codes, in: language).html)
             <form method="post" action="login">
             \(stateField)
-            <button name="answer" value="written">\(strings.codesSaved)</button>
+            <button name="answer" value="written">\(language.t("I have saved my codes"))</button>
             </form>
             """
         )

@@ -3,6 +3,7 @@ import Encryption
 import GatewayCore
 import HTTPService
 import Identity
+import Localization
 import MatrixModel
 import Platform
 import Primitives

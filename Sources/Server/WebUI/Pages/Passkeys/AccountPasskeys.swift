@@ -3,6 +3,7 @@ import GatewayCore
 import HTTPService
 import Homeserver
 import Identity
+import Localization
 import MatrixModel
 import Primitives
 import Queries
@@ -16,25 +17,24 @@ extension AccountCall {
         _ language: PageLanguage,
         problem: MatrixError? = nil
     ) -> HTTPResponse {
-        let strings = PasskeyStrings.of(language)
         let form = newPasskeyForm(besides: owner.factors, for: accountLogin(of: owner, language))
         let fields: HTML = """
-            \(PasskeyForm.nameField(strings))
+            \(PasskeyForm.nameField(in: language))
             \(owner.account.signOutChoice(in: language))
             <input type="hidden" name="do" value="\(AccountChange.addPasskey.rawValue)">
             """
-        let note = problem.map(LoginStrings.of(language).alert) ?? ""
+        let note = problem.map(language.alert) ?? ""
         return Page(
-            title: strings.add,
+            title: language.t("Add a passkey or security key"),
             status: problem?.status ?? 200,
             language: language,
             script: form.map { _ in PasskeyForm.script },
             content: """
-                <h1>\(strings.add)</h1>
+                <h1>\(language.t("Add a passkey or security key"))</h1>
                 \(note)
-                <p>\(form == nil ? strings.unavailable : strings.instructions)</p>
-                \(form?.html(strings.add, to: "account", fields) ?? "")
-                <p><a href="account">\(LoginStrings.of(language).cancel)</a></p>
+                <p>\(form == nil ? language.t("Passkeys are not available on this server. They require an HTTPS address with a domain name.") : language.t("Your browser will ask you to use your fingerprint, face, screen lock, phone or security key. A passkey works only on this website, so it protects you from phishing."))</p>
+                \(form?.html(language.t("Add a passkey or security key"), to: "account", fields) ?? "")
+                <p><a href="account">\(language.t("Cancel"))</a></p>
                 """
         ).response
     }
@@ -88,15 +88,14 @@ extension AccountCall {
 extension AccountPages {
     /// The list of the user's passkeys and the button that adds one.
     var passkeys: HTML {
-        let strings = PasskeyStrings.of(language)
         let rows = owner.factors.passkeys.map { passkey in
             let id = Base64.encode(passkey.id, urlSafe: true)
             return """
                 <li><div><strong>\(passkey.name)</strong><br>
-                <span class="small">\(Self.formatted(passkey.createdAt))</span></div>
+                <span class="small">\(language.formatted(passkey.createdAt))</span></div>
                 \(form(
                     .removePasskey,
-                    AccountStrings.of(language).remove,
+                    language.t("Remove"),
                     isQuiet: true,
                     "<input type=\"hidden\" name=\"passkey\" value=\"\(id)\">"
                 ))</li>
@@ -104,9 +103,9 @@ extension AccountPages {
         }
         let list: HTML = rows.isEmpty ? "" : "<ul>\(HTML(joining: rows))</ul>"
         return """
-            <h3>\(strings.passkeys)</h3>
+            <h3>\(language.t("Passkeys and security keys"))</h3>
             \(list)
-            \(hasPasskeys ? form(.beginPasskey, strings.add, isQuiet: true) : "<p class=\"small\">\(strings.unavailable)</p>")
+            \(hasPasskeys ? form(.beginPasskey, language.t("Add a passkey or security key"), isQuiet: true) : "<p class=\"small\">\(language.t("Passkeys are not available on this server. They require an HTTPS address with a domain name."))</p>")
             """
     }
 }

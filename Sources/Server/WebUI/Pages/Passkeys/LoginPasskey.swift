@@ -4,6 +4,7 @@ import GatewayCore
 import HTTPService
 import Homeserver
 import Identity
+import Localization
 import MatrixModel
 import Queries
 
@@ -24,8 +25,10 @@ extension AccountCall {
                 now: time,
                 nonce: gateway.node.random(Cipher.nonceCount)
             ),
-            problem: login.passkeyStrings.useFailed,
-            strings: login.passkeyStrings
+            problem: login.pageLanguage.t(
+                "The passkey could not be verified. Try again, or use another method."
+            ),
+            language: login.pageLanguage
         )
     }
 
@@ -40,8 +43,10 @@ extension AccountCall {
                 now: time,
                 nonce: gateway.node.random(Cipher.nonceCount)
             ),
-            problem: login.passkeyStrings.addFailed,
-            strings: login.passkeyStrings
+            problem: login.pageLanguage.t(
+                "The passkey could not be added. Check that you have not already added it, then try again."
+            ),
+            language: login.pageLanguage
         )
     }
 
@@ -52,7 +57,11 @@ extension AccountCall {
         of factors: Factors,
         during login: PageLogin
     ) throws(MatrixError) -> FactorChange {
-        let wrong = MatrixError.wrongPasskey(login.passkeyStrings.useFailed)
+        let wrong = MatrixError.wrongPasskey(
+            login.pageLanguage.t(
+                "The passkey could not be verified. Try again, or use another method."
+            )
+        )
         guard let holder = login.passkeyHolder, let party = relyingParty else { throw wrong }
         do throws(PasskeyError) {
             let proof = try accounts.oauth.passkeys.verifyAssertion(
@@ -91,9 +100,15 @@ extension AccountCall {
     ) async throws(MatrixError) -> [String] {
         let name = (fields["name"] ?? "").filter { !$0.isNewline }
         guard !name.isEmpty, name.utf8.count <= Factors.nameBytesMax else {
-            throw .invalidParam(login.passkeyStrings.nameMissing)
+            throw .invalidParam(
+                login.pageLanguage.t("The name is empty or too long. Enter a short name.")
+            )
         }
-        let wrong = MatrixError.wrongPasskey(login.passkeyStrings.addFailed)
+        let wrong = MatrixError.wrongPasskey(
+            login.pageLanguage.t(
+                "The passkey could not be added. Check that you have not already added it, then try again."
+            )
+        )
         guard let authenticatedUser = login.user, let holder = login.passkeyHolder,
             let party = relyingParty
         else { throw wrong }
@@ -134,19 +149,18 @@ extension LoginForm {
     /// Returns the part of the second-factor page for users who have a passkey.
     func passkeyPart(_ form: PasskeyForm?, of factors: Factors) -> HTML {
         guard !factors.passkeys.isEmpty else { return "" }
-        let strings = login.passkeyStrings
-        return form?.html(strings.use, to: "login", stateField) ?? "<p>\(strings.unavailable)</p>"
+        return form?.html(language.t("Use a passkey or security key"), to: "login", stateField)
+            ?? "<p>\(language.t("Passkeys are not available on this server. They require an HTTPS address with a domain name."))</p>"
     }
 
     /// Returns the part of the setup page that offers a passkey instead of an authenticator app.
     func newPasskeyPart(_ form: PasskeyForm?, of account: AccountView) -> HTML {
         guard let form else { return "" }
-        let strings = login.passkeyStrings
         return """
             <details>
-            <summary>\(strings.orPasskey)</summary>
-            <p>\(strings.instructions)</p>
-            \(form.html(strings.add, to: "login", "\(PasskeyForm.nameField(strings))\(account.signOutChoice(in: language))\(stateField)"))
+            <summary>\(language.t("Use a passkey or security key instead"))</summary>
+            <p>\(language.t("Your browser will ask you to use your fingerprint, face, screen lock, phone or security key. A passkey works only on this website, so it protects you from phishing."))</p>
+            \(form.html(language.t("Add a passkey or security key"), to: "login", "\(PasskeyForm.nameField(in: language))\(account.signOutChoice(in: language))\(stateField)"))
             </details>
             """
     }
@@ -155,16 +169,12 @@ extension LoginForm {
 extension MatrixError {
     /// Returns the same error for every invalid WebAuthn response. Browsers send valid responses,
     /// and other callers need no details.
-    fileprivate static func wrongPasskey(_ strings: String) -> MatrixError {
-        MatrixError(.invalidParam, strings, status: 403)
+    fileprivate static func wrongPasskey(_ message: String) -> MatrixError {
+        MatrixError(.invalidParam, message, status: 403)
     }
 }
 
 extension PageLogin {
-    fileprivate var passkeyStrings: PasskeyStrings {
-        .of(PageLanguage(rawValue: language) ?? .english)
-    }
-
     /// The user and browser to which the WebAuthn challenges of this login are bound.
     fileprivate var passkeyHolder: PasskeyHolder? {
         user.map { PasskeyHolder($0.userID, generation: $0.passwordVersion, in: browser) }

@@ -1,4 +1,5 @@
 import Identity
+import Localization
 import MatrixModel
 
 /// A form that submits a WebAuthn response. WebAuthn requires JavaScript, so the form stays hidden
@@ -7,7 +8,7 @@ struct PasskeyForm: Sendable {
     /// The WebAuthn creation or request options for the browser.
     let options: JSONValue
     let problem: String
-    let strings: PasskeyStrings
+    let language: PageLanguage
 
     /// Renders the form.
     ///
@@ -21,14 +22,14 @@ struct PasskeyForm: Sendable {
         <input type="hidden" name="passkey">
         <button>\(button)</button>
         </form>
-        <noscript><p class="small">\(strings.needsScript)</p></noscript>
+        <noscript><p class="small">\(language.t("To use a passkey, enable JavaScript in your browser."))</p></noscript>
         """
     }
 
     /// Returns the field for the name that distinguishes a new passkey from the others.
-    static func nameField(_ strings: PasskeyStrings) -> HTML {
+    static func nameField(in language: PageLanguage) -> HTML {
         """
-        <label for="name">\(strings.name)</label>
+        <label for="name">\(language.t("Passkey name (for example, “My phone”)"))</label>
         <input id="name" name="name" maxlength="100" autocomplete="off" required>
         """
     }
