@@ -1,10 +1,10 @@
 import Blobs
-import Encryption
-import Homeserver
+package import Encryption
+package import Homeserver
 import Keyspace
 import MatrixModel
-import MessageLog
-import Primitives
+package import MessageLog
+package import Primitives
 import Projections
 import RaftSnapshots
 
@@ -13,7 +13,7 @@ import RaftSnapshots
 ///
 /// As with an erasure, a purge stays in effect at every restore point unless the administrator
 /// asks for the keys of an earlier time.
-struct BackupFiles {
+package struct BackupFiles {
     /// A size that no upload reaches. It keeps a forged size from causing an overflow.
     private static let fileBytesMax: UInt64 = 1 << 40
 
@@ -25,11 +25,11 @@ struct BackupFiles {
     /// The blob and the plaintext size of each media ID.
     private var blobs: [ByteString: (blob: Digest, size: UInt64)] = [:]
     /// The purges after the restore point, which the restore applies again.
-    private(set) var laterPurges: [PartitionID: [Fact]] = [:]
+    package private(set) var laterPurges: [PartitionID: [Fact]] = [:]
     /// The number of files whose purge has been undone.
-    private(set) var revivedCount = 0
+    package private(set) var revivedCount = 0
 
-    init(until end: HybridTimestamp?, undoingAfter time: WallTime? = nil, stored: Set<Digest> = [])
+    package init(until end: HybridTimestamp?, undoingAfter time: WallTime? = nil, stored: Set<Digest> = [])
     {
         self.end = end
         undoAfter = time
@@ -37,7 +37,7 @@ struct BackupFiles {
     }
 
     /// The needed files, with their sizes in the target.
-    var needed: [Digest: Int] {
+    package var needed: [Digest: Int] {
         blobs.values.reduce(into: [:]) {
             $0[$1.blob] = BlobDirectory.fileSize(of: Int(min($1.size, Self.fileBytesMax)))
         }
@@ -56,37 +56,36 @@ struct BackupFiles {
     ///
     /// - Parameter isLater: Whether the entries belong to a timeline after the restored one.
     /// - Returns: Whether an entry was changed.
-    mutating func take(
+    package mutating func take(
         _ entries: inout [LogEntry],
         of partition: PartitionID,
         isLater: Bool = false
     ) throws -> Bool {
         var isChanged = false
         for (offset, entry) in entries.enumerated() where entry.kind == .facts {
-            let kind = EntryBody.firstKind(of: entry.body)
-            guard
-                kind == MediaStored.kind || kind == MediaRemoved.kind
-                    || kind == MediaPurgeDeferred.kind
+            guard let kind = EntryBody.firstKind(of: entry.body),
+                RestoreRule.Media.kinds.contains(kind)
             else { continue }
             let isRestored = !isLater && entry.clock <= end ?? entry.clock
             var facts = try entry.facts
             for (position, fact) in facts.enumerated() {
-                if case .mediaStored(let file) = fact, isRestored {
-                    blobs[ByteString(file.mediaID)] = (file.blob, file.size)
-                }
-                if case .mediaPurgeDeferred = fact, !isRestored,
-                    entry.clock.wallTime <= undoAfter ?? .distantFuture
-                {
-                    laterPurges[partition, default: []].append(fact)
-                }
-                guard case .mediaRemoved(let purge) = fact else { continue }
-                let kept = apply(purge, at: entry.clock.wallTime)
-                if !isRestored {
-                    laterPurges[partition, default: []].append(.mediaRemoved(kept))
-                } else if kept.mediaIDs.count < purge.mediaIDs.count {
-                    facts[position] = .mediaRemoved(kept)
-                    entries[offset].body = EntryBody.encode(facts)
-                    isChanged = true
+                guard case .media(let rule) = fact.restoreRule else { continue }
+                switch rule {
+                case .undoUpload(let file):
+                    if isRestored { blobs[ByteString(file.mediaID)] = (file.blob, file.size) }
+                case .keepDeferredPurge:
+                    if !isRestored, entry.clock.wallTime <= undoAfter ?? .distantFuture {
+                        laterPurges[partition, default: []].append(fact)
+                    }
+                case .keepPurge(let purge):
+                    let kept = apply(purge, at: entry.clock.wallTime)
+                    if !isRestored {
+                        laterPurges[partition, default: []].append(.mediaRemoved(kept))
+                    } else if kept.mediaIDs.count < purge.mediaIDs.count {
+                        facts[position] = .mediaRemoved(kept)
+                        entries[offset].body = EntryBody.encode(facts)
+                        isChanged = true
+                    }
                 }
             }
         }

@@ -54,15 +54,18 @@ package struct PendingAuditEntries {
         }
         guard partition == .audit || Self.mayReferenceAuditPartition(entry.body) else { return }
         for fact in try entry.facts {
-            switch fact {
-            case .outboxReceived(let one) where partition == .audit:
-                received[PartitionID(one.source)] = one.sequence
-            case .outboxQueued(let one) where one.target == PartitionID.audit.raw:
-                add(one.message, numbered: (sources[partition]?.last ?? 0) + 1, of: partition)
-            case .outboxAcknowledged(let one) where one.target == PartitionID.audit.raw:
-                let known = isConsistentCut ? one.upTo : received[partition] ?? 0
+            guard case .outbox(let rule) = fact.restoreRule else { continue }
+            switch rule {
+            case .skipReceivedAuditEntries(let receipt):
+                guard partition == .audit else { continue }
+                received[PartitionID(receipt.source)] = receipt.sequence
+            case .deliverAuditEntry(let queued):
+                guard queued.target == PartitionID.audit.raw else { continue }
+                add(queued.message, numbered: (sources[partition]?.last ?? 0) + 1, of: partition)
+            case .skipAcknowledgedAuditEntries(let acknowledged):
+                guard acknowledged.target == PartitionID.audit.raw else { continue }
+                let known = isConsistentCut ? acknowledged.upTo : received[partition] ?? 0
                 sources[partition]?.waiting.removeAll { $0.sequence <= known }
-            default: break
             }
         }
     }

@@ -183,13 +183,13 @@ struct AccessRuleTests {
             (.owner, [.user, .owner], .user), (.user, [.owner, .support], .user),
         ]
         for scenario in scenarios {
-            var roles = RestoredRoles()
-            roles.keep(.roleSet(RoleSet(userID: "@a:t", row: RoleRow(role: scenario.then))))
+            var changes = RestoredChanges()
+            changes.restore(.roleSet(RoleSet(userID: "@a:t", row: RoleRow(role: scenario.then))))
             for role in scenario.since {
-                roles.undo(.roleSet(RoleSet(userID: "@a:t", row: RoleRow(role: role))))
+                changes.later(.roleSet(RoleSet(userID: "@a:t", row: RoleRow(role: role))))
             }
             var now: Role? = scenario.then
-            for case .roleSet(let fact) in roles.facts { now = fact.row.role }
+            for case .roleSet(let fact) in changes.control { now = fact.row.role }
             #expect(now == scenario.now, "\(scenario)")
         }
     }

@@ -130,17 +130,11 @@ struct IPRuleTests {
     )
     func restore() throws {
         var leader = try Leader(seed: 1, of: .control)
-        var restored = RestoredIPRules()
+        var restored = RestoredChanges()
         let all = Networks([try #require(IPNetwork([10, 0, 0, 0], prefixBits: 14))])
-        restored.add(
-            .ipRulesChanged(.init(IPRuleSet(owners, allowed: all, denied: sites(2)))),
-            isKept: true
-        )
-        restored.add(
-            .ipRulesChanged(.init(IPRuleSet(owners, allowed: sites(1, 2, 4)))),
-            isKept: false
-        )
-        try leader.record(restored.facts)
+        restored.restore(.ipRulesChanged(.init(IPRuleSet(owners, allowed: all, denied: sites(2)))))
+        restored.later(.ipRulesChanged(.init(IPRuleSet(owners, allowed: sites(1, 2, 4)))))
+        try leader.record(restored.control)
         #expect(try allowedSites(leader) == [1])
     }
 }

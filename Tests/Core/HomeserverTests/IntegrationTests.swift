@@ -105,9 +105,9 @@ struct IntegrationTests {
 
     @Test("A restore keeps later removals, pauses, secrets and stops, but no resumption")
     func restore() {
-        var restored = RestoredIntegrations()
+        var restored = RestoredChanges()
         for kept in [row("a"), row("b"), row("c", isPaused: true), row("d"), row("unchanged")] {
-            restored.keep(fact(kept))
+            restored.restore(fact(kept))
         }
         let removal = Fact.integrationSet(IntegrationSet(removing: row("a").id))
         let pause = fact(row("b", revision: 2, isPaused: true))
@@ -115,17 +115,18 @@ struct IntegrationTests {
         let rotation = fact(row("d", revision: 2, secret: 1))
         let stop = Fact.agentsStopSet(AgentsStopSet(isStopped: true))
         for later in [removal, pause, resumption, rotation, fact(row("new")), stop] {
-            restored.undo(later)
+            restored.later(later)
         }
+        let level = Fact.featureLevelSet(FeatureLevelSet(.integrations))
         let stillPaused = fact(row("c", revision: 2, isPaused: true))
-        #expect(restored.facts == [removal, pause, stillPaused, rotation, stop])
-        restored.undo(.agentsStopSet(AgentsStopSet(isStopped: false)))
-        #expect(restored.facts == [removal, pause, stillPaused, rotation])
+        #expect(restored.control == [level, removal, pause, stillPaused, rotation, stop])
+        restored.later(.agentsStopSet(AgentsStopSet(isStopped: false)))
+        #expect(restored.control == [level, removal, pause, stillPaused, rotation])
 
-        restored.pauseAll()
+        let afterGap = restored.controlFacts(pausingIntegrations: true, pausingExpiry: false)
         let paused = [
             row("d", revision: 2, isPaused: true, secret: 1), row("unchanged", isPaused: true),
         ]
-        #expect(Set(restored.facts) == Set([removal, pause, stillPaused] + paused.map(fact)))
+        #expect(Set(afterGap) == Set([level, removal, pause, stillPaused] + paused.map(fact)))
     }
 }

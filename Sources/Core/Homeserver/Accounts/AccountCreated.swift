@@ -4,6 +4,8 @@ package import Primitives
 /// A fact that creates an account. The credentials are encrypted with the user key.
 package struct AccountCreated: FactPayload {
     package static var kind: UInt8 { 30 }
+    package static var introduced: FeatureLevel { .first }
+    package var restoreRule: RestoreRule { .undoAccount(self) }
     package var userID: UserID
     package var keyID: UInt64
     package var createdAt: WallTime

@@ -5,6 +5,8 @@ package import Primitives
 /// key is also being destroyed.
 package struct AccountDeactivated: FactPayload {
     package static var kind: UInt8 { 32 }
+    package static var introduced: FeatureLevel { .first }
+    package var restoreRule: RestoreRule { .keepLatest(.deactivation(userID)) }
     package var userID: UserID
     package var erased: Bool
 

@@ -84,6 +84,8 @@ package struct AgentGrantsRow: Row {
 /// A fact that replaces the grants of a user.
 package struct AgentGrantsSet: UserRowFact {
     package static var kind: UInt8 { 174 }
+    package static var introduced: FeatureLevel { .integrations }
+    package var restoreRule: RestoreRule { .undo }
     package var userID: UserID
     package var row: AgentGrantsRow
 
@@ -92,7 +94,6 @@ package struct AgentGrantsSet: UserRowFact {
         self.row = row
     }
 
-    package var requiredLevel: FeatureLevel { .integrations }
     package var encryptedItems: [[UInt8]] { row.grants.map(\.ciphertext) }
 
     package func apply(into rows: inout Projector, at position: FactPosition) throws {
@@ -104,6 +105,7 @@ package struct AgentGrantsSet: UserRowFact {
 /// A command that encrypts and stores a grant, and removes the user's grants that have ended.
 package struct AddAgentGrant: UserCommand {
     package static var kind: UInt8 { 174 }
+    package static var introduced: FeatureLevel { .integrations }
     package var userID: UserID
     package var id: AgentGrantID
     package var validity: AgentGrantsRow.Validity
@@ -120,8 +122,6 @@ package struct AddAgentGrant: UserCommand {
         self.validity = validity
         self.content = content
     }
-
-    package var requiredLevel: FeatureLevel { .integrations }
 
     package func encode(into writer: inout ByteWriter) {
         writer.string(userID)
@@ -167,6 +167,7 @@ package struct AddAgentGrant: UserCommand {
 /// A command that ends one grant. It is rejected with `M_NOT_FOUND` if the grant does not exist.
 package struct RevokeAgentGrant: UserCommand {
     package static var kind: UInt8 { 175 }
+    package static var introduced: FeatureLevel { .integrations }
     package var userID: UserID
     package var id: AgentGrantID
 
@@ -174,8 +175,6 @@ package struct RevokeAgentGrant: UserCommand {
         self.userID = userID
         self.id = id
     }
-
-    package var requiredLevel: FeatureLevel { .integrations }
 
     package func encode(into writer: inout ByteWriter) {
         writer.string(userID)

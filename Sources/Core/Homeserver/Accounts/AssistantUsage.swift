@@ -36,6 +36,8 @@ package struct AssistantUsageRow: Row {
 /// A fact that replaces a user's assistant usage.
 package struct AssistantUsageSet: UserRowFact {
     package static var kind: UInt8 { 165 }
+    package static var introduced: FeatureLevel { .integrations }
+    package var restoreRule: RestoreRule { .undo }
     package var userID: UserID
     package var row: AssistantUsageRow
 
@@ -43,8 +45,6 @@ package struct AssistantUsageSet: UserRowFact {
         self.userID = userID
         self.row = row
     }
-
-    package var requiredLevel: FeatureLevel { .integrations }
 
     package func apply(into rows: inout Projector, at position: FactPosition) throws {
         rows.put(rows.keys.assistantUsage(userID), row)
@@ -57,6 +57,7 @@ package struct AssistantUsageSet: UserRowFact {
 /// command is rejected with `M_USER_LIMIT_EXCEEDED` if the budget is spent.
 package struct ChargeQuestion: UserCommand {
     package static var kind: UInt8 { 165 }
+    package static var introduced: FeatureLevel { .integrations }
     private static let dayMilliseconds: UInt64 = 24 * 3_600 * 1_000
 
     package var userID: UserID
@@ -68,8 +69,6 @@ package struct ChargeQuestion: UserCommand {
         self.assistant = assistant
         self.dailyLimit = dailyLimit
     }
-
-    package var requiredLevel: FeatureLevel { .integrations }
 
     package func encode(into writer: inout ByteWriter) {
         writer.string(userID)

@@ -18,6 +18,7 @@ package struct CreateAccount: UserCommand {
     }
 
     package static var kind: UInt8 { 20 }
+    package static var introduced: FeatureLevel { .first }
     package static var version: UInt8 { 2 }
 
     package func encode(into writer: inout ByteWriter) {

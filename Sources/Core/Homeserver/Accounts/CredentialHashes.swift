@@ -41,6 +41,8 @@ extension StateReader {
 /// A fact that replaces the hashes of a user's credentials of one kind.
 package struct CredentialHashesSet: FactPayload {
     package static var kind: UInt8 { 218 }
+    package static var introduced: FeatureLevel { .integrations }
+    package var restoreRule: RestoreRule { .undo }
     package var userID: UserID
     package var credential: CredentialKind
     package var hashes: [ExpiringName]
@@ -50,8 +52,6 @@ package struct CredentialHashesSet: FactPayload {
         self.credential = credential
         self.hashes = hashes
     }
-
-    package var requiredLevel: FeatureLevel { .integrations }
 
     package func encode(into writer: inout ByteWriter) {
         writer.string(userID)
@@ -87,7 +87,7 @@ package struct RecordCredential: UserCommand {
     }
 
     package static var kind: UInt8 { 218 }
-    package var requiredLevel: FeatureLevel { .integrations }
+    package static var introduced: FeatureLevel { .integrations }
 
     package func encode(into writer: inout ByteWriter) {
         writer.string(userID)

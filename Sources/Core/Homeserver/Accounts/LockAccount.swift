@@ -34,6 +34,7 @@ package struct LockAccount: CommandPayload {
     }
 
     package static var kind: UInt8 { 57 }
+    package static var introduced: FeatureLevel { .first }
 
     package func encode(into writer: inout ByteWriter) {
         writer.string(userID)
@@ -70,6 +71,8 @@ package struct LockAccount: CommandPayload {
 /// A fact that replaces the lock reasons of an account. An empty set unlocks the account.
 package struct AccountLocked: FactPayload {
     package static var kind: UInt8 { 69 }
+    package static var introduced: FeatureLevel { .first }
+    package var restoreRule: RestoreRule { .sessions(.keepLocks(self)) }
     package var userID: UserID
     package var locks: AccountLocks
 

@@ -57,6 +57,8 @@ package struct ProposalRow: Row {
 /// A fact that stores a proposal in one of a user's slots.
 package struct ProposalStored: FactPayload {
     package static var kind: UInt8 { 178 }
+    package static var introduced: FeatureLevel { .integrations }
+    package var restoreRule: RestoreRule { .undo }
     package var userID: UserID
     package var slot: UInt8
     package var row: ProposalRow
@@ -67,7 +69,6 @@ package struct ProposalStored: FactPayload {
         self.row = row
     }
 
-    package var requiredLevel: FeatureLevel { .integrations }
     package var encryptedItems: [[UInt8]] { [row.ciphertext] }
 
     package func encode(into writer: inout ByteWriter) {
@@ -90,6 +91,8 @@ package struct ProposalStored: FactPayload {
 /// A fact that approves or rejects the proposal in one of a user's slots.
 package struct ProposalDecided: FactPayload {
     package static var kind: UInt8 { 179 }
+    package static var introduced: FeatureLevel { .integrations }
+    package var restoreRule: RestoreRule { .undo }
     package var userID: UserID
     package var slot: UInt8
     package var isApproved: Bool
@@ -99,8 +102,6 @@ package struct ProposalDecided: FactPayload {
         self.slot = slot
         self.isApproved = isApproved
     }
-
-    package var requiredLevel: FeatureLevel { .integrations }
 
     package func encode(into writer: inout ByteWriter) {
         writer.string(userID)
@@ -126,6 +127,7 @@ package struct ProposalDecided: FactPayload {
 /// all of the user's slots hold pending proposals.
 package struct StoreProposal: UserCommand {
     package static var kind: UInt8 { 178 }
+    package static var introduced: FeatureLevel { .integrations }
     package var userID: UserID
     package var id: [UInt8]
     package var content: [UInt8]
@@ -135,8 +137,6 @@ package struct StoreProposal: UserCommand {
         self.id = id
         self.content = content
     }
-
-    package var requiredLevel: FeatureLevel { .integrations }
 
     package func encode(into writer: inout ByteWriter) {
         writer.string(userID)
@@ -178,6 +178,7 @@ package struct StoreProposal: UserCommand {
 /// A command that approves or rejects a proposal. Only the first decision succeeds.
 package struct DecideProposal: UserCommand {
     package static var kind: UInt8 { 179 }
+    package static var introduced: FeatureLevel { .integrations }
     package var userID: UserID
     package var id: [UInt8]
     package var isApproved: Bool
@@ -187,8 +188,6 @@ package struct DecideProposal: UserCommand {
         self.id = id
         self.isApproved = isApproved
     }
-
-    package var requiredLevel: FeatureLevel { .integrations }
 
     package func encode(into writer: inout ByteWriter) {
         writer.string(userID)

@@ -8,6 +8,7 @@ import Projections
 /// transaction. A new leader therefore does not have to wait for the previous one.
 package struct AdvanceDeliveryCursor: CommandPayload {
     package static var kind: UInt8 { 163 }
+    package static var introduced: FeatureLevel { .integrations }
     /// A repeated command finds its own cursor.
     package static var storesResult: Bool { false }
 
@@ -17,7 +18,6 @@ package struct AdvanceDeliveryCursor: CommandPayload {
         change = DeliveryCursorSet(userID: userID, row: cursor, setAside: setAside)
     }
 
-    package var requiredLevel: FeatureLevel { .integrations }
     package var scopes: [ByteString] { [ByteString(change.userID)] }
     package var isAllowedOnLowDisk: Bool { true }
 
@@ -43,6 +43,8 @@ package struct AdvanceDeliveryCursor: CommandPayload {
 /// A fact that stores the delivery cursor of a bot account. `AccountDeactivated` deletes it.
 package struct DeliveryCursorSet: FactPayload {
     package static var kind: UInt8 { 163 }
+    package static var introduced: FeatureLevel { .integrations }
+    package var restoreRule: RestoreRule { .undo }
     package var userID: UserID
     package var row: DeliveryCursor
     /// The events that this revision sets aside. They have the last numbers of `row.setAside`.
@@ -55,8 +57,6 @@ package struct DeliveryCursorSet: FactPayload {
         self.row = row
         self.setAside = setAside
     }
-
-    package var requiredLevel: FeatureLevel { .integrations }
 
     package func encode(into writer: inout ByteWriter) {
         writer.string(userID)

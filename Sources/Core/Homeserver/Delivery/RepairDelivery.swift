@@ -17,6 +17,7 @@ package struct RepairDelivery: CommandPayload {
     }
 
     package static var kind: UInt8 { 181 }
+    package static var introduced: FeatureLevel { .integrations }
     package var userID: UserID
     package var step: Step
 
@@ -25,7 +26,6 @@ package struct RepairDelivery: CommandPayload {
         self.step = step
     }
 
-    package var requiredLevel: FeatureLevel { .integrations }
     package var scopes: [ByteString] { [ByteString(userID)] }
     package var isAllowedOnLowDisk: Bool { true }
 

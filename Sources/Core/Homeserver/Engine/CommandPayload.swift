@@ -10,6 +10,16 @@ package protocol CommandPayload: Versioned {
     /// (`Specs/Reference/Formats/Commands.md`).
     static var kind: UInt8 { get }
 
+    /// The feature level of the release that added this kind.
+    ///
+    /// There is no default, because a level that is too low stops the nodes of the previous release
+    /// during a rolling upgrade.
+    static var introduced: FeatureLevel { get }
+
+    /// The lowest feature level at which this value may be decided or forwarded. It is `introduced`,
+    /// unless the value contains something newer.
+    var requiredLevel: FeatureLevel { get }
+
     /// Whether the result is stored so that a retry receives the same result.
     ///
     /// Internal commands between partitions do not need this, because they have an outbox sequence
@@ -60,6 +70,7 @@ package protocol CommandPayload: Versioned {
 extension CommandPayload {
     package static var storesResult: Bool { true }
     package static var isUrgent: Bool { false }
+    package var requiredLevel: FeatureLevel { Self.introduced }
     package var scopesChanged: [ByteString] { [] }
     package var isAllowedOnLowDisk: Bool { false }
     package var largestContent: Int { 0 }

@@ -249,6 +249,9 @@ package enum Fact: Sendable, Hashable {
         }
     }
 
+    /// What a point-in-time restore does with the fact.
+    package var restoreRule: RestoreRule { payload.restoreRule }
+
     package func encode(into writer: inout ByteWriter) {
         // The most frequent facts avoid the cost of the existential.
         switch self {

@@ -5,6 +5,21 @@ package import Primitives
 package protocol FactPayload: Versioned {
     static var kind: UInt8 { get }
 
+    /// The feature level of the release that added this kind.
+    ///
+    /// There is no default, because a level that is too low stops the nodes of the previous release
+    /// during a rolling upgrade.
+    static var introduced: FeatureLevel { get }
+
+    /// The lowest feature level at which this value may be proposed. It is `introduced`,
+    /// unless the value contains something newer.
+    var requiredLevel: FeatureLevel { get }
+
+    /// What a point-in-time restore does with the fact.
+    ///
+    /// There is no default, because a forgotten rule would give back access that was revoked.
+    var restoreRule: RestoreRule { get }
+
     /// The ciphertexts in the fact that `Decider.encrypt` produced. The simulator checks that no
     /// two of them use the same key and nonce.
     var encryptedItems: [[UInt8]] { get }
@@ -18,6 +33,7 @@ package protocol FactPayload: Versioned {
 }
 
 extension FactPayload {
+    package var requiredLevel: FeatureLevel { Self.introduced }
     package var encryptedItems: [[UInt8]] { [] }
 
     /// Encodes the fact preceded by its kind and version, as it is stored in a log entry.

@@ -26,6 +26,7 @@ package struct ExpireEvents: CommandPayload {
     }
 
     package static var kind: UInt8 { 232 }
+    package static var introduced: FeatureLevel { .first }
 
     package func encode(into writer: inout ByteWriter) {
         writer.string(roomID)
@@ -73,6 +74,8 @@ package struct ExpireEvents: CommandPayload {
 /// State events stay, because authorization and history visibility need them.
 package struct EventsExpired: FactPayload {
     package static var kind: UInt8 { 232 }
+    package static var introduced: FeatureLevel { .first }
+    package var restoreRule: RestoreRule { .undo }
     package var roomID: RoomID
     /// The positions of the messages, in ascending order.
     package var positions: [StreamPosition]

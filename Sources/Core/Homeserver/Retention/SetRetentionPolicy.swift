@@ -15,6 +15,7 @@ package struct SetRetentionPolicy: CommandPayload {
     }
 
     package static var kind: UInt8 { 230 }
+    package static var introduced: FeatureLevel { .first }
 
     package func encode(into writer: inout ByteWriter) {
         policy.encode(into: &writer)
@@ -45,6 +46,8 @@ package struct SetRetentionPolicy: CommandPayload {
 /// A fact that records a new retention policy.
 package struct RetentionPolicySet: FactPayload {
     package static var kind: UInt8 { 230 }
+    package static var introduced: FeatureLevel { .first }
+    package var restoreRule: RestoreRule { .undo }
     package var policy: RetentionPolicy
 
     package init(_ policy: RetentionPolicy) { self.policy = policy }

@@ -4,7 +4,6 @@ import Homeserver
 import KeyFiles
 import KeyValue
 import Keyspace
-import MatrixModel
 import MessageLog
 import NodeRuntime
 import Partitions
@@ -16,10 +15,7 @@ import Platform
 
 /// A writer that copies a backup into the logs of a new node, up to a point in time.
 ///
-/// Revocations after that time are applied again: a deactivated account stays deactivated, a
-/// signed-out device stays signed out, and a replaced password stays invalid. One-time keys are
-/// voided because they may have been claimed since, and their devices upload new ones. Later legal
-/// holds are kept too, but later changes of retention are not.
+/// `RestoredChanges` calculates the later changes that are applied again.
 struct RestoredLogs {
     private static let batchBytes = 4 << 20
     /// An upper bound on the key partition entries that can follow the last restored one.
@@ -45,26 +41,21 @@ struct RestoredLogs {
     private var logs: [PartitionID: MessageLog] = [:]
     /// The Raft snapshots whose chunks are being copied.
     private var snapshots: [PartitionID: RaftSnapshot] = [:]
-    private var sessions: [PartitionID: RestoredSessions] = [:]
-    /// The legal holds that were placed after the restore point and not lifted again.
-    private var laterHolds: [PartitionID: [RoomID: Fact]] = [:]
-    /// The erasures that were approved after the restore point and have not been completed.
-    private var laterErasures: [ByteString: Fact] = [:]
-    private var roles = RestoredRoles()
-    private var ipRules = RestoredIPRules()
-    private var integrations = RestoredIntegrations()
-    private var backupTargets: Set<ByteString> = []
+    private var changes = RestoredChanges(drawnBy: Entropy.bytes)
     private let end: HybridTimestamp
     private(set) var records: UInt64 = 0
     /// The feature level of the restored data. It is lower than the source's if the restore point
     /// precedes a finalization.
-    private(set) var level = FeatureLevel.first
+    var level: FeatureLevel { changes.level }
     /// The end of the committed entries, or nil if all restored entries were committed.
     var agreed: AgreedEnd?
     /// The IDs of destroyed keys that are restored. `revivedOwners` lists the users and rooms that
     /// become readable again.
-    var revived: Set<UInt64> = []
-    private(set) var revivedOwners: [ByteString] = []
+    var revived: Set<UInt64> {
+        get { changes.revivedKeys }
+        set { changes.revivedKeys = newValue }
+    }
+    var revivedOwners: [ByteString] { changes.revivedOwners }
     var serverKeys = RestoredServerKeys()
     var fileDamage = FileDamage()
     var audit = AuditRestoreState()
@@ -113,7 +104,7 @@ struct RestoredLogs {
     mutating func take(_ more: [SnapshotKey]) throws {
         // Generations outlast a restore to an earlier time, and the first level cannot read them.
         if more.contains(where: { $0.live?.kind.isServerKeyGeneration == true }) {
-            level = max(level, .integrations)
+            changes.require(.integrations)
         }
         for key in more { try serverKeys.record(key) }
         keys += more
@@ -169,7 +160,7 @@ struct RestoredLogs {
     /// Begins a partition's log with a Raft snapshot, whose chunks follow.
     mutating func take(_ snapshot: RaftSnapshot) throws {
         try ArchiveError.checkSupported(snapshot.layout)
-        level = max(level, snapshot.requiredLevel)
+        changes.require(snapshot.requiredLevel)
         guard snapshot.tail.clock <= end else {
             throw StartFailure(
                 .restoreTime,
@@ -190,23 +181,7 @@ struct RestoredLogs {
             throw ArchiveError.corrupt("a chunk of partition \(partition) is out of sequence")
         }
         RaftSnapshotStore.put(chunk: number, bytes, of: partition, at: index, into: &batch)
-        var found = sessions.removeValue(forKey: partition) ?? RestoredSessions()
-        try snapshotRows(in: bytes) { table, key, value in
-            var copy = key
-            try found.keep(rowOf: table, &copy, value)
-            switch table {
-            case .account:
-                guard let user = key.last(as: UserID.self) else { return }
-                let account = try AccountRow(Array(value))
-                if account.isAdministrator { roles.keep(initialOwner: user) }
-                noteOwner(ByteString(user), of: account.keyID)
-            case .roomByID:
-                guard let room = key.last(as: RoomID.self) else { return }
-                noteOwner(ByteString(room), of: try RoomRow(Array(value)).keyID)
-            default: break
-            }
-        }
-        sessions[partition] = found
+        try snapshotRows(in: bytes) { try changes.recordRestored(rowOf: $0, &$1, $2, of: partition) }
         if batch.byteSize > Self.batchBytes { try write() }
     }
 
@@ -218,14 +193,7 @@ struct RestoredLogs {
     /// Collects from a chunk of the newest base backup the legal holds and account changes that were
     /// made in missing entries. The caller must then pass the entries after it to `noteLater`.
     mutating func noteLater(chunk bytes: [UInt8], of partition: PartitionID) throws {
-        try snapshotRows(in: bytes) { table, key, value in
-            guard table == .legalHold, let room = key.last(as: RoomID.self) else {
-                try sessions[partition]?.noteLater(rowOf: table, &key, value)
-                return
-            }
-            let hold = LegalHoldSet(roomID: room, hold: try LegalHoldRow(Array(value)))
-            laterHolds[partition, default: [:]][room] = .legalHoldSet(hold)
-        }
+        try snapshotRows(in: bytes) { try changes.recordLater(rowOf: $0, &$1, $2, of: partition) }
     }
 
     // MARK: Log entries
@@ -252,7 +220,7 @@ struct RestoredLogs {
         let kept = entries.prefix { $0.clock <= end }
         try append(kept, to: partition)
         for entry in kept where !Self.isBulk(entry) {
-            for fact in try entry.facts { keep(fact, of: partition) }
+            for fact in try entry.facts { changes.recordRestored(fact, of: partition) }
         }
         try noteLater(entries[kept.endIndex...], of: partition)
         if batch.byteSize > Self.batchBytes { try write() }
@@ -262,47 +230,11 @@ struct RestoredLogs {
         EntryBody.firstKind(of: entry.body).map(bulkKinds.contains) ?? false
     }
 
-    /// Processes a fact from before the restore point.
-    private mutating func keep(_ fact: Fact, of partition: PartitionID) {
-        level = max(level, fact.requiredLevel)
-        roles.keep(fact)
-        integrations.keep(fact)
-        ipRules.add(fact, isKept: true)
-        sessions[partition, default: RestoredSessions()].keep(fact)
-        switch fact {
-        // The targets stay disabled until an administrator starts them again.
-        case .backupPlanSet(let one): backupTargets.insert(ByteString(one.target))
-        case .featureLevelSet(let one): level = max(level, one.level)
-        case .accountCreated(let one): noteOwner(ByteString(one.userID), of: one.keyID)
-        case .roomCreated(let one): noteOwner(ByteString(one.roomID), of: one.keyID)
-        default: break
-        }
-    }
-
-    private mutating func noteOwner(_ owner: ByteString, of keyID: UInt64) {
-        if revived.contains(keyID) { revivedOwners.append(owner) }
-    }
-
     /// Collects the changes that outlast the restore. The entries are from after the restore point,
     /// or from a later timeline whose restore is being undone.
     mutating func noteLater(_ entries: some Sequence<LogEntry>, of partition: PartitionID) throws {
         for entry in entries {
-            sessions[partition, default: RestoredSessions()].beginLaterEntry(at: entry.index)
-            for fact in try entry.facts {
-                switch fact {
-                case .ipRulesChanged: ipRules.add(fact, isKept: false)
-                case .roleSet: roles.undo(fact)
-                case .integrationSet, .agentsStopSet: integrations.undo(fact)
-                case .approvalSet(let one):
-                    roles.undo(fact)
-                    laterErasures[ByteString(one.id)] = one.row?.isErasing == true ? fact : nil
-                case .holdGraceSet(let one):
-                    if one.endsAt != nil { laterHolds[partition]?[one.roomID] = nil }
-                case .legalHoldSet(let one):
-                    laterHolds[partition, default: [:]][one.roomID] = one.hold == nil ? nil : fact
-                default: sessions[partition, default: RestoredSessions()].noteLater(fact)
-                }
-            }
+            changes.recordLater(try entry.facts, at: entry.index, of: partition)
         }
     }
 
@@ -335,9 +267,7 @@ struct RestoredLogs {
             }
         )
         for partition in logs.keys.sorted() {
-            if partitionsWithGaps.contains(partition) { sessions[partition]?.endAll() }
-            var facts = sessions[partition]?.facts ?? []
-            facts += (laterHolds[partition] ?? [:]).sorted { $0.key < $1.key }.map(\.value)
+            var facts = changes.facts(of: partition, hasGaps: partitionsWithGaps.contains(partition))
             if partition == .control {
                 // The old nodes belong to the previous cluster. Their IDs are not reused.
                 facts = (1...manifest.lastNode.raw).map {
@@ -346,18 +276,10 @@ struct RestoredLogs {
                     )
                 }
                 facts.append(.clusterRestored(restored))
-                // A Raft snapshot can need a higher level than the control partition records.
-                if level > .first { facts.append(.featureLevelSet(FeatureLevelSet(level))) }
-                facts += roles.facts + ipRules.facts
-                if partitionsWithGaps.contains(.control) || serverKeys.areStolen {
-                    integrations.pauseAll()
-                }
-                if level >= .integrations { facts += integrations.facts }
-                facts += laterErasures.sorted { $0.key < $1.key }.map(\.value)
-                if pausesExpiry { facts.append(.expiryPauseSet(ExpiryPauseSet(isPaused: true))) }
-                facts += backupTargets.sorted().map {
-                    .backupPlanSet(BackupPlanSet(target: $0.raw, plan: nil))
-                }
+                facts += changes.controlFacts(
+                    pausingIntegrations: partitionsWithGaps.contains(.control) || serverKeys.areStolen,
+                    pausingExpiry: pausesExpiry
+                )
             }
             facts += laterFacts[partition] ?? []
             facts += try audit.pending.settlementFacts(in: partition)
@@ -384,7 +306,7 @@ struct RestoredLogs {
     mutating func finish() throws -> [WatermarkEntry] {
         if serverKeys.areStolen {
             keys.append(serverKeys.replacement(id: manifest.nextKeyID - 1))
-            level = max(level, .integrations)
+            changes.require(.integrations)
         }
         try ArchiveError.checkSupported(level)
         try endLogs()

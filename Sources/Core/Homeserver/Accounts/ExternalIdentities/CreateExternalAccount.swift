@@ -16,6 +16,7 @@ package struct CreateExternalAccount: UserCommand {
     }
 
     package static var kind: UInt8 { 59 }
+    package static var introduced: FeatureLevel { .first }
 
     package func encode(into writer: inout ByteWriter) {
         writer.string(userID)
@@ -49,6 +50,7 @@ package struct EndBrowserSessions: UserCommand {
     package init(of userID: UserID) { self.userID = userID }
 
     package static var kind: UInt8 { 55 }
+    package static var introduced: FeatureLevel { .first }
     package func encode(into writer: inout ByteWriter) { writer.string(userID) }
     package init(from reader: inout ByteReader) throws(DecodeError) {
         userID = try reader.string()

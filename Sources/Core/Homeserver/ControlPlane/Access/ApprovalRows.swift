@@ -129,6 +129,8 @@ extension StateReader {
 /// A fact that records that an approval request was created, approved or removed.
 package struct ApprovalSet: RowReplacement {
     package static var kind: UInt8 { 141 }
+    package static var introduced: FeatureLevel { .first }
+    package var restoreRule: RestoreRule { .cancelApproval(self) }
     package var id: String
     /// The new state of the request, or nil to delete it.
     package var row: ApprovalRow?

@@ -55,6 +55,8 @@ extension StateReader {
 /// A fact that creates, replaces or deletes the invitation for a user name.
 package struct InvitationSet: FactPayload {
     package static var kind: UInt8 { 176 }
+    package static var introduced: FeatureLevel { .first }
+    package var restoreRule: RestoreRule { .undo }
     package var userID: UserID
     /// Nil deletes the invitation.
     package var row: InvitationRow?
@@ -93,6 +95,7 @@ package struct SetInvitation: CommandPayload {
     package init(_ change: InvitationSet) { self.change = change }
 
     package static var kind: UInt8 { 177 }
+    package static var introduced: FeatureLevel { .first }
 
     package func encode(into writer: inout ByteWriter) { change.encode(into: &writer) }
 

@@ -1,4 +1,4 @@
-package import MatrixModel
+import MatrixModel
 import Primitives
 
 /// The calculation of roles after a point-in-time restore, which never raises privileges.
@@ -6,7 +6,7 @@ import Primitives
 /// An account keeps only the permissions that it held continuously from the restore point onward.
 /// Administrators' pending approval requests are cancelled. Users' requests for their own erasure
 /// and approvals in progress remain.
-package struct RestoredRoles: Sendable {
+struct RestoredRoles: Sendable {
     private var initialOwners: Set<UserID> = []
     private var rows: [UserID: RoleRow] = [:]
     private var later: [UserID: [RoleRow]] = [:]
@@ -15,34 +15,29 @@ package struct RestoredRoles: Sendable {
     /// The requests that outlast the restore.
     private var lasting: [ByteString: ApprovalRow] = [:]
 
-    package init() {}
+    /// Records an account that was created as an administrator.
+    mutating func recordRestored(initialOwner user: UserID) { initialOwners.insert(user) }
 
-    /// Records an account that was created as an administrator, according to a Raft snapshot.
-    package mutating func keep(initialOwner user: UserID) { initialOwners.insert(user) }
+    mutating func recordRestored(_ change: RoleSet) { rows[change.userID] = change.row }
 
-    /// Processes a fact from before the restore point.
-    package mutating func keep(_ fact: Fact) {
-        switch fact {
-        case .accountCreated(let one) where one.isAdministrator: initialOwners.insert(one.userID)
-        case .roleSet(let one): rows[one.userID] = one.row
-        case .approvalSet(let one):
-            approvals[ByteString(one.id)] = one.row
-            lasting[ByteString(one.id)] = one.row?.neverExpires == true ? one.row : nil
-        default: break
-        }
+    mutating func recordRestored(_ change: ApprovalSet) {
+        approvals[ByteString(change.id)] = change.row
+        lasting[ByteString(change.id)] = change.row?.neverExpires == true ? change.row : nil
     }
 
-    /// Processes a fact from after the restore point.
-    package mutating func undo(_ fact: Fact) {
-        if case .roleSet(let one) = fact { later[one.userID, default: []].append(one.row) }
+    mutating func recordLater(_ change: RoleSet) {
+        later[change.userID, default: []].append(change.row)
+    }
+
+    mutating func recordLater(_ change: ApprovalSet) {
         // A deactivation outlasts the restore, so its user could not repeat the request.
-        if case .approvalSet(let one) = fact, one.row == nil || one.row?.purpose == .selfErasure {
-            lasting[ByteString(one.id)] = one.row
+        if change.row == nil || change.row?.purpose == .selfErasure {
+            lasting[ByteString(change.id)] = change.row
         }
     }
 
     /// The facts to append to the restored log of the control partition.
-    package var facts: [Fact] {
+    var facts: [Fact] {
         let ids = Set(approvals.keys).union(lasting.keys).sorted()
         return later.keys.sorted().compactMap(fact)
             + ids.map { Fact.approvalSet(ApprovalSet(id: $0.raw, row: lasting[$0])) }

@@ -38,6 +38,8 @@ package struct AlertSilences: Row {
 /// A fact that replaces all silences.
 package struct AlertSilencesSet: FactPayload {
     package static var kind: UInt8 { 186 }
+    package static var introduced: FeatureLevel { .first }
+    package var restoreRule: RestoreRule { .undo }
     package var silences: AlertSilences
 
     package init(_ silences: AlertSilences) { self.silences = silences }
@@ -65,6 +67,7 @@ package struct SilenceAlert: CommandPayload {
     }
 
     package static var kind: UInt8 { 186 }
+    package static var introduced: FeatureLevel { .first }
 
     package func encode(into writer: inout ByteWriter) {
         key.encode(into: &writer)

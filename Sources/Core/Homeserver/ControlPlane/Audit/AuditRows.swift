@@ -50,6 +50,8 @@ extension StateReader {
 /// as an outbox message.
 package struct AuditEntryAdded: PartitionMessage {
     package static var kind: UInt8 { 120 }
+    package static var introduced: FeatureLevel { .first }
+    package var restoreRule: RestoreRule { .keepAuditLog }
     package var leaf: [UInt8]
 
     package init(leaf: [UInt8]) { self.leaf = leaf }

@@ -15,6 +15,7 @@ package struct Audited: CommandPayload {
     }
 
     package static var kind: UInt8 { 120 }
+    package static var introduced: FeatureLevel { .first }
 
     package func encode(into writer: inout ByteWriter) {
         draft.encode(into: &writer)
@@ -50,6 +51,7 @@ package struct RecordAuditEvents: CommandPayload {
     package init(_ drafts: [AuditEntryDraft]) { self.drafts = drafts }
 
     package static var kind: UInt8 { 121 }
+    package static var introduced: FeatureLevel { .first }
     /// The command may use the disk reserve, because an action that frees space must be audited
     /// first.
     package static var isUrgent: Bool { true }

@@ -11,6 +11,7 @@ package struct SignCheckpoint: CommandPayload {
     package init(seed: UInt64) { self.seed = seed }
 
     package static var kind: UInt8 { 122 }
+    package static var introduced: FeatureLevel { .first }
     package static var storesResult: Bool { false }
     package var scopes: [ByteString] { ["checkpoint"] }
 
@@ -40,6 +41,8 @@ package struct SignCheckpoint: CommandPayload {
 /// latest one in the state store.
 package struct CheckpointSigned: FactPayload {
     package static var kind: UInt8 { 121 }
+    package static var introduced: FeatureLevel { .first }
+    package var restoreRule: RestoreRule { .keepAuditLog }
     package var note: String
     package init(note: String) { self.note = note }
 

@@ -30,6 +30,8 @@ package struct BackupWindowRow: Row {
 /// A fact that records a change of the backup window.
 package struct BackupWindowSet: FactPayload {
     package static var kind: UInt8 { 246 }
+    package static var introduced: FeatureLevel { .first }
+    package var restoreRule: RestoreRule { .undo }
     package var row: BackupWindowRow
 
     package init(_ row: BackupWindowRow) { self.row = row }

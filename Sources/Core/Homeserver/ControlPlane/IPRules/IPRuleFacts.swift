@@ -3,6 +3,8 @@ package import Primitives
 /// A fact that replaces one IP rule set and cancels any change that is pending confirmation.
 package struct IPRulesChanged: FactPayload {
     package static var kind: UInt8 { 150 }
+    package static var introduced: FeatureLevel { .first }
+    package var restoreRule: RestoreRule { .narrowIPRules(self) }
     package var list: IPRuleSet
 
     package init(_ list: IPRuleSet) { self.list = list }
@@ -25,6 +27,8 @@ package struct IPRulesChanged: FactPayload {
 /// A fact that stores an IP rule change that is pending confirmation, replacing any earlier one.
 package struct PendingRuleChangeSet: FactPayload {
     package static var kind: UInt8 { 151 }
+    package static var introduced: FeatureLevel { .first }
+    package var restoreRule: RestoreRule { .undo }
     package var change: PendingRuleChange
 
     package init(_ change: PendingRuleChange) { self.change = change }
@@ -41,25 +45,17 @@ package struct PendingRuleChangeSet: FactPayload {
 
 /// The calculation of IP rules after a point-in-time restore. An address is allowed only if both
 /// the rules at the restore point and the latest rules allow it.
-package struct RestoredIPRules: Sendable {
+struct RestoredIPRules: Sendable {
     private var atRestorePoint: [IPRuleScope: IPRuleSet] = [:]
     private var latest: [IPRuleScope: IPRuleSet] = [:]
 
-    package init() {}
-
-    /// Processes one fact of the log.
-    ///
-    /// - Parameter isKept: False if the fact is from after the restore point.
-    package mutating func add(_ fact: Fact, isKept: Bool) {
-        guard case .ipRulesChanged(let set) = fact else { return }
-        if isKept {
-            atRestorePoint[set.list.scope] = set.list
-        } else {
-            latest[set.list.scope] = set.list
-        }
+    mutating func recordRestored(_ change: IPRulesChanged) {
+        atRestorePoint[change.list.scope] = change.list
     }
 
-    package var facts: [Fact] {
+    mutating func recordLater(_ change: IPRulesChanged) { latest[change.list.scope] = change.list }
+
+    var facts: [Fact] {
         latest.values.sorted { $0.scope.name < $1.scope.name }.map {
             .ipRulesChanged(IPRulesChanged(atRestorePoint[$0.scope]?.narrowed(by: $0) ?? $0))
         }

@@ -4,32 +4,24 @@ import Primitives
 ///
 /// An integration stays removed, and keeps its latest secrets and settings. It is paused if it was
 /// paused at the restore point or in its latest state. The same rule applies to stopped agents.
-package struct RestoredIntegrations: Sendable {
+struct RestoredIntegrations: Sendable {
     /// The integrations at the restore point.
     private var rows: [IntegrationID: IntegrationRow] = [:]
     /// The last change after the restore point to each of `rows`.
     private var later: [IntegrationID: IntegrationSet] = [:]
     private var areAgentsStoppedLater = false
 
-    package init() {}
+    mutating func recordRestored(_ change: IntegrationSet) { rows[change.id] = change.row }
 
-    /// Processes a fact from before the restore point.
-    package mutating func keep(_ fact: Fact) {
-        if case .integrationSet(let change) = fact { rows[change.id] = change.row }
+    mutating func recordLater(_ change: IntegrationSet) {
+        if rows[change.id] != nil { later[change.id] = change }
     }
 
-    /// Processes a fact from after the restore point.
-    package mutating func undo(_ fact: Fact) {
-        switch fact {
-        case .integrationSet(let change) where rows[change.id] != nil: later[change.id] = change
-        case .agentsStopSet(let change): areAgentsStoppedLater = change.isStopped
-        default: break
-        }
-    }
+    mutating func recordLater(_ change: AgentsStopSet) { areAgentsStoppedLater = change.isStopped }
 
     /// Pauses every integration, because it is unknown which ones were paused, removed or given new
-    /// secrets. Call it after `undo` has received all facts.
-    package mutating func pauseAll() {
+    /// secrets. Call it after `recordLater` has received all facts.
+    mutating func pauseAll() {
         for (id, row) in rows {
             rows[id]?.isPaused = true
             if later[id] == nil { later[id] = IntegrationSet(row) }
@@ -37,7 +29,7 @@ package struct RestoredIntegrations: Sendable {
     }
 
     /// The facts to append to the restored log of the control partition.
-    package var facts: [Fact] {
+    var facts: [Fact] {
         let changes = later.sorted { $0.key < $1.key }.map { id, change -> Fact in
             guard var row = change.row else { return .integrationSet(change) }
             if rows[id]?.isPaused == true { row.isPaused = true }

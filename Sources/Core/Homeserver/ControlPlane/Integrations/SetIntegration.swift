@@ -5,6 +5,8 @@ import Projections
 /// A fact that stores or deletes an integration.
 package struct IntegrationSet: FactPayload {
     package static var kind: UInt8 { 160 }
+    package static var introduced: FeatureLevel { .integrations }
+    package var restoreRule: RestoreRule { .keepIntegration(self) }
     package let id: IntegrationID
     /// The new row, or nil to delete the integration.
     package let row: IntegrationRow?
@@ -18,8 +20,6 @@ package struct IntegrationSet: FactPayload {
         self.id = id
         row = nil
     }
-
-    package var requiredLevel: FeatureLevel { .integrations }
 
     package func encode(into writer: inout ByteWriter) {
         writer.bool(row != nil)
@@ -54,7 +54,7 @@ package struct SetIntegration: CommandPayload {
     package init(_ change: IntegrationSet) { self.change = change }
 
     package static var kind: UInt8 { 160 }
-    package var requiredLevel: FeatureLevel { .integrations }
+    package static var introduced: FeatureLevel { .integrations }
 
     package func encode(into writer: inout ByteWriter) { change.encode(into: &writer) }
 

@@ -14,7 +14,7 @@ package struct RotateServerKeys: CommandPayload {
     }
 
     package static var kind: UInt8 { 210 }
-    package var requiredLevel: FeatureLevel { .integrations }
+    package static var introduced: FeatureLevel { .integrations }
 
     package func encode(into writer: inout ByteWriter) {
         writer.bool(isCompromised)

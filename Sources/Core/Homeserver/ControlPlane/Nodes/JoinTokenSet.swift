@@ -3,6 +3,8 @@ package import Primitives
 /// A fact that records that a join token was created, used or deleted.
 package struct JoinTokenSet: FactPayload {
     package static var kind: UInt8 { 91 }
+    package static var introduced: FeatureLevel { .first }
+    package var restoreRule: RestoreRule { .undo }
     /// The name of the node that the token is for.
     package var name: String
     /// The token, or nil to delete it.

@@ -23,6 +23,8 @@ extension StateReader {
 /// These logins are not Matrix devices. Locking the account ends all of them.
 package struct CLILoginsSet: FactPayload {
     package static var kind: UInt8 { 153 }
+    package static var introduced: FeatureLevel { .first }
+    package var restoreRule: RestoreRule { .sessions(.endCLILogins(userID)) }
     package var userID: UserID
     /// The logins, most recent last.
     package var logins: [ExpiringName]
@@ -64,6 +66,7 @@ package struct OpenCLILogin: CommandPayload {
     }
 
     package static var kind: UInt8 { 153 }
+    package static var introduced: FeatureLevel { .first }
 
     package func encode(into writer: inout ByteWriter) {
         writer.string(code)
@@ -124,6 +127,7 @@ package struct CloseCLILogin: UserCommand {
     }
 
     package static var kind: UInt8 { 154 }
+    package static var introduced: FeatureLevel { .first }
 
     package func encode(into writer: inout ByteWriter) {
         writer.string(userID)

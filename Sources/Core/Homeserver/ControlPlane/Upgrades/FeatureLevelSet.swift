@@ -18,6 +18,8 @@ package struct FeatureLevelRow: Row {
 /// A fact that records that the cluster's feature level was raised.
 package struct FeatureLevelSet: FactPayload {
     package static var kind: UInt8 { 96 }
+    package static var introduced: FeatureLevel { .first }
+    package var restoreRule: RestoreRule { .undoFinalization(self) }
     package var level: FeatureLevel
 
     package init(_ level: FeatureLevel) { self.level = level }

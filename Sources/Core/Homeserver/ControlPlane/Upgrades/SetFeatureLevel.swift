@@ -18,6 +18,7 @@ package struct SetFeatureLevel: CommandPayload {
     }
 
     package static var kind: UInt8 { 77 }
+    package static var introduced: FeatureLevel { .first }
 
     package func encode(into writer: inout ByteWriter) {
         writer.u8(level.raw)

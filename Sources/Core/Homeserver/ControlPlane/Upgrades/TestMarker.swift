@@ -17,11 +17,11 @@ package struct TestMarkerRow: Row {
 /// The fact of the test-only level, which records a new marker.
 package struct TestMarkerSet: FactPayload {
     package static var kind: UInt8 { 254 }
+    package static var introduced: FeatureLevel { .test }
+    package var restoreRule: RestoreRule { .undo }
     package var row: TestMarkerRow
 
     package init(_ value: UInt64) { row = TestMarkerRow(value) }
-
-    package var requiredLevel: FeatureLevel { .test }
 
     package func encode(into writer: inout ByteWriter) { row.encode(into: &writer) }
 
@@ -37,6 +37,7 @@ package struct TestMarkerSet: FactPayload {
 /// The command of the test-only level, which replaces the marker of any partition.
 package struct SetTestMarker: CommandPayload {
     package static var kind: UInt8 { 254 }
+    package static var introduced: FeatureLevel { .test }
     package var value: UInt64
 
     package init(_ value: UInt64) { self.value = value }

@@ -11,6 +11,7 @@ package struct AcknowledgeOutbox: CommandPayload {
     }
 
     package static var kind: UInt8 { 61 }
+    package static var introduced: FeatureLevel { .first }
 
     package func encode(into writer: inout ByteWriter) {
         writer.u16(target.raw)

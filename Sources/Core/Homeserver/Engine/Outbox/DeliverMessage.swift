@@ -21,6 +21,7 @@ package struct DeliverMessage: CommandPayload {
     }
 
     package static var kind: UInt8 { 60 }
+    package static var introduced: FeatureLevel { .first }
     package var requiredLevel: FeatureLevel { message.requiredLevel }
 
     package func encode(into writer: inout ByteWriter) {

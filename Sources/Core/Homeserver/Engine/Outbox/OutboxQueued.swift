@@ -5,6 +5,8 @@ import Projections
 /// partition to apply.
 package struct OutboxQueued: FactPayload {
     package static var kind: UInt8 { 60 }
+    package static var introduced: FeatureLevel { .first }
+    package var restoreRule: RestoreRule { .outbox(.deliverAuditEntry(self)) }
     package var target: UInt16
     package var message: [UInt8]
 

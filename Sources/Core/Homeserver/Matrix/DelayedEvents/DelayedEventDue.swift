@@ -6,6 +6,8 @@ package import Primitives
 /// message arrives, and records nothing but the receipt of the message if it rejects the event.
 package struct DelayedEventDue: PartitionMessage {
     package static var kind: UInt8 { 133 }
+    package static var introduced: FeatureLevel { .first }
+    package var restoreRule: RestoreRule { .undo }
     package var id: DelayedEventID
     package var roomID: RoomID
     /// The ciphertext of the `DelayedEventRow`.

@@ -16,6 +16,7 @@ package struct ScheduleDelayedEvent: UserCommand {
     }
 
     package static var kind: UInt8 { 130 }
+    package static var introduced: FeatureLevel { .first }
 
     package func encode(into writer: inout ByteWriter) {
         event.encode(into: &writer)

@@ -6,6 +6,8 @@ import Projections
 /// confirmed.
 package struct AliasReserved: FactPayload {
     package static var kind: UInt8 { 50 }
+    package static var introduced: FeatureLevel { .first }
+    package var restoreRule: RestoreRule { .undo }
     package var alias: RoomAlias
     package var roomID: RoomID
     package var creator: UserID
@@ -49,6 +51,8 @@ package struct AliasReserved: FactPayload {
 /// A fact, also sent between partitions, that makes an alias point to a room.
 package struct AliasConfirmed: PartitionMessage {
     package static var kind: UInt8 { 51 }
+    package static var introduced: FeatureLevel { .first }
+    package var restoreRule: RestoreRule { .undo }
     package var alias: RoomAlias
     package var roomID: RoomID
     package var creator: UserID
@@ -103,6 +107,8 @@ package struct AliasConfirmed: PartitionMessage {
 /// A fact that records the removal of an alias.
 package struct AliasRemoved: FactPayload {
     package static var kind: UInt8 { 52 }
+    package static var introduced: FeatureLevel { .first }
+    package var restoreRule: RestoreRule { .undo }
     package var alias: RoomAlias
 
     package init(alias: RoomAlias) {

@@ -44,6 +44,7 @@ package struct BackUpKeys: UserCommand {
     }
 
     package static var kind: UInt8 { 43 }
+    package static var introduced: FeatureLevel { .first }
 
     package func encode(into writer: inout ByteWriter) {
         writer.string(userID)
@@ -138,6 +139,8 @@ package struct BackUpKeys: UserCommand {
 /// A fact that records keys added to, replaced in or removed from a key backup.
 package struct KeysBackedUp: FactPayload {
     package static var kind: UInt8 { 55 }
+    package static var introduced: FeatureLevel { .first }
+    package var restoreRule: RestoreRule { .undo }
     package var userID: UserID
     package var version: UInt64
     package var keys: [BackUpKeys.Key]

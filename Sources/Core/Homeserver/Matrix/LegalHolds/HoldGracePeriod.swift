@@ -16,7 +16,7 @@ package struct SetHoldGrace: CommandPayload {
     package init(roomID: RoomID, starts: Bool) { (self.roomID, self.starts) = (roomID, starts) }
 
     package static var kind: UInt8 { 193 }
-    package var requiredLevel: FeatureLevel { .integrations }
+    package static var introduced: FeatureLevel { .integrations }
 
     package func encode(into writer: inout ByteWriter) {
         writer.string(roomID)
@@ -51,7 +51,8 @@ package struct SetHoldGrace: CommandPayload {
 /// A fact that replaces a legal hold with a grace period, or deletes the record of that period.
 package struct HoldGraceSet: FactPayload {
     package static var kind: UInt8 { 193 }
-    package var requiredLevel: FeatureLevel { .integrations }
+    package static var introduced: FeatureLevel { .integrations }
+    package var restoreRule: RestoreRule { .dropLaterHold(self) }
     package var roomID: RoomID
     /// The end of the period, or nil to delete the record.
     package var endsAt: WallTime?

@@ -11,6 +11,7 @@ package struct ForgetRoom: UserCommand {
     }
 
     package static var kind: UInt8 { 31 }
+    package static var introduced: FeatureLevel { .first }
 
     package func encode(into writer: inout ByteWriter) {
         writer.string(userID)

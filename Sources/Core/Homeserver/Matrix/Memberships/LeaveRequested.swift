@@ -5,6 +5,8 @@ package import Primitives
 /// A message that asks a room to make a deactivated user leave.
 package struct LeaveRequested: PartitionMessage {
     package static var kind: UInt8 { 65 }
+    package static var introduced: FeatureLevel { .first }
+    package var restoreRule: RestoreRule { .undo }
     package var userID: UserID
     package var roomID: RoomID
     package var userKeyID: UInt64

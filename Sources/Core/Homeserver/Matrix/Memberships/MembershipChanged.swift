@@ -5,6 +5,8 @@ import Projections
 /// A message from a room to a member's account that reports a new membership.
 package struct MembershipChanged: PartitionMessage {
     package static var kind: UInt8 { 39 }
+    package static var introduced: FeatureLevel { .first }
+    package var restoreRule: RestoreRule { .undo }
     package var userID: UserID
     package var roomID: RoomID
     package var membership: String

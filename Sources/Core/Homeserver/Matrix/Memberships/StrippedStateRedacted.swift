@@ -8,6 +8,8 @@ import Projections
 /// redacts their copies of a state event.
 package struct StrippedStateRedacted: PartitionMessage {
     package static var kind: UInt8 { 234 }
+    package static var introduced: FeatureLevel { .first }
+    package var restoreRule: RestoreRule { .undo }
     package var roomID: RoomID
     package var roomVersion: RoomVersion
     package var eventID: EventID

@@ -5,6 +5,8 @@ import Projections
 /// A fact that creates, updates or removes a pusher.
 package struct PusherSet: FactPayload {
     package static var kind: UInt8 { 56 }
+    package static var introduced: FeatureLevel { .first }
+    package var restoreRule: RestoreRule { .undo }
     package var userID: UserID
     package var id: PusherID
     /// Nil if the pusher is removed.
@@ -61,6 +63,8 @@ package struct PusherSet: FactPayload {
 /// partition's rooms.
 package struct EventsPushed: FactPayload {
     package static var kind: UInt8 { 57 }
+    package static var introduced: FeatureLevel { .first }
+    package var restoreRule: RestoreRule { .undo }
     package var userID: UserID
     package var id: PusherID
     package var partition: UInt16

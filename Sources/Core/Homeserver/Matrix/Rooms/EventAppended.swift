@@ -5,6 +5,8 @@ import Projections
 /// A fact that appends an event to a room's timeline.
 package struct EventAppended: FactPayload {
     package static var kind: UInt8 { 2 }
+    package static var introduced: FeatureLevel { .first }
+    package var restoreRule: RestoreRule { .undo }
     package var roomID: RoomID
     package var event: StoredEvent
 

@@ -5,6 +5,7 @@ package import Primitives
 /// - SeeAlso: Matrix Application Service API, "Timestamp massaging".
 package struct SendBackdatedEvent: CommandPayload {
     package static var kind: UInt8 { 173 }
+    package static var introduced: FeatureLevel { .integrations }
     package var send: SendEvent
     package var timestamp: WallTime
 
@@ -13,7 +14,6 @@ package struct SendBackdatedEvent: CommandPayload {
         self.timestamp = timestamp
     }
 
-    package var requiredLevel: FeatureLevel { .integrations }
     package var scopes: [ByteString] { send.scopes }
     package var isAllowedOnLowDisk: Bool { send.isAllowedOnLowDisk }
     package var largestContent: Int { send.largestContent }

@@ -29,6 +29,7 @@ package struct UpgradeRoom: CommandPayload {
     }
 
     package static var kind: UInt8 { 200 }
+    package static var introduced: FeatureLevel { .first }
 
     package func encode(into writer: inout ByteWriter) {
         writer.string(roomID)

@@ -1,0 +1,114 @@
+package import MatrixModel
+
+/// What a point-in-time restore does with a fact. Every fact declares one rule.
+///
+/// A restore copies the log up to the restore point, and then appends the later changes that must
+/// stay in effect. In the descriptions, *later* means after the restore point. `RestoredChanges`
+/// implements the rules, except where a case names another type.
+package enum RestoreRule: Sendable {
+    /// A later fact is discarded. Use this rule only if the fact's absence gives back no access.
+    case undo
+    /// The last later fact with this subject is applied again.
+    case keepLatest(Subject)
+    /// The fact belongs to the audit partition, whose log is always restored to its end.
+    case keepAuditLog
+    /// The fact belongs to the key partition, which is rebuilt from the source's newest keys.
+    case keepKeys
+
+    /// A later account is discarded. Its changes never reach a restored account with the same name.
+    case undoAccount(AccountCreated)
+    /// A later room is discarded. An earlier room is reported if the restore revives its key.
+    case undoRoom(RoomCreated)
+    /// A later feature level is discarded, unless the restored data needs it.
+    case undoFinalization(FeatureLevelSet)
+
+    /// The account keeps only the permissions that it held continuously since the restore point.
+    case narrowRole(RoleSet)
+    /// Open requests of administrators are cancelled. Users' requests for their own erasure and
+    /// erasures in progress remain.
+    case cancelApproval(ApprovalSet)
+    /// An address is allowed only if the restored rules and the latest rules both allow it.
+    case narrowIPRules(IPRulesChanged)
+    /// A restored integration gets its latest secrets and settings, and stays removed or paused.
+    case keepIntegration(IntegrationSet)
+    /// Agents are stopped if they were stopped at the restore point or in the latest state.
+    case keepAgentsStopped(AgentsStopSet)
+    /// A later legal hold is placed again, unless it was also lifted.
+    case keepHold(LegalHoldSet)
+    /// A later legal hold that a grace period replaced is not placed again.
+    case dropLaterHold(HoldGraceSet)
+    /// Every backup target is stopped until an administrator starts it again.
+    case stopBackups(BackupPlanSet)
+
+    case sessions(Sessions)
+    case media(Media)
+    case outbox(Outbox)
+
+    /// The state that a kept fact replaces. A restore appends the kept facts in this order.
+    package enum Subject: Hashable, Comparable, Sendable {
+        case deactivation(UserID)
+        case password(UserID)
+        case device(UserID, DeviceID)
+        case factors(UserID)
+        case locks(UserID)
+        case cliLogins(UserID)
+        case openIDTokens(UserID)
+        /// The refresh generation of the token with this MAC, in hexadecimal.
+        case refresh(String)
+        case spentCodes(UserID)
+        /// The login token with this MAC, in hexadecimal.
+        case loginToken(String)
+
+        /// The account that must exist at the restore point for the fact to be kept, if any.
+        var account: UserID? {
+            switch self {
+            case .deactivation(let user), .password(let user), .device(let user, _),
+                .factors(let user), .locks(let user), .cliLogins(let user),
+                .openIDTokens(let user), .spentCodes(let user):
+                user
+            case .refresh, .loginToken: nil
+            }
+        }
+    }
+
+    /// The rules for locks, devices and tokens, which `RestoredSessions` implements.
+    package enum Sessions: Sendable {
+        /// The latest locks of a restored account are applied again.
+        case keepLocks(AccountLocked)
+        /// A later login is discarded. If it replaced a device's token, that token stays invalid.
+        case revokeReplacedToken(DeviceAdded)
+        /// The devices stay signed out.
+        case signOut(DevicesRemoved)
+        /// All restored one-time keys are voided, because they may have been claimed later.
+        case voidOneTimeKeys(DeviceKeysUploaded)
+        /// Any later change ends all remote CLI logins of the user.
+        case endCLILogins(UserID)
+        /// Any later change revokes all OpenID tokens of the user.
+        case revokeOpenIDTokens(UserID)
+    }
+
+    /// The rules for uploaded files, which `BackupFiles` implements.
+    package enum Media: Sendable {
+        /// A later upload is discarded. The file of an earlier upload is copied.
+        case undoUpload(MediaStored)
+        /// The files stay deleted, unless the administrator restores the keys of an earlier time.
+        case keepPurge(MediaRemoved)
+        /// The fact is applied again, unless the administrator restores the keys of an earlier time.
+        case keepDeferredPurge
+
+        /// The kinds of facts that have one of these rules. A log entry that begins with another
+        /// kind is not searched for them. A test compares this list with the declarations.
+        package static let kinds = [MediaStored.kind, MediaRemoved.kind, MediaPurgeDeferred.kind]
+    }
+
+    /// The rules for outboxes, which `PendingAuditEntries` implements. Later messages are discarded,
+    /// but every audit entry reaches the audit log exactly once.
+    package enum Outbox: Sendable {
+        /// A message for the audit partition is delivered by the restore.
+        case deliverAuditEntry(OutboxQueued)
+        /// The messages that the audit partition has received are not delivered again.
+        case skipReceivedAuditEntries(OutboxReceived)
+        /// The messages that the audit partition has acknowledged are not delivered again.
+        case skipAcknowledgedAuditEntries(OutboxAcknowledged)
+    }
+}
