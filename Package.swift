@@ -297,6 +297,7 @@ let package = Package(
             ["ClientAPI", "PushDelivery", "WebUI"]
         ),
         support("Programs", at: "Programs", ["Platform"], optimized: true),
+        support("ReleasedKinds", at: "Support/ReleasedKinds", []),
         support("TestLiterals", at: "Support/TestLiterals", ["MatrixModel"], optimized: true),
         supportProgram(
             "audit-forger",
@@ -349,7 +350,11 @@ let package = Package(
         tests("FuzzCorpusTests", at: "Fuzz/Replay", ["FuzzTargets"]),
         tests("GatewayCoreTests", at: "Server/GatewayCoreTests", ["GatewayTestSupport"]),
         tests("HTTPServiceTests", at: "Server/HTTPServiceTests", ["HTTPService", "Programs"]),
-        tests("HomeserverTests", at: "Core/HomeserverTests", ["Homeserver", "TestLiterals"]),
+        tests(
+            "HomeserverTests",
+            at: "Core/HomeserverTests",
+            ["Homeserver", "ReleasedKinds", "TestLiterals"]
+        ),
         tests("IdentityTests", at: "Server/IdentityTests", ["GatewayTestSupport", "TestLiterals"]),
         tests(
             "IntegrationsTests",

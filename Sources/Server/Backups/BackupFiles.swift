@@ -29,8 +29,11 @@ package struct BackupFiles {
     /// The number of files whose purge has been undone.
     package private(set) var revivedCount = 0
 
-    package init(until end: HybridTimestamp?, undoingAfter time: WallTime? = nil, stored: Set<Digest> = [])
-    {
+    package init(
+        until end: HybridTimestamp?,
+        undoingAfter time: WallTime? = nil,
+        stored: Set<Digest> = []
+    ) {
         self.end = end
         undoAfter = time
         self.stored = stored

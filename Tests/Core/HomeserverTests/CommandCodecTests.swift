@@ -25,126 +25,13 @@ struct CommandCodecTests {
         #expect(try Command(bytes(Self.head + golden.hex)[...]) == command)
     }
 
-    /// The switch has no default, so a new kind causes a compile error here as a reminder to add
-    /// golden bytes.
-    private func name(_ action: Command.Action) -> String {
-        switch action {
-        case .createRoom: "createRoom"
-        case .upgradeRoom: "upgradeRoom"
-        case .sendEvent: "sendEvent"
-        case .sendBackdatedEvent: "sendBackdatedEvent"
-        case .publishRoom: "publishRoom"
-        case .reportContent: "reportContent"
-        case .closeReport: "closeReport"
-        case .recordDetection: "recordDetection"
-        case .dismissDetection: "dismissDetection"
-        case .expireDetections: "expireDetections"
-        case .setBaseline: "setBaseline"
-        case .createAccount: "createAccount"
-        case .changePassword: "changePassword"
-        case .revokeCredentials: "revokeCredentials"
-        case .deactivateAccount: "deactivateAccount"
-        case .setProfile: "setProfile"
-        case .issueLoginToken: "issueLoginToken"
-        case .spendLoginToken: "spendLoginToken"
-        case .addDevice: "addDevice"
-        case .renameDevice: "renameDevice"
-        case .removeDevices: "removeDevices"
-        case .confirmRefresh: "confirmRefresh"
-        case .recordSessionUse: "recordSessionUse"
-        case .spendOnce: "spendOnce"
-        case .setAccountData: "setAccountData"
-        case .storeFilter: "storeFilter"
-        case .forgetRoom: "forgetRoom"
-        case .issueOpenIDToken: "issueOpenIDToken"
-        case .chargeQuestion: "chargeQuestion"
-        case .addAgentGrant: "addAgentGrant"
-        case .revokeAgentGrant: "revokeAgentGrant"
-        case .recordCredential: "recordCredential"
-        case .storeProposal: "storeProposal"
-        case .decideProposal: "decideProposal"
-        case .spendCode: "spendCode"
-        case .changeFactors: "changeFactors"
-        case .setRole: "setRole"
-        case .advanceApproval: "advanceApproval"
-        case .setInvitation: "setInvitation"
-        case .setServiceToken: "setServiceToken"
-        case .closeRoom: "closeRoom"
-        case .lockAccount: "lockAccount"
-        case .audited: "audited"
-        case .recordAuditEvents: "recordAuditEvents"
-        case .signCheckpoint: "signCheckpoint"
-        case .beginAuditMonth: "beginAuditMonth"
-        case .setAuditMetadata: "setAuditMetadata"
-        case .countAuditEvents: "countAuditEvents"
-        case .setExternalAccount: "setExternalAccount"
-        case .createExternalAccount: "createExternalAccount"
-        case .endBrowserSessions: "endBrowserSessions"
-        case .uploadKeys: "uploadKeys"
-        case .claimKeys: "claimKeys"
-        case .sendToDevice: "sendToDevice"
-        case .acknowledgeToDevice: "acknowledgeToDevice"
-        case .setCrossSigningKeys: "setCrossSigningKeys"
-        case .addSignatures: "addSignatures"
-        case .setKeyBackup: "setKeyBackup"
-        case .backUpKeys: "backUpKeys"
-        case .setDehydratedDevice: "setDehydratedDevice"
-        case .awaitMedia: "awaitMedia"
-        case .storeMedia: "storeMedia"
-        case .removeMedia: "removeMedia"
-        case .setLegalHold: "setLegalHold"
-        case .setHoldGrace: "setHoldGrace"
-        case .fenceDeletions: "fenceDeletions"
-        case .deferMediaPurge: "deferMediaPurge"
-        case .quarantineMedia: "quarantineMedia"
-        case .setPusher: "setPusher"
-        case .scheduleDelayedEvent: "scheduleDelayedEvent"
-        case .restartDelayedEvent: "restartDelayedEvent"
-        case .finishDelayedEvent: "finishDelayedEvent"
-        case .fireDelayedEvent: "fireDelayedEvent"
-        case .recordPushProgress: "recordPushProgress"
-        case .advanceDeliveryCursor: "advanceDeliveryCursor"
-        case .repairDelivery: "repairDelivery"
-        case .confirmed: "confirmed"
-        case .reserveAlias: "reserveAlias"
-        case .removeAlias: "removeAlias"
-        case .moveAlias: "moveAlias"
-        case .createKeys: "createKeys"
-        case .destroyKeys: "destroyKeys"
-        case .rewrapKeys: "rewrapKeys"
-        case .rotateServerKeys: "rotateServerKeys"
-        case .retireWrapKeys: "retireWrapKeys"
-        case .deliverMessage: "deliverMessage"
-        case .acknowledgeOutbox: "acknowledgeOutbox"
-        case .changeNode: "changeNode"
-        case .changeIPRules: "changeIPRules"
-        case .confirmIPRules: "confirmIPRules"
-        case .approveDeviceCode: "approveDeviceCode"
-        case .openCLILogin: "openCLILogin"
-        case .closeCLILogin: "closeCLILogin"
-        case .setJoinToken: "setJoinToken"
-        case .setBackupPlan: "setBackupPlan"
-        case .setBackupWindow: "setBackupWindow"
-        case .silenceAlert: "silenceAlert"
-        case .recordDrill: "recordDrill"
-        case .admitNode: "admitNode"
-        case .setPlacementPolicy: "setPlacementPolicy"
-        case .pauseLeaderBalancing: "pauseLeaderBalancing"
-        case .setFeatureLevel: "setFeatureLevel"
-        case .setIntegration: "setIntegration"
-        case .setAgentsStopped: "setAgentsStopped"
-        case .createBridgedAccount: "createBridgedAccount"
-        case .addAppServiceDevice: "addAppServiceDevice"
-        case .createBotAccount: "createBotAccount"
-        case .setRetentionPolicy: "setRetentionPolicy"
-        case .resumeExpiry: "resumeExpiry"
-        case .expireEvents: "expireEvents"
-        case .sweepRows: "sweepRows"
-        case .appendRecord: "appendRecord"
-        #if TEST_FEATURE_LEVEL
-        case .setTestMarker: "setTestMarker"
-        #endif
-        }
+    /// The round trip of the golden bytes then fails for a case without a decoder.
+    @Test("Every case of Command.Action has golden bytes")
+    func cases() throws {
+        let declared = try payloadCases(in: "Sources/Core/Homeserver/Engine/Command.swift")
+        #expect(
+            declared.subtracting(["setTestMarker"]) == Set(GoldenCommand.all.map(\.description))
+        )
     }
 
     @Test("Every decodable command kind has golden bytes")
@@ -160,7 +47,7 @@ struct CommandCodecTests {
             }
         }
         #expect(golden.sorted() == known)
-        #expect(Set(GoldenCommand.all.map { name($0.action) }).count == known.count)
+        #expect(Set(GoldenCommand.all.map { $0.description }).count == known.count)
     }
 
     @Test(

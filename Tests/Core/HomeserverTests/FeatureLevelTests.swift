@@ -1,7 +1,7 @@
 import Homeserver
 import MatrixModel
 import Primitives
-import TestLiterals
+import ReleasedKinds
 import TestLiterals
 import Testing
 
@@ -30,6 +30,28 @@ struct FeatureLevelTests {
         _ = try leader.run(.setJoinToken(SetJoinToken(name: "n\(key)", token: token)))
         let admission = AdmitNode(tokenHash: [key], key: [key], address: "h:1", levels: levels)
         return try rejection(&leader, .admitNode(admission))
+    }
+
+    @Test("Exactly the facts of release 0.9.0 belong to the first level")
+    func firstFacts() {
+        var first: Set<UInt8> = []
+        for golden in GoldenFact.all {
+            let payload = type(of: golden.fact.payload)
+            if payload.introduced == .first { first.insert(payload.kind) }
+            #expect(golden.fact.requiredLevel >= payload.introduced, "\(golden)")
+        }
+        #expect(first.symmetricDifference(FirstRelease.facts) == [])
+    }
+
+    @Test("Exactly the commands of release 0.9.0 belong to the first level")
+    func firstCommands() {
+        var first: Set<UInt8> = []
+        for golden in GoldenCommand.all {
+            let payload = type(of: golden.action.payload)
+            if payload.introduced == .first { first.insert(payload.kind) }
+            #expect(golden.action.requiredLevel >= payload.introduced, "\(golden)")
+        }
+        #expect(first.symmetricDifference(FirstRelease.commands) == [])
     }
 
     @Test("The level starts at the first, can be raised repeatedly and is never lowered")

@@ -21,118 +21,11 @@ struct GoldenFactTests {
         try reader.expectEnd()
     }
 
-    /// The switch has no default, so a new kind causes a compile error here as a reminder to add
-    /// golden bytes.
-    private func name(_ fact: Fact) -> String {
-        switch fact {
-        case .roomCreated: "roomCreated"
-        case .eventAppended: "eventAppended"
-        case .roomPublished: "roomPublished"
-        case .legalHoldSet: "legalHoldSet"
-        case .holdGraceSet: "holdGraceSet"
-        case .mediaPurgeDeferred: "mediaPurgeDeferred"
-        case .receiptsSet: "receiptsSet"
-        case .contentReported: "contentReported"
-        case .reportClosed: "reportClosed"
-        case .detectionsChanged: "detectionsChanged"
-        case .baselineSet: "baselineSet"
-        case .accountCreated: "accountCreated"
-        case .credentialsChanged: "credentialsChanged"
-        case .accountDeactivated: "accountDeactivated"
-        case .deviceAdded: "deviceAdded"
-        case .deviceRenamed: "deviceRenamed"
-        case .devicesRemoved: "devicesRemoved"
-        case .tokensRefreshed: "tokensRefreshed"
-        case .sessionUsed: "sessionUsed"
-        case .profileSet: "profileSet"
-        case .accountDataSet: "accountDataSet"
-        case .filterStored: "filterStored"
-        case .membershipChanged: "membershipChanged"
-        case .roomForgotten: "roomForgotten"
-        case .loginTokenIssued: "loginTokenIssued"
-        case .loginTokenSpent: "loginTokenSpent"
-        case .openIDTokensSet: "openIDTokensSet"
-        case .assistantUsageSet: "assistantUsageSet"
-        case .agentGrantsSet: "agentGrantsSet"
-        case .credentialHashesSet: "credentialHashesSet"
-        case .proposalStored: "proposalStored"
-        case .proposalDecided: "proposalDecided"
-        case .codesSpent: "codesSpent"
-        case .factorsSet: "factorsSet"
-        case .roleSet: "roleSet"
-        case .approvalSet: "approvalSet"
-        case .invitationSet: "invitationSet"
-        case .serviceTokenSet: "serviceTokenSet"
-        case .accountLocked: "accountLocked"
-        case .auditEntryAdded: "auditEntryAdded"
-        case .checkpointSigned: "checkpointSigned"
-        case .auditMonthBegun: "auditMonthBegun"
-        case .auditMetadataSet: "auditMetadataSet"
-        case .externalAccountSet: "externalAccountSet"
-        case .deviceKeysUploaded: "deviceKeysUploaded"
-        case .keysClaimed: "keysClaimed"
-        case .toDeviceSent: "toDeviceSent"
-        case .toDeviceAcknowledged: "toDeviceAcknowledged"
-        case .crossSigningSet: "crossSigningSet"
-        case .signaturesAdded: "signaturesAdded"
-        case .keyBackupSet: "keyBackupSet"
-        case .keysBackedUp: "keysBackedUp"
-        case .oneTimeKeysVoided: "oneTimeKeysVoided"
-        case .dehydratedDeviceSet: "dehydratedDeviceSet"
-        case .mediaAwaited: "mediaAwaited"
-        case .mediaStored: "mediaStored"
-        case .mediaRemoved: "mediaRemoved"
-        case .mediaQuarantined: "mediaQuarantined"
-        case .pusherSet: "pusherSet"
-        case .eventsPushed: "eventsPushed"
-        case .deliveryCursorSet: "deliveryCursorSet"
-        case .delayedEventScheduled: "delayedEventScheduled"
-        case .delayedEventRestarted: "delayedEventRestarted"
-        case .delayedEventRemoved: "delayedEventRemoved"
-        case .delayedEventDue: "delayedEventDue"
-        case .deviceListChanged: "deviceListChanged"
-        case .aliasReserved: "aliasReserved"
-        case .aliasConfirmed: "aliasConfirmed"
-        case .aliasRemoved: "aliasRemoved"
-        case .outboxQueued: "outboxQueued"
-        case .outboxReceived: "outboxReceived"
-        case .outboxAcknowledged: "outboxAcknowledged"
-        case .keyBlockGranted: "keyBlockGranted"
-        case .profileUpdateRequested: "profileUpdateRequested"
-        case .leaveRequested: "leaveRequested"
-        case .keysCreated: "keysCreated"
-        case .keysDestroyed: "keysDestroyed"
-        case .keyLogBegun: "keyLogBegun"
-        case .keysRewrapped: "keysRewrapped"
-        case .wrapKeysRetired: "wrapKeysRetired"
-        case .nodeChanged: "nodeChanged"
-        case .ipRulesChanged: "ipRulesChanged"
-        case .pendingRuleChangeSet: "pendingRuleChangeSet"
-        case .deviceCodeSet: "deviceCodeSet"
-        case .cliLoginsSet: "cliLoginsSet"
-        case .joinTokenSet: "joinTokenSet"
-        case .backupPlanSet: "backupPlanSet"
-        case .backupWindowSet: "backupWindowSet"
-        case .alertSilencesSet: "alertSilencesSet"
-        case .backupDrilled: "backupDrilled"
-        case .clusterRestored: "clusterRestored"
-        case .placementSet: "placementSet"
-        case .featureLevelSet: "featureLevelSet"
-        case .integrationSet: "integrationSet"
-        case .agentsStopSet: "agentsStopSet"
-        case .retentionPolicySet: "retentionPolicySet"
-        case .expiryPauseSet: "expiryPauseSet"
-        case .eventsExpired: "eventsExpired"
-        case .rowsSwept: "rowsSwept"
-        case .strippedStateRedacted: "strippedStateRedacted"
-        case .snapshotDue: "snapshotDue"
-        case .snapshotSealed: "snapshotSealed"
-        case .recordAppended: "recordAppended"
-        case .commandCompleted: "commandCompleted"
-        #if TEST_FEATURE_LEVEL
-        case .testMarkerSet: "testMarkerSet"
-        #endif
-        }
+    /// The round trip of the golden bytes then fails for a case without a decoder.
+    @Test("Every case of Fact has golden bytes")
+    func cases() throws {
+        let declared = try payloadCases(in: "Sources/Core/Homeserver/Engine/Fact.swift")
+        #expect(declared.subtracting(["testMarkerSet"]) == Set(GoldenFact.all.map(\.description)))
     }
 
     @Test("Every decodable fact kind has golden bytes")
@@ -150,7 +43,7 @@ struct GoldenFactTests {
             }
         }
         #expect(golden.sorted() == known)
-        #expect(Set(GoldenFact.all.map { name($0.fact) }).count == known.count)
+        #expect(Set(GoldenFact.all.map { $0.description }).count == known.count)
     }
 
     @Test("Decoding rejects a fact with an unknown version", arguments: GoldenFact.all)

@@ -181,7 +181,9 @@ struct RestoredLogs {
             throw ArchiveError.corrupt("a chunk of partition \(partition) is out of sequence")
         }
         RaftSnapshotStore.put(chunk: number, bytes, of: partition, at: index, into: &batch)
-        try snapshotRows(in: bytes) { try changes.recordRestored(rowOf: $0, &$1, $2, of: partition) }
+        try snapshotRows(in: bytes) {
+            try changes.recordRestored(rowOf: $0, &$1, $2, of: partition)
+        }
         if batch.byteSize > Self.batchBytes { try write() }
     }
 
@@ -267,7 +269,10 @@ struct RestoredLogs {
             }
         )
         for partition in logs.keys.sorted() {
-            var facts = changes.facts(of: partition, hasGaps: partitionsWithGaps.contains(partition))
+            var facts = changes.facts(
+                of: partition,
+                hasGaps: partitionsWithGaps.contains(partition)
+            )
             if partition == .control {
                 // The old nodes belong to the previous cluster. Their IDs are not reused.
                 facts = (1...manifest.lastNode.raw).map {
@@ -277,7 +282,8 @@ struct RestoredLogs {
                 }
                 facts.append(.clusterRestored(restored))
                 facts += changes.controlFacts(
-                    pausingIntegrations: partitionsWithGaps.contains(.control) || serverKeys.areStolen,
+                    pausingIntegrations: partitionsWithGaps.contains(.control)
+                        || serverKeys.areStolen,
                     pausingExpiry: pausesExpiry
                 )
             }

@@ -103,7 +103,11 @@ package struct RestoredChanges {
 
     /// Processes the facts of the entry at `index`. The entry is from after the restore point, or
     /// from a later timeline whose restore is being undone.
-    package mutating func recordLater(_ facts: [Fact], at index: LogIndex, of partition: PartitionID) {
+    package mutating func recordLater(
+        _ facts: [Fact],
+        at index: LogIndex,
+        of partition: PartitionID
+    ) {
         sessions[partition, default: .init()].beginLaterEntry(at: index)
         for fact in facts {
             switch fact.restoreRule {
@@ -117,11 +121,13 @@ package struct RestoredChanges {
             case .keepIntegration(let change): integrations.recordLater(change)
             case .keepAgentsStopped(let change): integrations.recordLater(change)
             case .keepHold(let change):
-                laterHolds[partition, default: [:]][change.roomID] = change.hold == nil ? nil : change
+                laterHolds[partition, default: [:]][change.roomID] =
+                    change.hold == nil ? nil : change
             case .dropLaterHold(let grace):
                 if grace.endsAt != nil { laterHolds[partition]?[grace.roomID] = nil }
             case .sessions(let rule): sessions[partition]?.recordLater(rule, drawnBy: draw)
-            case .undo, .keepAuditLog, .keepKeys, .undoRoom, .undoFinalization, .stopBackups, .media,
+            case .undo, .keepAuditLog, .keepKeys, .undoRoom, .undoFinalization, .stopBackups,
+                .media,
                 .outbox:
                 break
             }

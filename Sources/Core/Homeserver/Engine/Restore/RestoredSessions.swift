@@ -151,7 +151,10 @@ struct RestoredSessions {
             let restored = accounts[user]
         else { return }
         guard table == .account else {
-            let factors = FactorsSet(userID: user, ciphertext: try EncryptedRow(Array(value)).ciphertext)
+            let factors = FactorsSet(
+                userID: user,
+                ciphertext: try EncryptedRow(Array(value)).ciphertext
+            )
             return keepLatest(.factorsSet(factors), for: .factors(user))
         }
         let account = try AccountRow(Array(value))
@@ -189,7 +192,9 @@ struct RestoredSessions {
     }
 
     private mutating func revokeOpenIDTokens(of user: UserID) {
-        revocations[.openIDTokens(user)] = .openIDTokensSet(OpenIDTokensSet(userID: user, tokens: []))
+        revocations[.openIDTokens(user)] = .openIDTokensSet(
+            OpenIDTokensSet(userID: user, tokens: [])
+        )
     }
 
     /// The facts to append to the restored log.

@@ -1,0 +1,268 @@
+import Homeserver
+import MatrixModel
+import Primitives
+import TestLiterals
+import Testing
+
+/// Tests the restore rules that `RestoredChanges` implements, and the page that lists all rules.
+///
+/// The rules for roles, IP rules and integrations are tested with their features.
+@Suite("Restore rules")
+struct RestoreRuleTests {
+    private let alice: UserID = "@a:t"
+    private let room: RoomID = "!r:t"
+
+    private func account(keyID: UInt64) -> Fact {
+        .accountCreated(
+            AccountCreated(
+                userID: alice,
+                keyID: keyID,
+                createdAt: 1,
+                isAdministrator: false,
+                encryptedCredentials: []
+            )
+        )
+    }
+
+    private func device(_ id: DeviceID, token: [UInt8]) -> Fact {
+        .deviceAdded(
+            DeviceAdded(
+                userID: alice,
+                deviceID: id,
+                tokenMAC: token,
+                createdAt: 1,
+                sealedName: [],
+                networks: []
+            )
+        )
+    }
+
+    private func removal(of id: DeviceID) -> Fact {
+        .devicesRemoved(DevicesRemoved(userID: alice, deviceIDs: [id]))
+    }
+
+    /// Returns a change of factors whose ciphertext names the given user key.
+    private func factors(keyID: UInt8) -> Fact {
+        let header: [UInt8] = [1, 0, 0, 0, 0, 0, 0, 0, keyID]
+        return .factorsSet(
+            FactorsSet(userID: alice, ciphertext: header + [UInt8](repeating: 0, count: 100))
+        )
+    }
+
+    private func password(_ version: UInt64) -> Fact {
+        .credentialsChanged(
+            CredentialsChanged(userID: alice, encryptedCredentials: [], passwordVersion: version)
+        )
+    }
+
+    private func locks(_ locks: AccountLocks) -> Fact {
+        .accountLocked(AccountLocked(userID: alice, locks: locks))
+    }
+
+    private var deactivation: Fact {
+        .accountDeactivated(AccountDeactivated(userID: alice, erased: false))
+    }
+
+    /// Returns the facts that a restore appends, given the facts before and after the restore point.
+    private func appended(before: [Fact] = [], later: [Fact], hasGaps: Bool = false) -> [Fact] {
+        var changes = RestoredChanges()
+        for fact in [account(keyID: 9)] + before { changes.restore(fact) }
+        changes.recordLater(later, at: LogIndex(5), of: .control)
+        return changes.facts(of: .control, hasGaps: hasGaps) + changes.control
+    }
+
+    /// Returns the name of the rule's innermost case, as the reference page shows it.
+    private func name(of rule: RestoreRule) -> String {
+        let text =
+            switch rule {
+            case .sessions(let inner): "\(inner)"
+            case .media(let inner): "\(inner)"
+            case .outbox(let inner): "\(inner)"
+            default: "\(rule)"
+            }
+        return String(text.prefix { $0 != "(" })
+    }
+
+    @Test(
+        "The reference page shows the level and the restore rule of every fact, and explains the rule"
+    )
+    func page() throws {
+        let lines = try repositoryLines("Specs/Reference/Formats/Facts.md")
+        for golden in GoldenFact.all {
+            let payload = type(of: golden.fact.payload)
+            let rule = name(of: golden.fact.restoreRule)
+            let row = "| \(payload.kind) | `\(payload)` | \(payload.introduced) | `\(rule)` |"
+            let (isListed, isExplained) = (
+                lines.contains { $0.hasPrefix(row) },
+                lines.contains { $0.hasPrefix("| `\(rule)` |") }
+            )
+            #expect(isListed, "Facts.md needs a row that begins with \(row)")
+            #expect(isExplained, "Facts.md does not explain the rule \(rule)")
+        }
+    }
+
+    @Test("The list of media kinds has exactly the facts that declare a media rule")
+    func mediaKinds() {
+        var declared: Set<UInt8> = []
+        for golden in GoldenFact.all {
+            if case .media = golden.fact.restoreRule {
+                declared.insert(type(of: golden.fact.payload).kind)
+            }
+        }
+        #expect(declared == Set(RestoreRule.Media.kinds))
+    }
+
+    @Test(
+        "Nothing is appended for a later fact that is undone or whose partition is restored whole"
+    )
+    func nothingAppended() {
+        let rules = [
+            "undo", "undoAccount", "undoRoom", "undoFinalization", "stopBackups", "keepAuditLog",
+            "keepKeys",
+        ]
+        for rule in rules {
+            let facts = GoldenFact.all.map(\.fact).filter { name(of: $0.restoreRule) == rule }
+            #expect(!facts.isEmpty, "\(rule)")
+            #expect(appended(later: facts) == [], "\(rule)")
+        }
+    }
+
+    @Test("The last later fact of each subject is kept")
+    func keepLatest() {
+        let spent = Fact.loginTokenSpent(LoginTokenSpent(userID: alice, tokenMAC: [1]))
+        let other = Fact.loginTokenSpent(LoginTokenSpent(userID: alice, tokenMAC: [2]))
+        let later = [other, spent, password(2), password(3), deactivation]
+        #expect(
+            appended(before: [password(1)], later: later) == [
+                deactivation, password(3), spent, other,
+            ]
+        )
+        #expect(appended(before: [password(1)], later: []) == [])
+    }
+
+    @Test("Changes of an account that did not exist at the restore point are discarded")
+    func laterAccount() {
+        let unknown = Fact.accountDeactivated(AccountDeactivated(userID: "@b:t", erased: false))
+        #expect(appended(later: [unknown]) == [])
+    }
+
+    @Test("Changes of another account with the same name are discarded")
+    func reusedName() {
+        #expect(appended(later: [account(keyID: 8), deactivation, locks([])]) == [])
+        // The ciphertext is sufficient evidence in both directions.
+        #expect(appended(later: [factors(keyID: 8)]) == [])
+        #expect(appended(later: [account(keyID: 8), factors(keyID: 9)]) == [factors(keyID: 9)])
+    }
+
+    @Test("A reused name refers to the original account again in the next timeline")
+    func nextTimeline() {
+        var changes = RestoredChanges()
+        changes.restore(account(keyID: 9))
+        changes.recordLater([account(keyID: 8)], at: LogIndex(5), of: .control)
+        changes.recordLater([deactivation], at: LogIndex(6), of: .control)
+        changes.recordLater([password(2)], at: LogIndex(5), of: .control)
+        #expect(changes.facts(of: .control, hasGaps: false) == [password(2)])
+    }
+
+    @Test("The latest locks are kept, unless they show that the account is another one")
+    func keepLocks() {
+        #expect(appended(later: [locks([])]) == [locks([])])
+        #expect(appended(later: [locks(.integration)]) == [])
+        #expect(appended(before: [locks(.integration)], later: [locks([])]) == [])
+        #expect(appended(before: [locks(.bridged)], later: [locks(.bridged)]) == [locks(.bridged)])
+    }
+
+    @Test("A device stays signed out, and a replaced token stays invalid")
+    func devices() {
+        let before = [device("A", token: [1]), device("B", token: [2])]
+        let later = [
+            removal(of: "A"), device("A", token: [3]), device("B", token: [4]),
+            device("C", token: [5]),
+        ]
+        #expect(
+            appended(before: before, later: later) == [
+                removal(of: "A"), device("B", token: [0xEE]),
+            ]
+        )
+    }
+
+    @Test("A later change or a gap in the log ends all CLI logins and OpenID tokens")
+    func tokenLists() {
+        let issued = GoldenFact.all.map(\.fact).filter {
+            ["endCLILogins", "revokeOpenIDTokens"].contains(name(of: $0.restoreRule))
+        }
+        let ended: [Fact] = [
+            .cliLoginsSet(CLILoginsSet(userID: alice, logins: [])),
+            .openIDTokensSet(OpenIDTokensSet(userID: alice, tokens: [])),
+        ]
+        #expect(appended(later: issued) == ended)
+        let before = issued + [device("A", token: [1])]
+        #expect(appended(before: before, later: []) == [])
+        #expect(appended(before: before, later: [], hasGaps: true) == [removal(of: "A")] + ended)
+    }
+
+    @Test("The one-time keys of restored devices are voided")
+    func oneTimeKeys() {
+        let upload = Fact.deviceKeysUploaded(
+            DeviceKeysUploaded(
+                userID: alice,
+                deviceID: "A",
+                published: [],
+                oneTime: [],
+                fallbacks: [],
+                forgotten: []
+            )
+        )
+        let voided = Fact.oneTimeKeysVoided(OneTimeKeysVoided(userID: alice, devices: [.init("A")]))
+        #expect(appended(before: [upload], later: []) == [voided])
+        #expect(appended(later: [upload]) == [])
+    }
+
+    @Test("A later legal hold is kept unless it was lifted or replaced by a grace period")
+    func holds() {
+        let hold = Fact.legalHoldSet(LegalHoldSet(roomID: room, hold: LegalHoldRow(placedAt: 3)))
+        let lift = Fact.legalHoldSet(LegalHoldSet(roomID: room, hold: nil))
+        let grace = Fact.holdGraceSet(HoldGraceSet(roomID: room, endsAt: 300))
+        #expect(appended(later: [hold]) == [hold])
+        #expect(appended(later: [hold, lift]) == [])
+        #expect(appended(later: [hold, grace]) == [])
+        #expect(appended(before: [hold], later: [lift]) == [])
+    }
+
+    @Test("An approval request that was closed later is not reopened")
+    func approvals() {
+        let open = Fact.approvalSet(ApprovalSet(id: "i", row: .golden))
+        let closed = Fact.approvalSet(ApprovalSet(id: "i", row: nil))
+        #expect(appended(before: [open], later: [closed]) == [closed])
+    }
+
+    @Test("Backup targets are stopped, and the restored feature level is recorded")
+    func controlPartition() {
+        let plan = BackupPlan(recipient: [9], id: [7], startedAt: 1)
+        let level = Fact.featureLevelSet(FeatureLevelSet(.integrations))
+        let before = [Fact.backupPlanSet(BackupPlanSet(target: "/b", plan: plan)), level]
+        let stopped = Fact.backupPlanSet(BackupPlanSet(target: "/b", plan: nil))
+        #expect(appended(before: before, later: []) == [level, stopped])
+    }
+
+    @Test("The owners of revived keys are reported")
+    func revivedOwners() {
+        var changes = RestoredChanges()
+        changes.revivedKeys = [7]
+        changes.restore(account(keyID: 9))
+        changes.restore(
+            .roomCreated(RoomCreated(roomID: room, version: "11", keyID: 7, creator: alice))
+        )
+        #expect(changes.revivedOwners == [ByteString(room)])
+    }
+}
+
+extension RestoredChanges {
+    init() { self.init(drawnBy: { [UInt8](repeating: 0xEE, count: $0) }) }
+
+    mutating func restore(_ fact: Fact) { recordRestored(fact, of: .control) }
+
+    mutating func later(_ fact: Fact) { recordLater([fact], at: LogIndex(5), of: .control) }
+
+    var control: [Fact] { controlFacts(pausingIntegrations: false, pausingExpiry: false) }
+}
