@@ -52,7 +52,7 @@ extension AlertService {
             now: cluster.time
         )
         observation.add(AlertObservation(upgrade: cluster.upgrade))
-        for result in checked.withLock({ $0 }).values { observation.add(result.found) }
+        for found in checked.withLock({ $0 }).values { observation.add(found) }
         // Only the notifying node needs the detections, because their alerts have no hold time.
         if engine.withLock({ $0.isNotifier }), let gateway = started.withLock({ $0?.gateway }),
             let open = try? gateway.reading.openDetections(at: cluster.time)

@@ -11,13 +11,13 @@ import MultiRaft
 package import NodeRuntime
 import Observability
 import Partitions
-import Platform
+package import Platform
 import Primitives
 import Synchronization
 
 /// The service that runs a node's `AlertEngine`.
 ///
-/// Evaluation, each slow check, the ledger file and each channel have their own timers, so that a
+/// Evaluation, each slow check, the ledger file and each channel have their own jobs, so that a
 /// slow one delays no other. The service starts before the node serves, because a node that
 /// restarts without a quorum must still use the webhook.
 package final class AlertService: Sendable {
@@ -39,14 +39,10 @@ package final class AlertService: Sendable {
     let cluster = Mutex<ClusterSnapshot?>(nil)
     let started = Mutex<Started?>(nil)
     /// The last result of each slow check.
-    let checked = Mutex<[SlowCheck: (found: AlertObservation, time: MonotonicTime)]>([:])
+    let checked = Mutex<[SlowCheck: AlertObservation]>([:])
     private let webhook: AlertWebhook?
     private let logger: Logger
     private let saved = Mutex(AlertLedger())
-    private let timers = Mutex<[EverySecond]>([])
-
-    /// The access to the ledger's file, which is nil until the service has started.
-    private let seal = Mutex<DirectorySeal?>(nil)
 
     /// Creates the service without starting it.
     ///
@@ -64,9 +60,8 @@ package final class AlertService: Sendable {
         engine = Mutex(AlertEngine(holdMilliseconds: hold, channels: channels))
     }
 
-    /// Loads the ledger, and starts to evaluate and to deliver.
-    package func start(_ view: ClusterView, _ health: Health) {
-        seal.withLock { $0 = view.links.seal }
+    /// Loads the ledger, and returns the jobs that evaluate, deliver and store alerts.
+    package func start(_ view: ClusterView, _ health: Health) -> [Job] {
         // Without the file, the node receives the ledger from its peers or repeats notifications.
         if let bytes = view.links.seal.read(cache: .alerts),
             let ledger = try? AlertLedger(versioned: bytes[...])
@@ -79,14 +74,25 @@ package final class AlertService: Sendable {
                 engine.withLock { $0.receive(report, from: node, now: .now) }
             }
         }
-        everySecond("wbl-alerts") { [self] in evaluate(view, health) }
-        for check in SlowCheck.allCases {
-            everySecond("wbl-alert-\(check)") { [self] in run(check) }
+        let seal = view.links.seal
+        // This job comes first so that it stops last.
+        let ledger = Job(
+            "alert-ledger",
+            every: .seconds(1),
+            stopTimeout: nil,
+            work: { [self] _ in try save(with: seal) },
+            finish: { [self] in try? save(with: seal) }
+        )
+        let evaluation = Job("alert-evaluation", every: .seconds(1)) { [self] in
+            evaluate(view, health, $0)
         }
-        everySecond("wbl-alert-file") { [self] in save() }
-        for channel in channels {
-            everySecond("wbl-alert-\(channel)") { [self] in deliver(to: channel, view) }
+        let deliveries = channels.map { channel in
+            Job("alert-\(channel)", every: .seconds(1)) { [self] run in
+                deliver(to: channel, view, run)
+                if engine.withLock({ $0.error(of: channel) }) != nil { run.failWithoutLogging() }
+            }
         }
+        return [ledger, evaluation] + SlowCheck.allCases.map(job) + deliveries
     }
 
     /// Enables the room and the alerts about backups, integrations and detections.
@@ -97,24 +103,11 @@ package final class AlertService: Sendable {
         started.withLock { $0 = Started(gateway: gateway, check: check) }
     }
 
-    /// Stops all timers and stores the ledger.
-    package func stop() {
-        let running = timers.withLock { timers in
-            defer { timers = [] }
-            return timers
+    private func evaluate(_ view: ClusterView, _ health: Health, _ run: JobRun) {
+        // The state of the cluster cannot be read while the node starts.
+        guard let snapshot = try? ClusterSnapshot(view, health) else {
+            return run.failWithoutLogging()
         }
-        for timer in running { timer.stop() }
-        save()
-    }
-
-    private func everySecond(_ label: String, _ body: @escaping @Sendable () -> Void) {
-        let timer = EverySecond(label)
-        timers.withLock { $0.append(timer) }
-        timer.start(body)
-    }
-
-    private func evaluate(_ view: ClusterView, _ health: Health) {
-        guard let snapshot = try? ClusterSnapshot(view, health) else { return }
         cluster.withLock { $0 = snapshot }
         let observation = observe(snapshot)
         let isReady = started.withLock { $0 != nil }
@@ -150,32 +143,33 @@ package final class AlertService: Sendable {
         view.links.send(view.links.reachable.map { ($0.node, .alerts(gossip)) })
     }
 
-    private func run(_ check: SlowCheck) {
-        guard engine.withLock({ $0.isNotifier }), cluster.withLock({ $0?.hasQuorum }) == true,
-            let node = started.withLock({ $0 })
-        else { return checked.withLock { $0[check] = nil } }
-        let interval = UInt64(configuration.testing.alertHoldSeconds) * 1_000
-        let due = checked.withLock { $0[check]?.time.adding(milliseconds: interval) } ?? .zero
-        guard MonotonicTime.now >= due else { return }
-        let found = (try? node.check(check)) ?? AlertObservation()
-        checked.withLock { $0[check] = (found, .now) }
+    private func job(for check: SlowCheck) -> Job {
+        let isNotifier: @Sendable () -> Bool = { [self] in
+            let isNotifier =
+                engine.withLock { $0.isNotifier } && cluster.withLock { $0?.hasQuorum == true }
+                && started.withLock { $0 != nil }
+            if !isNotifier { checked.withLock { $0[check] = nil } }
+            return isNotifier
+        }
+        let interval = Duration.seconds(max(1, configuration.testing.alertHoldSeconds))
+        return Job("alert-\(check)", every: interval, on: .leader(isNotifier)) { [self] run in
+            var found: AlertObservation?
+            run.attempt { found = try started.withLock { $0 }?.check(check) }
+            checked.withLock { $0[check] = found ?? AlertObservation() }
+        }
     }
 
-    private func save() {
-        saved.withLock { saved in
+    private func save(with seal: DirectorySeal) throws {
+        try saved.withLock { saved in
             let ledger = engine.withLock { $0.ledger }
-            // A full disk has its own alert, and the next call tries again.
-            guard ledger != saved, let seal = seal.withLock({ $0 }),
-                (try? seal.write(ledger.withVersion(), toCache: .alerts)) != nil
-            else {
-                return
-            }
+            guard ledger != saved else { return }
+            try seal.write(ledger.withVersion(), toCache: .alerts)
             saved = ledger
         }
     }
 
-    private func deliver(to channel: AlertChannel, _ view: ClusterView) {
-        while !timers.withLock({ $0.isEmpty }), let snapshot = cluster.withLock({ $0 }),
+    private func deliver(to channel: AlertChannel, _ view: ClusterView, _ run: JobRun) {
+        while !run.isCancelled, let snapshot = cluster.withLock({ $0 }),
             let notification = engine.withLock({
                 $0.nextNotification(for: channel, snapshot.silences, now: .now, wall: snapshot.time)
             })

@@ -10,6 +10,7 @@ import MatrixModel
 package import NodeRuntime
 import Observability
 import Partitions
+package import Platform
 import Primitives
 import Queries
 
@@ -19,7 +20,7 @@ import Queries
 /// all nodes to the detectors. Every node therefore makes the same detections and can throttle
 /// without a quorum. The leader of the control partition stores detections and baselines.
 ///
-/// `@unchecked Sendable`: the mutable state is accessed only on the timer's queue.
+/// `@unchecked Sendable`: the mutable state is accessed only on the job's queue.
 package final class AnomalyMonitor: @unchecked Sendable {
     /// The number of peers' reports that can wait for the detectors. Further reports are dropped.
     private static let reportsMax = 256
@@ -34,17 +35,17 @@ package final class AnomalyMonitor: @unchecked Sendable {
     private let logger: Logger
     private let isEnabled: Bool
     private let usesBaselines: Bool
-    private let timer = EverySecond("wbl-detection")
     private let reports = Shared<[Activity]>([])
     /// The users who were deactivated since the last tick.
     private let deactivated = Shared<Set<UserID>>([])
     private let isStoringBaselines = Shared(false)
+    /// The error of a baseline that could not be stored, which fails the next run.
+    private let storeFailure = Shared<(any Error)?>(nil)
     private let responder: DetectionResponder
     private var detectors: AnomalyDetectors
     /// The encoded baselines that wait to be stored. An empty value deletes the baseline.
     private var unsaved: [UserID: [UInt8]] = [:]
     private var nextDeletion = WallTime.zero
-    private var hasReportedFailure = false
 
     package init(
         _ gateway: Gateway,
@@ -70,8 +71,8 @@ package final class AnomalyMonitor: @unchecked Sendable {
         detectors = AnomalyDetectors(settings)
     }
 
-    /// Starts the service. If every kind of detection is off, it only deletes old data.
-    package func start() {
+    /// Starts the service and returns its job. If every kind of detection is off, it only deletes old data.
+    package func start() -> [Job] {
         if isEnabled {
             gateway.activity.enable()
             // The role changes that the node applied while it started may be old.
@@ -104,16 +105,14 @@ package final class AnomalyMonitor: @unchecked Sendable {
                 deactivated.withLock { _ = $0.insert(user) }
             }
         }
-        timer.start { [self] in tick() }
+        return [Job("detection", every: .seconds(1), work: tick)]
     }
 
-    package func stop() { timer.stop() }
-
-    private func tick() {
+    private func tick(_ run: JobRun) {
         let now = gateway.time
         let isLeader = maintenance.partitions.contains { $0.partition == .control && $0.isLeader }
         let found = isEnabled ? detect(at: now, isLeader: isLeader) : []
-        do {
+        run.attempt {
             try responder.readStoredDetections(at: now)
             if isLeader, !usesBaselines, unsaved.isEmpty, now >= nextDeletion {
                 nextDeletion = now.adding(milliseconds: Self.deletionIntervalMilliseconds)
@@ -121,15 +120,10 @@ package final class AnomalyMonitor: @unchecked Sendable {
                     unsaved[user] = []
                 }
             }
-            hasReportedFailure = false
-        } catch {
-            if !hasReportedFailure {
-                logger.log(.warning, "cannot read detections", [.reason: LogValue("\(error)")])
-            }
-            hasReportedFailure = true
         }
         responder.respond(to: found, at: now, isLeader: isLeader)
         storeBaselines()
+        if let error = storeFailure.withLock({ $0.take() }) { run.fail(with: error) }
     }
 
     private func detect(at now: WallTime, isLeader: Bool) -> [Detection] {
@@ -170,12 +164,14 @@ package final class AnomalyMonitor: @unchecked Sendable {
             SetBaseline(userID: $0.key, content: $0.value)
         }
         for command in commands { unsaved[command.userID] = nil }
-        gateway.run("baselines") { [gateway, isStoringBaselines] in
+        gateway.run("baselines") { [gateway, isStoringBaselines, storeFailure] in
             await withDiscardingTaskGroup { group in
                 for command in commands {
                     let partition = gateway.node.map.partition(of: command.userID)
                     group.addTask {
-                        _ = try? await gateway.perform(.setBaseline(command), in: partition)
+                        do {
+                            _ = try await gateway.perform(.setBaseline(command), in: partition)
+                        } catch { storeFailure.withLock { $0 = error } }
                     }
                 }
             }

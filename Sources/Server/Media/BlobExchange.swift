@@ -76,7 +76,7 @@ package final class BlobExchange: @unchecked Sendable {
     private let replicationTimeout: UInt64
     private let queue = DispatchQueue(label: "wbl-blobs")
     private let reading = DispatchQueue(label: "wbl-blobs-read")
-    private var timer: (any DispatchSourceTimer)?
+    private var isRetryScheduled = false
     private var fetches: [Digest: Fetch] = [:]
     private var requests: [Digest: FetchRequest] = [:]
     /// The requested blobs whose downloads have not started, in order.
@@ -125,7 +125,7 @@ package final class BlobExchange: @unchecked Sendable {
             offer.waiting.append(done)
             offers[blob] = offer
             for node in others() { send(BlobMessage(blob, .offered), node) }
-            startTimer()
+            scheduleRetry()
         }
     }
 
@@ -191,8 +191,6 @@ package final class BlobExchange: @unchecked Sendable {
 
     package func stop() {
         queue.sync {
-            timer?.cancel()
-            timer = nil
             for blob in Array(requests.keys) { end(blob, isHere: false) }
             for blob in Array(offers.keys) { end(blob, isReplicated: false) }
         }
@@ -257,7 +255,7 @@ package final class BlobExchange: @unchecked Sendable {
                 let fetch = Fetch(try directory.copy(blob), from: request.sources, at: now)
                 fetches[blob] = fetch
                 requestChunks(blob, fetch)
-                startTimer()
+                scheduleRetry()
             } catch { end(blob, isHere: false) }
         }
     }
@@ -339,16 +337,15 @@ package final class BlobExchange: @unchecked Sendable {
 
     // MARK: Retries
 
-    private func startTimer() {
-        guard timer == nil else { return }
-        let timer = DispatchSource.makeTimerSource(queue: queue)
-        timer.schedule(deadline: .now() + 1, repeating: 1)
-        timer.setEventHandler { [weak self] in self?.retryStalled() }
-        timer.resume()
-        self.timer = timer
+    /// Schedules the timeout check of the transfers in flight. An idle exchange has no timer.
+    private func scheduleRetry() {
+        guard !isRetryScheduled else { return }
+        isRetryScheduled = true
+        queue.asyncAfter(deadline: .now() + 1) { [weak self] in self?.retryStalled() }
     }
 
     private func retryStalled() {
+        isRetryScheduled = false
         for (blob, fetch) in fetches
         where fetch.lastProgressAt.adding(milliseconds: Self.stallMilliseconds) <= now {
             fetch.attempts += 1
@@ -370,8 +367,6 @@ package final class BlobExchange: @unchecked Sendable {
                 send(BlobMessage(blob, .offered), node)
             }
         }
-        guard fetches.isEmpty, offers.isEmpty else { return }
-        timer?.cancel()
-        timer = nil
+        if !fetches.isEmpty || !offers.isEmpty { scheduleRetry() }
     }
 }

@@ -7,7 +7,7 @@ import MatrixModel
 package import Primitives
 package import Queries
 import Synchronization
-import Platform
+package import Platform
 
 /// The service that sends notifications to users' push gateways (Matrix Push Gateway API).
 ///
@@ -115,7 +115,11 @@ package final class PushService: @unchecked Sendable {
         self.report = report
         self.perform = perform
         feed.observeAll { [weak self] changes in self?.receive(changes) }
-        queue.async { [self] in checkLeadership() }
+    }
+
+    /// The job that starts and stops pushing for partitions as their leaders change.
+    package var job: Job {
+        Job("push", every: .seconds(1), executor: .queue(queue), work: checkLeadership)
     }
 
     package func stop() {
@@ -130,7 +134,7 @@ package final class PushService: @unchecked Sendable {
 
     // MARK: Sessions
 
-    private func checkLeadership() {
+    private func checkLeadership(_ run: JobRun) {
         guard !isStopped else { return }
         let now = MonotonicTime.now
         let leads = leads()
@@ -155,7 +159,8 @@ package final class PushService: @unchecked Sendable {
                 led[partition] = now.adding(milliseconds: UInt64(5 * Self.readRetryMilliseconds))
             }
         }
-        queue.asyncAfter(deadline: .now() + 1) { [self] in checkLeadership() }
+        // The job succeeds only while it pushes for every partition that this node leads.
+        if active != leads { run.failWithoutLogging() }
     }
 
     private func end(_ user: UserID) {

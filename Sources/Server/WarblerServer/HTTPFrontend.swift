@@ -74,7 +74,6 @@ final class HTTPFrontend: Sendable {
         }
         try listen(on: server, logging: "listening")
         if let monitoring { try listen(on: monitoring, logging: "serving metrics and probes") }
-        certificateWatcher?.start(server)
         metrics.gauge(.httpConnections) { [server] in
             Double(server.statistics.connectionsOpen)
         }
@@ -107,6 +106,16 @@ final class HTTPFrontend: Sendable {
         )
     }
 
+    /// The jobs that watch the TLS certificate, if there is one.
+    var jobs: [Job] {
+        guard let certificateWatcher else { return [] }
+        let day = Duration.seconds(86_400)
+        return [
+            certificateWatcher.job(for: server),
+            Job("certificate-expiry", every: day, after: day) { [self] _ in warnOfCertificate() },
+        ]
+    }
+
     /// Reloads the TLS certificate and key, if there are any, and logs the result.
     func reloadCertificate() { certificateWatcher?.reload(server) }
 
@@ -114,7 +123,7 @@ final class HTTPFrontend: Sendable {
 
     /// Logs a warning if the certificate is outside its validity period or expires soon. Clients
     /// would reject it, and nothing else reports that.
-    func warnOfCertificate() {
+    private func warnOfCertificate() {
         guard let dates = server.certificateDates else { return }
         let now = Int(WallTime.now.milliseconds / 1_000)
         let isGood = dates.begin <= now && now < dates.end
@@ -208,7 +217,6 @@ final class HTTPFrontend: Sendable {
             done.signal()
         }
         done.wait()
-        certificateWatcher?.stop()
     }
 
     private static func unavailable(_ text: String) -> HTTPResponse {

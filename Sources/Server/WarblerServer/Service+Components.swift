@@ -71,8 +71,7 @@ extension Service {
     func makeGateway(
         _ node: RocksNode,
         _ feed: ChangeFeed,
-        _ pool: WorkerPool,
-        _ fatal: @escaping @Sendable (any Error) -> Void
+        _ pool: WorkerPool
     ) -> Gateway {
         let logger = self.logger
         let interval = UInt64(configuration.testing.presenceIntervalMilliseconds)
@@ -83,7 +82,7 @@ extension Service {
             presence: configuration.server.presence
                 ? PresenceTracker(node, intervalMilliseconds: interval) : nil,
             // Nothing more may be served from a corrupt state store.
-            onCorruption: { fatal($0) },
+            onCorruption: fatal,
             failed: { error in
                 logger.log(
                     .error,
@@ -107,7 +106,7 @@ extension Service {
         )
     }
 
-    func startPushing(
+    func makePushService(
         _ node: RocksNode,
         _ feed: ChangeFeed,
         _ gateway: Gateway,

@@ -119,6 +119,15 @@ extension MetricName {
         "Number of lines of the server log and the access log that were discarded because the "
             + "syslog receiver or the log file did not accept them fast enough."
     )
+    package static let jobLastSuccess = MetricName(
+        .gauge,
+        "warbler_job_last_success_timestamp_seconds",
+        // Prometheus reserves the label `job` for the scrape configuration.
+        labels: ["name"],
+        "Time at which a background job last completed a run without an error, in seconds since "
+            + "the Unix epoch, or 0 if it has not done so since the node started. A job that "
+            + "runs only on a leader is absent on the other nodes."
+    )
     package static let messagesDropped = MetricName(
         .counter,
         "warbler_to_device_messages_dropped_total",
@@ -516,7 +525,7 @@ extension MetricName {
 
     package static let all: [MetricName] = [
         buildInfo, startTime, residentBytes, cpuSeconds, openFiles, openFilesMax, ready,
-        droppedLogLines,
+        droppedLogLines, jobLastSuccess,
         httpRequests, httpRequestDuration, httpConnections, httpRefusedConnections,
         certificateExpiry,
         activeUsers, loginFailures, rateLimitRejections,

@@ -5,6 +5,7 @@ import Logging
 package import MatrixModel
 import MultiRaft
 import Partitions
+import Platform
 import Primitives
 package import PushDelivery
 import Queries
@@ -112,12 +113,12 @@ extension TestServer {
     package func pushing(
         _ settings: PushService.Settings = PushService.Settings(),
         report: @escaping @Sendable (any Error) -> Void = { _ in }
-    ) -> PushService {
+    ) -> RunningPushService {
         var egress = EgressClient.Settings()
         egress.timeoutMilliseconds = 60_000
         egress.isAllowedPrivateAddress = { $0 == IPAddress("127.0.0.1") }
         let (node, gateway) = (node, gateway)
-        return PushService(
+        let service = PushService(
             settings,
             readService: gateway.reading,
             feed: feed,
@@ -128,5 +129,25 @@ extension TestServer {
             report: report,
             perform: { (try? await gateway.perform($0, in: $1)) != nil }
         )
+        return RunningPushService(service)
+    }
+}
+
+/// A push service together with its running job.
+package struct RunningPushService: Sendable {
+    private let service: PushService
+    private let runner = JobRunner { _, error in Issue.record(error) }
+
+    init(_ service: PushService) {
+        self.service = service
+        runner.start([service.job])
+    }
+
+    package var requests: Int { service.requests }
+    package var failures: Int { service.failures }
+
+    package func stop() {
+        runner.stop([service.job])
+        service.stop()
     }
 }

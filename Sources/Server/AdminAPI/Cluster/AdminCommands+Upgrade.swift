@@ -1,11 +1,12 @@
 import AdminDefinitions
 import AdminProtocol
 import NodeRuntime
+package import Platform
 
 /// The finalization of upgrades.
 extension AdminCommands {
     /// Starts automatic finalization, which needs the backup status.
-    package func startUpgradeCoordinator() {
+    package func startUpgradeCoordinator() -> [Job] {
         cluster.upgrades.start(ClusterView(node: node, links: cluster), gateway) {
             (try? backupStatus())?.targets.contains(where: \.healthy) ?? false
         }

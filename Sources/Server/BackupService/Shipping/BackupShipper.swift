@@ -10,13 +10,12 @@ package import Primitives
 import Projections
 import Keyspace
 import Synchronization
-import Platform
+package import Platform
 
 /// A service that ships the log to every backup target while this node leads the control partition.
 /// Writes never wait for it, and no target waits for another.
 ///
-/// `@unchecked Sendable`: `start` writes `timer` once, before the object is shared, and `targets`
-/// is accessed only on the queue.
+/// `@unchecked Sendable`: `targets` and `leaving` are accessed only on the queue.
 package final class BackupShipper: @unchecked Sendable {
     /// The interval between checks for new entries.
     private static let pauseSeconds = 2
@@ -41,7 +40,6 @@ package final class BackupShipper: @unchecked Sendable {
     private let broadcast: @Sendable (BackupErrors) -> Void
     private let logger: Logger
     private let queue = DispatchQueue(label: "wbl-backup")
-    private var timer: (any DispatchSourceTimer)?
     private var targets: [ByteString: TargetShipper] = [:]
     /// Shippers that were asked to stop and may still be writing.
     private var leaving: [ByteString: TargetShipper] = [:]
@@ -77,24 +75,38 @@ package final class BackupShipper: @unchecked Sendable {
         self.logger = logger
     }
 
-    package func start() {
+    /// Removes the files of interrupted shipments, and returns the job that starts new ones. The job
+    /// fails while a target to which this node ships is stalled.
+    package func start() -> [Job] {
         Spool.removeLeftovers(in: source.spool)
-        let timer = DispatchSource.makeTimerSource(queue: queue)
-        timer.schedule(deadline: .now() + 1, repeating: Double(Self.pauseSeconds))
-        timer.setEventHandler { [self] in pass() }
-        timer.resume()
-        self.timer = timer
+        let job = Job(
+            "backup",
+            every: .seconds(Self.pauseSeconds),
+            after: .seconds(1),
+            executor: .queue(queue),
+            work: { [self] run in
+                try pass()
+                if errors.withLock({ !$0.isEmpty }) { run.failWithoutLogging() }
+            },
+            logFailure: { [logger] error in
+                logger.log(
+                    .error,
+                    "cannot read backup targets",
+                    [.code: LogValue(.backupTarget), .reason: LogValue("\(error)")]
+                )
+            }
+        )
+        return [job]
     }
 
     /// Starts a pass immediately. If another node ships, it notices the change within two seconds.
-    package func wake() { queue.async { [self] in pass() } }
+    package func wake() { queue.async { [self] in try? pass() } }
 
     /// Ships the remaining entries and stops, because no other node may be left to ship them.
     package func stop() {
-        timer?.cancel()
         let end = DispatchTime.now() + .seconds(Self.stopSeconds)
         if work.wait(timeout: end) == .success {
-            queue.sync { pass(isLast: true) }
+            queue.sync { _ = try? pass(isLast: true) }
             _ = work.wait(timeout: end)
         }
         queue.sync { stopShippers(where: { _ in true }) }
@@ -194,7 +206,7 @@ package final class BackupShipper: @unchecked Sendable {
         }
     }
 
-    private func pass(isLast: Bool = false) {
+    private func pass(isLast: Bool = false) throws {
         ages.record(source.shippedEnds, now: .now)
         let seen = isLast ? source.node.partitions() : partitions()
         guard let control = seen.first(where: { $0.partition == .control }), control.isLeader else {
@@ -206,18 +218,8 @@ package final class BackupShipper: @unchecked Sendable {
             broadcast(BackupErrors(errors.withLock { $0 }))
             wakeWaiters()
         }
-        let plans: [(target: String, plan: BackupPlan)]
-        let keys: BackupKeys
-        do {
-            plans = try source.node.view().reader(.control).backupPlans()
-            keys = try source.backupKeys
-        } catch {
-            return logger.log(
-                .error,
-                "cannot read backup targets",
-                [.code: LogValue(.backupTarget), .reason: LogValue("\(error)")]
-            )
-        }
+        let plans = try source.node.view().reader(.control).backupPlans()
+        let keys = try source.backupKeys
         // A shipper from an earlier term is stale, because another node may have shipped since.
         stopShippers { name in
             !plans.contains {

@@ -7,6 +7,7 @@ import Keyspace
 package import Logging
 import MatrixModel
 package import Observability
+package import Platform
 package import Primitives
 import Queries
 import Synchronization
@@ -28,7 +29,6 @@ package final class DeliveryService: Sendable {
 
     private struct State {
         var workers: [IntegrationID: Worker] = [:]
-        var isCheckScheduled = false
         var isStopped = false
     }
 
@@ -41,7 +41,7 @@ package final class DeliveryService: Sendable {
     /// Whether any task is running. Otherwise, the change feed is ignored without taking a lock.
     private let hasWorkers = Atomic(false)
 
-    /// Starts the service and registers its metrics.
+    /// Creates the service and registers its metrics.
     ///
     /// - Parameter leads: Returns the partitions that this node leads. It may block.
     package init(
@@ -64,9 +64,17 @@ package final class DeliveryService: Sendable {
         feed.observeAll { [weak self] changes in self?.wakeWorkers { $0.receive(changes) } }
         feed.observeTyping { [weak self] room in self?.wakeWorkers { $0.receiveTyping(in: room) } }
         accounts.gateway.integrations.observe { [weak self] in
-            self?.queue.async { [weak self] in self?.reconcile() }
+            self?.queue.async { [weak self] in _ = self?.reconcile() }
         }
-        queue.async { [self] in reconcile() }
+    }
+
+    /// The job that follows changes of leadership. It runs less often without integrations.
+    package var job: Job {
+        let interval = Duration.milliseconds(Self.leadershipMilliseconds)
+        return Job("integration-delivery", every: interval, executor: .queue(queue)) { [self] run in
+            guard let count = reconcile() else { return run.failWithoutLogging() }
+            if count == 0 { run.runAgain(after: .seconds(1)) }
+        }
     }
 
     /// Cancels all deliveries, and waits a short time for their tasks to end.
@@ -87,7 +95,10 @@ package final class DeliveryService: Sendable {
     }
 
     /// Starts and cancels tasks to match the registry and this node's leadership.
-    private func reconcile() {
+    ///
+    /// - Returns: The number of integrations that receive events, or nil if the registry is
+    ///   unreadable.
+    private func reconcile() -> Int? {
         let gateway = context.accounts.gateway
         let all = gateway.integrations.readable
         let active = (all ?? []).filter {
@@ -108,13 +119,8 @@ package final class DeliveryService: Sendable {
             for integration in own where state.workers[integration.id] == nil {
                 state.workers[integration.id] = start(integration)
             }
-            guard !active.isEmpty || all == nil, !state.isCheckScheduled else { return }
-            state.isCheckScheduled = true
-            queue.asyncAfter(deadline: .now() + .milliseconds(Self.leadershipMilliseconds)) {
-                self.state.withLock { $0.isCheckScheduled = false }
-                self.reconcile()
-            }
         }
+        return all == nil ? nil : active.count
     }
 
     private func start(_ integration: Integration) -> Worker? {

@@ -11,7 +11,7 @@ import MatrixModel
 import MultiRaft
 import Observability
 import Partitions
-import Platform
+package import Platform
 import Primitives
 import Projections
 import Queries
@@ -21,7 +21,7 @@ import Queries
 /// Every node records its start, its configuration changes, counted events and spooled events. The
 /// leader of the audit partition also signs checkpoints and destroys expired monthly keys.
 ///
-/// `@unchecked Sendable`: after `start`, mutable state is accessed only on the timer's queue.
+/// `@unchecked Sendable`: after `start`, mutable state is accessed only on the job's queue.
 package final class AuditService: @unchecked Sendable {
     package static let signing = Command.Action.signCheckpoint(
         SignCheckpoint(seed: ServerSecret.signingSeed.rawValue)
@@ -37,10 +37,8 @@ package final class AuditService: @unchecked Sendable {
     private let syslog: SyslogShipper?
     private let leads: @Sendable () -> Bool
     private let logger: Logger
-    private let timer = EverySecond("wbl-audit")
     private var hasRecordedStart = false
     private var nextCheckpoint = MonotonicTime.zero
-    private var isFailing = false
     private var uptime = UptimeMeter()
 
     package init(
@@ -60,19 +58,26 @@ package final class AuditService: @unchecked Sendable {
         syslog = SyslogShipper(configuration.audit, node, gateway, leads: leads, logger)
     }
 
-    /// Starts the service. Call this before serving requests. If the audit log is unavailable, the
-    /// node still serves and records its start later.
-    package func start() {
-        runMaintenance()
-        timer.start { [self] in runMaintenance() }
-        syslog?.start()
-    }
-
-    package func stop() {
-        syslog?.stop()
-        timer.stop { [gateway] in
-            try? gateway.waiting { try await gateway.commands.reportCountedEvents(all: true) }
-        }
+    /// Records the node's start and returns the service's jobs. Call this before serving requests.
+    /// If the audit log is unavailable, the node still serves and a job records the start later.
+    package func start() -> [Job] {
+        try? runMaintenance(JobRun())
+        let job = Job(
+            "audit",
+            every: .seconds(1),
+            work: runMaintenance,
+            logFailure: { [logger] error in
+                logger.log(
+                    .warning,
+                    "cannot write audit entries; retrying",
+                    [.code: LogValue(.auditUnavailable), .reason: LogValue("\(error)")]
+                )
+            },
+            finish: { [gateway] in
+                try? gateway.waiting { try await gateway.commands.reportCountedEvents(all: true) }
+            }
+        )
+        return [job, syslog?.job].compactMap { $0 }
     }
 
     /// Returns the current signer of checkpoints.
@@ -91,37 +96,26 @@ package final class AuditService: @unchecked Sendable {
         return status
     }
 
-    private func runMaintenance() {
-        do {
-            try spool.drain(record)
-            if !hasRecordedStart { try recordStart() }
-            guard !timer.isStopped else { return }
-            let leads = leads()
-            let hasPendingCounts =
-                try leads && node.view().reader(.audit).hasPendingEventCounts()
-            if leads, MonotonicTime.now >= nextCheckpoint {
-                try destroyExpiredMonthKeys()
-                try perform(Self.signing)
-                nextCheckpoint = MonotonicTime.now.adding(milliseconds: Self.checkpointMilliseconds)
-            }
-            // These steps come last because they fail when the disk is nearly full.
-            let latest = try node.view().reader(.audit).uptimeSample()
-            if let sample = uptime.sample(after: latest, at: gateway.time), leads {
-                try perform(sample.command)
-                try destroyExpiredMonthKeys()
-            }
-            try gateway.waiting { [gateway] in try await gateway.commands.reportCountedEvents() }
-            if hasPendingCounts { try perform(.countAuditEvents(CountAuditEvents([]))) }
-            isFailing = false
-        } catch {
-            defer { isFailing = true }
-            guard !isFailing, !timer.isStopped else { return }
-            logger.log(
-                .warning,
-                "cannot write audit entries; retrying",
-                [.code: LogValue(.auditUnavailable), .reason: LogValue("\(error)")]
-            )
+    private func runMaintenance(_ run: JobRun) throws {
+        try spool.drain(record)
+        if !hasRecordedStart { try recordStart() }
+        guard !run.isCancelled else { return }
+        let leads = leads()
+        let hasPendingCounts =
+            try leads && node.view().reader(.audit).hasPendingEventCounts()
+        if leads, MonotonicTime.now >= nextCheckpoint {
+            try destroyExpiredMonthKeys()
+            try perform(Self.signing)
+            nextCheckpoint = MonotonicTime.now.adding(milliseconds: Self.checkpointMilliseconds)
         }
+        // These steps come last because they fail when the disk is nearly full.
+        let latest = try node.view().reader(.audit).uptimeSample()
+        if let sample = uptime.sample(after: latest, at: gateway.time), leads {
+            try perform(sample.command)
+            try destroyExpiredMonthKeys()
+        }
+        try gateway.waiting { [gateway] in try await gateway.commands.reportCountedEvents() }
+        if hasPendingCounts { try perform(.countAuditEvents(CountAuditEvents([]))) }
     }
 
     private func record(_ events: [AuditEvent]) throws {

@@ -20,11 +20,11 @@ import Platform
 /// for another minute. After a reconnection, all later entries are sent again, as are enough
 /// earlier ones to cover those that a hung receiver may not have read.
 ///
-/// `@unchecked Sendable`: mutable state is accessed only on the timer's queue.
+/// `@unchecked Sendable`: mutable state is accessed only on the job's queue.
 final class SyslogShipper: @unchecked Sendable {
     private static let settleMilliseconds = UInt64(3 * TLSSender.timeoutSeconds * 1_000)
     private static let entriesResent: UInt64 = 1_000
-    private static let retryMilliseconds: UInt64 = 3_000
+    private static let retryInterval = Duration.seconds(3)
 
     private struct Connection {
         let outlet: TLSSender
@@ -40,9 +40,7 @@ final class SyslogShipper: @unchecked Sendable {
     private let gateway: Gateway
     private let leads: @Sendable () -> Bool
     private let logger: Logger
-    private let timer = EverySecond("wbl-syslog")
     private var connection: Connection?
-    private var nextTry = MonotonicTime.zero
 
     private var receiver: String { "\(settings.host):\(settings.port)" }
     private var deliveredMetadataName: String { "syslog/\(receiver)" }
@@ -67,8 +65,15 @@ final class SyslogShipper: @unchecked Sendable {
         self.logger = logger
     }
 
-    func start() { timer.start { [self] in everySecond() } }
-    func stop() { timer.stop() }
+    /// The job that sends new entries while this node leads the audit partition.
+    var job: Job {
+        let leadsOrDisconnects: @Sendable () -> Bool = { [self] in
+            if leads() { return true }
+            connection = nil
+            return false
+        }
+        return Job("audit-syslog", every: .seconds(1), on: .leader(leadsOrDisconnects), work: ship)
+    }
 
     func status() throws -> SyslogStatus {
         SyslogStatus(
@@ -83,9 +88,7 @@ final class SyslogShipper: @unchecked Sendable {
     }
 
     private func metadata(_ name: String) throws -> String? {
-        // The node's files may have been closed by the time the receiver responds.
-        guard !timer.isStopped else { throw NodeError.stopped }
-        return try node.view().reader(.audit).auditMetadata(name)
+        try node.view().reader(.audit).auditMetadata(name)
     }
 
     private func set(_ name: String, _ text: String) throws {
@@ -94,21 +97,22 @@ final class SyslogShipper: @unchecked Sendable {
         }
     }
 
-    private func everySecond() {
+    private func ship(_ run: JobRun) {
         let known = connection
         connection = nil
-        guard leads(), MonotonicTime.now >= nextTry else { return }
         do {
-            var open = try known ?? connect()
-            try send(on: &open)
+            var open = try known ?? connect(run)
+            try send(on: &open, run)
             connection = open
+            guard !run.isCancelled, try metadata(errorMetadataName) != nil else { return }
             // A receiver that rejects the client certificate reports this only after the handshake.
-            guard known != nil, try metadata(errorMetadataName) != nil else { return }
+            guard known != nil else { return run.failWithoutLogging() }
             try set(errorMetadataName, "")
             logger.log(.notice, "syslog forwarding resumed")
         } catch {
-            nextTry = MonotonicTime.now.adding(milliseconds: Self.retryMilliseconds)
-            try? reportFailure(of: error)
+            run.failWithoutLogging()
+            run.runAgain(after: Self.retryInterval)
+            run.attempt { try reportFailure(of: error) }
         }
     }
 
@@ -122,13 +126,16 @@ final class SyslogShipper: @unchecked Sendable {
         )
     }
 
-    private func connect() throws -> Connection {
-        let (outlet, delivered) = (try TLSSender(settings), try delivered())
+    private func connect(_ run: JobRun) throws -> Connection {
+        let outlet = try TLSSender(settings)
+        // The node's files may have been closed by the time the receiver responds.
+        guard !run.isCancelled else { throw NodeError.stopped }
+        let delivered = try delivered()
         let first = delivered - min(delivered, Self.entriesResent)
         return Connection(outlet: outlet, next: first, delivered: delivered)
     }
 
-    private func send(on connection: inout Connection) throws {
+    private func send(on connection: inout Connection, _ run: JobRun) throws {
         let format = SyslogFormat(host: node.serverName)
         let size = try node.view().reader(.audit).auditTree().size
         let checkpoint = try node.view().reader(.audit).auditCheckpoint()
@@ -137,7 +144,7 @@ final class SyslogShipper: @unchecked Sendable {
             // destroyed.
             try gateway.waiting { [node] in try await node.readBarrier([.keys]) }
         }
-        while connection.next < size, !timer.isStopped {
+        while connection.next < size, !run.isCancelled {
             let end = Tiles.range(around: connection.next, in: size).upperBound
             let lines = try node.decryptedAuditEntries(connection.next..<end)
             try connection.outlet.send(lines.flatMap { format.frame($0) })

@@ -1,10 +1,10 @@
 import AdminDefinitions
-import Dispatch
 package import Logging
 package import MessageLog
 import MultiRaft
 import Observability
 import Partitions
+package import Platform
 import Primitives
 import Synchronization
 
@@ -57,8 +57,6 @@ package final class AuditDivergenceMonitor: Sendable {
     /// start.
     private let truncated = Mutex<[NodeID: Bool]>([:])
     private let last = Mutex(DivergenceResult())
-    private let queue = DispatchQueue(label: "wbl-record-watch", qos: .utility)
-    private let isStopped = Atomic(false)
 
     var result: DivergenceResult { last.withLock { $0 } }
 
@@ -82,22 +80,11 @@ package final class AuditDivergenceMonitor: Sendable {
         }
     }
 
-    package func start(
-        _ node: RocksNode,
-        _ links: ClusterLinks,
-        _ logger: Logger,
-        after seconds: Int = 0
-    ) {
-        queue.asyncAfter(deadline: .now() + .seconds(seconds)) { [self] in
-            guard !isStopped.load(ordering: .relaxed) else { return }
-            work.withLock { compare(&$0, node, links, logger) }
-            start(node, links, logger, after: Self.pauseSeconds)
+    /// Returns the job that scans this node's audit log and compares it with the peers' reports.
+    package func job(_ node: RocksNode, _ links: ClusterLinks, _ logger: Logger) -> Job {
+        Job("audit-comparison", every: .seconds(Self.pauseSeconds), stopTimeout: nil) { [self] _ in
+            try work.withLock { try compare(&$0, node, links, logger) }
         }
-    }
-
-    package func stop() {
-        isStopped.store(true, ordering: .relaxed)
-        queue.sync {}
     }
 
     private func compare(
@@ -105,9 +92,8 @@ package final class AuditDivergenceMonitor: Sendable {
         _ node: RocksNode,
         _ links: ClusterLinks,
         _ logger: Logger
-    ) {
-        // A read error indicates corruption, which the scrub reports and other replicas repair.
-        guard let own = try? work.scanner.step(node, since: work.start) else { return }
+    ) throws {
+        guard let own = try work.scanner.step(node, since: work.start) else { return }
         let others = links.reachable.map(\.node)
         links.send(others.map { ($0, .auditDigest(own)) })
         var reports = received.withLock { $0 }.filter { others.contains($0.key) }

@@ -152,9 +152,6 @@ package final class ClusterLinks: Sendable {
     var inventory: BlobInventory? { state.withLock { $0.inventory } }
 
     package func stop() {
-        splitBrain.stop()
-        upgrades.stop()
-        reports.stop()
         queue.sync {
             state.withLock { $0.node = nil }
             disconnect()

@@ -4,7 +4,7 @@ package import Logging
 import MultiRaft
 import Observability
 import PeerLinks
-import Platform
+package import Platform
 import Primitives
 import Synchronization
 
@@ -15,7 +15,6 @@ import Synchronization
 /// then raise an alarm. They keep serving, because only an administrator can decide which data to
 /// discard. See `Specs/Reference/Formats/PeerLinks.md`.
 package final class SplitBrainMonitor: Sendable {
-    private static let callIntervalSeconds: UInt64 = 5
     /// The time for which the alarm outlasts the last contact, in milliseconds.
     private static let alarmMilliseconds: UInt64 = 20_000
     /// The reply of a node that has verified the proof.
@@ -26,12 +25,10 @@ package final class SplitBrainMonitor: Sendable {
         var contacts: [String: MonotonicTime] = [:]
         /// The former peers that have not answered the last call yet.
         var calling: Set<PeerKey> = []
-        var secondsRunning: UInt64 = 0
         var isReported = false
     }
 
     private let state = Mutex(State())
-    private let timer = EverySecond("wbl-split-brain")
 
     /// The description of the split brain and its remedy, or nil if there is none.
     package var alarm: String? {
@@ -49,29 +46,28 @@ package final class SplitBrainMonitor: Sendable {
             + "Specs/HowTo/RecoverFromQuorumLoss.md."
     }
 
-    /// Starts the check. It also runs without a quorum.
-    package func start(_ links: ClusterLinks, _ health: Health, _ logger: Logger) {
+    /// Adds the alarm to `health`, and returns the check's jobs. They also run without a quorum.
+    package func start(_ links: ClusterLinks, _ health: Health, _ logger: Logger) -> [Job] {
         health.follow(splitBrain: { [self] in alarm })
-        timer.start { [self] in
-            let problem = alarm
-            let (seconds, wasReported) = state.withLock { state in
-                state.secondsRunning += 1
-                return (state.secondsRunning, exchange(&state.isReported, with: problem != nil))
-            }
-            if seconds % Self.callIntervalSeconds == 1 { callFormerPeers(links) }
-            if let problem, !wasReported {
-                logger.log(
-                    .error,
-                    "split brain detected",
-                    [.code: LogValue(.clusterSplit), .reason: LogValue(problem)]
-                )
-            } else if problem == nil, wasReported {
-                logger.log(.notice, "split brain no longer detected")
-            }
-        }
+        return [
+            Job("split-brain-calls", every: .seconds(5)) { [self] _ in callFormerPeers(links) },
+            Job("split-brain-alarm", every: .seconds(1)) { [self] _ in logChange(to: logger) },
+        ]
     }
 
-    func stop() { timer.stop() }
+    private func logChange(to logger: Logger) {
+        let problem = alarm
+        let wasReported = state.withLock { exchange(&$0.isReported, with: problem != nil) }
+        if let problem, !wasReported {
+            logger.log(
+                .error,
+                "split brain detected",
+                [.code: LogValue(.clusterSplit), .reason: LogValue(problem)]
+            )
+        } else if problem == nil, wasReported {
+            logger.log(.notice, "split brain no longer detected")
+        }
+    }
 
     /// Returns the reply to a call from a recovered node, or nil if `request` is not such a call.
     func answer(_ request: JoinRequest, from caller: PeerKey, _ links: ClusterLinks) -> JoinReply? {

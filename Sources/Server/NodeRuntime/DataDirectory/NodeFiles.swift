@@ -61,7 +61,7 @@ package struct NodeFiles: Sendable {
     ) throws {
         try claimDirectory(configuration.data.directory)
         try RecoveredDirectory.finish(in: configuration.data.directory)
-        RecoveredDirectory.removeOld(in: configuration.data.directory)
+        try? RecoveredDirectory.removeOld(in: configuration.data.directory)
         try RestoreMarker.checkIsAbsent(in: configuration.data.directory)
         if !configuration.cluster.seeds.isEmpty, try needsCluster(configuration.data.directory) {
             try bootstrap()

@@ -149,14 +149,16 @@ package enum RecoveredDirectory {
 
     /// Deletes pre-recovery data after its retention period. It contains old keys, and erased
     /// content must not stay readable indefinitely.
-    static func removeOld(in directory: String) {
+    static func removeOld(in directory: String) throws {
         let now = WallTime.now
-        for name in (try? oldNames(in: directory)) ?? [] {
+        var failure: (any Error)?
+        for name in try oldNames(in: directory) {
             guard let then = UInt64(name.dropFirst(oldPrefix.count)),
                 WallTime(milliseconds: then).adding(milliseconds: retentionMilliseconds) < now
             else { continue }
-            try? remove("\(directory)/\(name)")
+            do { try remove("\(directory)/\(name)") } catch { failure = error }
         }
+        if let failure { throw failure }
     }
 
     /// Deletes a file or a directory. The key rings of a copied data directory are overwritten.

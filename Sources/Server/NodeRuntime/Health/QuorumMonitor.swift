@@ -1,10 +1,10 @@
-import Dispatch
 import Homeserver
 import Keyspace
 package import Logging
 import MultiRaft
 import Observability
 import Partitions
+package import Platform
 import Primitives
 
 /// A monitor that makes `/readyz` report the loss of quorum. It runs from before the node serves
@@ -13,17 +13,15 @@ import Primitives
 /// In a multi-region cluster it ignores the partitions of the regions' own rooms, and a node
 /// without a quorum stays ready for as long as it accepts access tokens.
 ///
-/// `@unchecked Sendable`: `lost` is accessed only on the queue, and `timer` is written once.
+/// `@unchecked Sendable`: `lost` is accessed only on the job's queue.
 package final class QuorumMonitor: @unchecked Sendable {
     private let node: RocksNode
     private let health: Health
     private let logger: Logger
     private let authStalenessMillisecondsMax: UInt64
-    private let queue = DispatchQueue(label: "wbl-quorum")
-    private let timer: any DispatchSourceTimer
     private var lost = LeaderLossDetector()
 
-    /// Creates and starts the monitor.
+    /// Creates the monitor.
     ///
     /// - Parameter authStalenessMillisecondsMax: The time for which a node of a multi-region
     ///   cluster accepts access tokens without contact.
@@ -37,18 +35,16 @@ package final class QuorumMonitor: @unchecked Sendable {
         self.node = node
         self.health = health
         self.logger = logger
-        timer = DispatchSource.makeTimerSource(queue: queue)
-        timer.schedule(deadline: .now() + 1, repeating: 1)
-        timer.setEventHandler { [weak self] in self?.everySecond() }
-        timer.resume()
     }
 
-    package func stop() {
-        timer.cancel()
-        queue.sync {}
+    /// The job that checks the quorum.
+    package var job: Job {
+        Job("quorum", every: .seconds(1), after: .seconds(1), stopTimeout: nil) { [self] _ in
+            check()
+        }
     }
 
-    private func everySecond() {
+    private func check() {
         let isMultiRegion = node.topology.isMultiRegion
         let ignored = Set(isMultiRegion ? node.map.reserved : [])
         let partitions = node.partitions().filter { !ignored.contains($0.partition) }

@@ -1,5 +1,6 @@
 import AdminDefinitions
 import Glibc
+package import Platform
 import Synchronization
 
 /// A client of systemd's notification socket, which reports the node's state for `Type=notify`. It
@@ -19,19 +20,29 @@ package final class ServiceNotifier: Sendable {
 
     private struct State {
         var isStarted = false
+        var isStopping = false
         /// The last status that systemd received after startup.
         var status = ""
     }
 
     private let health: Health
     private let state = Mutex(State())
-    private let timer = EverySecond("wbl-notify")
 
-    /// Starts reporting. Call this before the process starts other threads or programs.
+    /// Takes the socket from the environment. Call this before the process starts other threads or
+    /// programs.
     package init(_ health: Health) {
         self.health = health
-        guard Self.socketName != nil else { return }
-        timer.start { [self] in update() }
+        _ = Self.socketName
+    }
+
+    /// The job that reports changes of the status, if systemd listens.
+    package var jobs: [Job] {
+        guard Self.socketName != nil else { return [] }
+        return [
+            Job("systemd-status", every: .seconds(1)) { [self] run in
+                if !update() { run.failWithoutLogging() }
+            }
+        ]
     }
 
     /// Ends the startup phase. This must not wait for a quorum, because the first node of a stopped
@@ -45,7 +56,7 @@ package final class ServiceNotifier: Sendable {
     /// systemd kills a service that continues to run after it has reported a shutdown.
     package func reportStopping(dataDirectory: String) {
         guard !RecoveredDirectory.isPending(in: dataDirectory) else { return }
-        timer.stop()
+        state.withLock { $0.isStopping = true }
         Self.send("STOPPING=1\nSTATUS=Stopping")
     }
 
@@ -54,22 +65,26 @@ package final class ServiceNotifier: Sendable {
         if let socketName { setenv(variable, socketName, 1) }
     }
 
-    private func update() {
+    /// Sends the status if necessary, and returns false if that failed.
+    @discardableResult
+    private func update() -> Bool {
         state.withLock { state in
+            guard !state.isStopping else { return true }
             // A node may wait for its seeds for any length of time.
             if health.reasons.contains(.waitingForSeeds) { state.isStarted = true }
             guard state.isStarted else {
                 // Validating or repairing a large log can take longer than any fixed timeout.
-                Self.send(
+                return Self.send(
                     "STATUS=Opening the data directory\n"
                         + "EXTEND_TIMEOUT_USEC=\(Self.extensionMicroseconds)"
                 )
-                return
             }
             let status = Self.describe(health.report)
-            guard status != state.status else { return }
+            guard status != state.status else { return true }
             let ready = state.status.isEmpty ? "READY=1\n" : ""
-            if Self.send(ready + "STATUS=" + status) { state.status = status }
+            guard Self.send(ready + "STATUS=" + status) else { return false }
+            state.status = status
+            return true
         }
     }
 

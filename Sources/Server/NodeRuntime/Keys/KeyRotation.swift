@@ -89,7 +89,9 @@ package final class KeyRotation: Sendable {
 
     /// Rotates the key if it is due. This is cheap to call periodically. A failure is logged and
     /// retried at the next call.
-    func rotateIfDue(now: WallTime) {
+    ///
+    /// - Returns: False if the rotation failed, which is logged.
+    func rotateIfDue(now: WallTime) -> Bool {
         do {
             try lock.withLock { _ in
                 guard now >= due else { return }
@@ -97,6 +99,7 @@ package final class KeyRotation: Sendable {
                 _ = try begin()
                 try files.auditSpool.add(AuditEvent("keys.rotate"))
             }
+            return true
         } catch {
             let code = (error as? KeyError)?.code ?? .keyringIO
             logger.log(
@@ -104,6 +107,7 @@ package final class KeyRotation: Sendable {
                 "data key rotation failed",
                 [.code: LogValue(code), .reason: LogValue("\(error)")]
             )
+            return false
         }
     }
 

@@ -2,20 +2,19 @@ import Glibc
 import HTTPService
 import Logging
 import Observability
+import Platform
 import Primitives
 
-/// The log of HTTP requests. Event loops only queue a record, and a timer formats and writes the
+/// The log of HTTP requests. Event loops only queue a record, and a job formats and writes the
 /// records once per second.
 final class AccessLog: Sendable {
     private static let recordsMax = 65_536
 
     let backlog = Backlog<(time: timespec, record: AccessRecord)>()
     private let handler: StructuredLogHandler
-    private let timer = EverySecond("wbl-access-log")
 
     init(_ handler: StructuredLogHandler) {
         self.handler = handler
-        timer.start { [self] in write() }
     }
 
     func add(_ record: AccessRecord) {
@@ -24,8 +23,10 @@ final class AccessLog: Sendable {
         backlog.add((time, record), limit: Self.recordsMax)
     }
 
-    /// Writes the remaining records.
-    func stop() { timer.stop { [self] in write() } }
+    /// The job that writes the records, including those that remain when it stops.
+    var job: Job {
+        Job("access-log", every: .seconds(1), work: { [self] _ in write() }, finish: write)
+    }
 
     private func write() {
         backlog.drain { records in

@@ -3,6 +3,7 @@ package import GatewayCore
 package import HTTPService
 package import Logging
 package import Observability
+package import Platform
 import Primitives
 
 /// The server log and the access log of the process: their destinations, format and minimum level.
@@ -101,11 +102,8 @@ package struct NodeLog: Sendable {
         }
     }
 
-    /// Writes the lines that are still queued. Call it just before the process exits.
-    package func close() {
-        access?.stop()
-        syslog?.stop()
-    }
+    /// The jobs that write queued lines. Stop them just before the process exits.
+    package var jobs: [Job] { [syslog?.job, access?.job].compactMap { $0 } }
 
     private static func level(_ settings: Configuration.Logging) -> Logger.Level {
         Logger.Level(rawValue: settings.level.rawValue) ?? .info

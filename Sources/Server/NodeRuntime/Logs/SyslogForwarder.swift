@@ -49,9 +49,8 @@ final class SyslogForwarder: Sendable {
     /// The logger for this type's own failures, which writes to standard error.
     private let logger: Logger
     private let connection = Mutex(Connection())
-    private let timer = EverySecond("wbl-log-syslog")
 
-    /// Starts the forwarder. Returns nil if no receiver is configured.
+    /// Creates the forwarder. Returns nil if no receiver is configured.
     init?(_ logging: Configuration.Logging, reportingTo logger: Logger) {
         guard let host = logging.syslogHost else { return nil }
         var settings = TLSSender.Settings(host: host, port: logging.syslogPort)
@@ -63,19 +62,26 @@ final class SyslogForwarder: Sendable {
         gethostname(&name, name.count - 1)
         let bytes = name.prefix { $0 != 0 }.map { UInt8(bitPattern: $0) }
         format = SyslogFormat(host: String(decoding: bytes, as: UTF8.self))
-        timer.start { [self] in connection.withLock { send(on: &$0) } }
     }
 
-    /// Sends the remaining lines if the receiver is reachable.
-    func stop() { timer.stop { [self] in connection.withLock { send(on: &$0) } } }
+    /// The job that sends the lines, including those that remain when it stops.
+    var job: Job {
+        Job(
+            "log-syslog",
+            every: .seconds(1),
+            work: { [self] run in connection.withLock { send(on: &$0, run) } },
+            finish: { [self] in connection.withLock { send(on: &$0, JobRun { true }) } }
+        )
+    }
 
-    private func send(on connection: inout Connection) {
+    private func send(on connection: inout Connection, _ run: JobRun) {
         do {
             guard let sender = connection.sender else {
                 // A receiver that rejects the client certificate reports this only after the
                 // handshake, so a new connection must survive until the next call.
                 connection.sender = try TLSSender(settings)
-                if timer.isStopped { send(on: &connection) }
+                if run.isCancelled { send(on: &connection, run) }
+                if connection.isFailing { run.failWithoutLogging() }
                 return
             }
             try backlog.drain { try sender.send(Array($0.joined())) }
@@ -90,6 +96,7 @@ final class SyslogForwarder: Sendable {
                 )
             }
             connection = Connection(sender: nil, isFailing: true)
+            run.failWithoutLogging()
         }
     }
 }

@@ -5,22 +5,18 @@ package import Logging
 import MatrixModel
 import Observability
 import Partitions
-import Platform
+package import Platform
 import Primitives
 import Queries
 
 /// A service that completes interrupted and deferred erasures, and reminds administrators once a
 /// day of users' erasure requests. It is active on the leader of the control partition.
 ///
-/// `@unchecked Sendable`: the mutable state is accessed only on the timer's queue.
+/// `@unchecked Sendable`: the mutable state is accessed only on the job's queue.
 package final class ApprovalMonitor: @unchecked Sendable {
-    private static let intervalMilliseconds: UInt64 = 5_000
-
     private let roles: RoleAdministration
     private let maintenance: NodeMaintenance
     private let logger: Logger
-    private let timer = EverySecond("wbl-approvals")
-    private var nextCheck = MonotonicTime.zero
     private var hasReportedPause = false
     private var nextReminder = WallTime.zero
     /// The erasures that were in progress at the previous check. Newer erasures are left to the
@@ -35,25 +31,26 @@ package final class ApprovalMonitor: @unchecked Sendable {
         self.logger = logger
     }
 
-    package func start() { timer.start { [self] in check() } }
-    package func stop() { timer.stop() }
-
-    private func check() {
-        guard MonotonicTime.now >= nextCheck,
-            maintenance.partitions.contains(where: { $0.partition == .control && $0.isLeader }),
-            let rows = try? roles.gateway.reading.localAccess().approvals()
-        else { return }
-        let all = rows.map { PendingApproval(id: $0.id, row: $0.row) }
-        let erasing = all.filter(\.row.isErasing)
-        for pending in erasing where seen.contains(pending.id) && !timer.isStopped {
-            resume(pending.id)
+    /// The job that checks the pending approvals.
+    package var job: Job {
+        let leads: @Sendable () -> Bool = { [maintenance] in
+            maintenance.partitions.contains { $0.partition == .control && $0.isLeader }
         }
-        seen = Set(erasing.map(\.id))
-        remind(of: all)
-        nextCheck = MonotonicTime.now.adding(milliseconds: Self.intervalMilliseconds)
+        return Job("approvals", every: .seconds(5), on: .leader(leads), work: check)
     }
 
-    private func resume(_ id: String) {
+    private func check(_ run: JobRun) throws {
+        let rows = try roles.gateway.reading.localAccess().approvals()
+        let all = rows.map { PendingApproval(id: $0.id, row: $0.row) }
+        let erasing = all.filter(\.row.isErasing)
+        for pending in erasing where seen.contains(pending.id) {
+            run.attempt { try resume(pending.id) }
+        }
+        seen = Set(erasing.map(\.id))
+        try remind(of: all)
+    }
+
+    private func resume(_ id: String) throws {
         if let room = deferredBy[ByteString(id)],
             (try? roles.gateway.reading.isHeldLocally(room)) == true
         {
@@ -81,12 +78,10 @@ package final class ApprovalMonitor: @unchecked Sendable {
             }
         } catch let deferred as ErasureDeferred {
             deferredBy[ByteString(id)] = deferred.roomID
-        } catch {
-            logger.log(.warning, "cannot resume an erasure", [.reason: LogValue("\(error)")])
         }
     }
 
-    private func remind(of all: [PendingApproval]) {
+    private func remind(of all: [PendingApproval]) throws {
         let now = roles.gateway.time
         let overdue = all.filter {
             $0.row.purpose == .selfErasure && !$0.row.isApproved && $0.row.dueAt <= now
@@ -97,9 +92,9 @@ package final class ApprovalMonitor: @unchecked Sendable {
             "erasure requests are waiting for approval",
             [.status: LogValue("\(overdue.count) older than a day; run `warbler approval list`")]
         )
-        let sent: Void? = try? roles.gateway.waiting { [roles] in
+        try roles.gateway.waiting { [roles] in
             for pending in overdue { try await roles.notifyApprovers(of: pending) }
         }
-        if sent != nil { nextReminder = now.adding(milliseconds: ApprovalRow.waitMilliseconds) }
+        nextReminder = now.adding(milliseconds: ApprovalRow.waitMilliseconds)
     }
 }

@@ -2,10 +2,11 @@ import Glibc
 package import HTTPService
 package import Logging
 import Observability
+package import Platform
 import Primitives
 import Synchronization
 
-/// A timer that reloads the TLS certificate when its files change.
+/// A service that reloads the TLS certificate when its files change.
 ///
 /// It polls the files' metadata, which also detects a replaced symbolic link anywhere in a path.
 /// If the new files cannot be used, the previous certificate stays in use.
@@ -29,7 +30,6 @@ package final class CertificateWatcher: Sendable {
     private let paths: [String]
     private let logger: Logger
     private let state: Mutex<State>
-    private let timer = EverySecond("wbl-certificate")
 
     /// Records the current version of the files. Call this before the server loads them, so that
     /// no change is missed.
@@ -40,8 +40,13 @@ package final class CertificateWatcher: Sendable {
         state = Mutex(State(loaded: version, seen: version))
     }
 
-    package func start(_ server: HTTPServer) { timer.start { [self] in check(server) } }
-    package func stop() { timer.stop() }
+    /// Returns the job that checks the files. It fails while `server` rejects them.
+    package func job(for server: HTTPServer) -> Job {
+        Job("certificate-reload", every: .seconds(1)) { [self] run in
+            check(server)
+            if state.withLock({ $0.rejected == $0.seen }) { run.failWithoutLogging() }
+        }
+    }
 
     /// Reloads the files even if they have not changed, and logs the result.
     package func reload(_ server: HTTPServer) {
@@ -67,7 +72,7 @@ package final class CertificateWatcher: Sendable {
         do {
             try SecurityStatus.checkPrivateKey(at: paths[1])
             try server.reloadTLS()
-            state.loaded = version
+            (state.loaded, state.rejected) = (version, nil)
             logger.log(.notice, "TLS certificate reloaded")
         } catch {
             guard state.rejected != version else { return }

@@ -13,13 +13,12 @@ package struct ClosedTimestampFile {
 
     init(_ seal: DirectorySeal) { self.seal = seal }
 
-    mutating func update(_ node: RocksNode) {
+    mutating func update(_ node: RocksNode) throws {
         guard !node.isSingleNode else { return }
         let now = node.map.groups.map { node.closedTimestamp($0) }.min() ?? .zero
         defer { previous = now }
         guard previous > .zero, previous < now else { return }
-        // A full disk is reported elsewhere.
-        try? seal.write(Array("\(previous.raw)\n".utf8), toCache: .closedTimestamp)
+        try seal.write(Array("\(previous.raw)\n".utf8), toCache: .closedTimestamp)
     }
 
     package static func read(_ seal: DirectorySeal) -> HybridTimestamp {

@@ -7,7 +7,7 @@ import MatrixModel
 import MultiRaft
 import Observability
 import Partitions
-import Platform
+package import Platform
 import Primitives
 import Projections
 import Queries
@@ -15,7 +15,7 @@ import Queries
 /// A service that deletes expired messages, login tokens and command results in the partitions that
 /// this node leads. `ExpiryPlanner` and the partition's leader make the decisions.
 ///
-/// `@unchecked Sendable`: the mutable state is accessed only on the timer's queue.
+/// `@unchecked Sendable`: the mutable state is accessed only on the job's queue.
 package final class ExpiryService: @unchecked Sendable {
     /// The number of rooms whose commands are in flight together.
     private static let concurrentRooms = 8
@@ -28,12 +28,10 @@ package final class ExpiryService: @unchecked Sendable {
     /// The interval between searches for expired command results, which read a large table.
     private let resultIntervalMilliseconds: UInt64
     private let delayMilliseconds: UInt64
-    private let timer = EverySecond("wbl-expiry")
     private var clock = ExpiryClock()
     private var nextPass = MonotonicTime.zero
     private var nextResultSweeps: [PartitionID: MonotonicTime] = [:]
     private var nextReminder = MonotonicTime.zero
-    private var nextWarning = MonotonicTime.zero
 
     package init(
         _ node: RocksNode,
@@ -49,47 +47,36 @@ package final class ExpiryService: @unchecked Sendable {
         resultIntervalMilliseconds = UInt64(settings.commandResultSeconds) * 1_000 / 24
     }
 
-    package func start() { timer.start { [self] in runIfDue() } }
-    package func stop() { timer.stop() }
+    /// The job that runs one pass. A failed step is left to the next pass.
+    package var job: Job {
+        Job("expiry", every: .milliseconds(intervalMilliseconds), work: runPass)
+    }
 
-    private func runIfDue() {
-        guard MonotonicTime.now >= nextPass else { return }
+    private func runPass(_ run: JobRun) {
         nextPass = MonotonicTime.now.adding(milliseconds: intervalMilliseconds)
         let dataPartitions = Set(node.map.all)
         let led = node.partitions().filter(\.isLeader).map(\.partition)
             .filter(dataPartitions.contains)
         guard !led.isEmpty else { return }
-        attempt { try expireMessages(in: led) }
-        for partition in led { attempt { try sweep(partition) } }
-        for partition in led { attempt { try endGracePeriods(in: partition) } }
-    }
-
-    /// Runs one step. A failure, such as a change of leader, is left to the next pass.
-    private func attempt(_ step: () throws -> Void) {
-        guard !timer.isStopped else { return }
-        do { try step() } catch {
-            guard !timer.isStopped, MonotonicTime.now >= nextWarning else { return }
-            nextWarning = MonotonicTime.now.adding(milliseconds: 60_000)
-            logger.log(
-                .warning,
-                "cannot delete expired data; will retry",
-                [.reason: LogValue("\(error)")]
-            )
-        }
+        run.attempt { try expireMessages(in: led, run) }
+        for partition in led { run.attempt { try sweep(partition, run) } }
+        for partition in led { run.attempt { try endGracePeriods(in: partition) } }
+        // A pass that works through a backlog uses up the interval, and the next one continues.
+        run.runAgain(after: .milliseconds(max(nextPass.milliseconds(since: .now), 1_000)))
     }
 
     // MARK: Messages
 
     /// Deletes expired messages until none is left or the next pass is due. The rooms take turns,
     /// so that a large room does not delay the others.
-    private func expireMessages(in partitions: [PartitionID]) throws {
+    private func expireMessages(in partitions: [PartitionID], _ run: JobRun) throws {
         // Without a policy or a pause, a pass needs no read barrier.
         let control = node.view().reader(.control)
         guard try control.retentionPolicy() != RetentionPolicy() || control.isExpiryPaused()
         else { return }
         var rooms: [RoomID] = []
         for partition in partitions {
-            attempt {
+            run.attempt {
                 rooms +=
                     try planner()?.commands(in: node.view().reader(partition)).map(\.roomID)
                     ?? []
@@ -98,7 +85,9 @@ package final class ExpiryService: @unchecked Sendable {
         repeat {
             var unfinished: [RoomID] = []
             for start in stride(from: 0, to: rooms.count, by: Self.concurrentRooms) {
-                attempt { unfinished += try expire(rooms[start...].prefix(Self.concurrentRooms)) }
+                run.attempt {
+                    unfinished += try expire(rooms[start...].prefix(Self.concurrentRooms))
+                }
             }
             rooms = unfinished
         } while !rooms.isEmpty && MonotonicTime.now < nextPass
@@ -162,11 +151,11 @@ package final class ExpiryService: @unchecked Sendable {
 
     // MARK: Login tokens and command results
 
-    private func sweep(_ partition: PartitionID) throws {
+    private func sweep(_ partition: PartitionID, _ run: JobRun) throws {
         let includesResults = MonotonicTime.now >= nextResultSweeps[partition] ?? .zero
         let commands = try node.view().reader(partition)
             .sweepCommands(at: gateway.time, includingResults: includesResults)
-        for command in commands where !timer.isStopped {
+        for command in commands where !run.isCancelled {
             try gateway.waiting { [gateway] in
                 _ = try await gateway.perform(.sweepRows(command), in: partition)
             }

@@ -10,25 +10,19 @@ package import Partitions
 package import Primitives
 import RocksKeyValue
 import Synchronization
-import Platform
+package import Platform
 
 /// A node's periodic maintenance, such as flushing the state store, rotating the data key and
 /// sweeping the change feed.
 ///
-/// `@unchecked Sendable`: `start` writes `timer` once, before the object is shared, and `scrubbed`
-/// and `closedTime` are accessed only on the queue.
+/// `@unchecked Sendable`: each variable is accessed by only one job.
 package final class NodeMaintenance: @unchecked Sendable {
     static let entriesMax = 100_000
     static let bytesMax = 64 << 20
     static let flushSeconds = 60
     /// The minimum rate, about 200 KB per second. The scrub of a large node reads faster.
     private static let scrubEntriesPerSecond = 200
-    private static let rotationCheckSeconds = 60
-    private static let closedTimeSeconds = 10
-    private static let scrubFileSeconds = 60
-    private static let memoryReturnSeconds = 60
-    private static let oldDirectorySeconds = 3_600
-    private static let certificateCheckSeconds = 86_400
+    private static let scrubStepsPerSave = 60
 
     private let node: RocksNode
     private let feed: ChangeFeed
@@ -36,25 +30,17 @@ package final class NodeMaintenance: @unchecked Sendable {
     private let health: Health
     private let rotation: KeyRotation
     private let clockCheckSeconds: Int
-    private let checkCertificate: @Sendable () -> Void
     private let logger: Logger
-    private let queue = DispatchQueue(label: "wbl-upkeep")
-    private var timer: (any DispatchSourceTimer)?
-    private struct Times {
-        var sinceFlush = 0
-        var sinceStart = 0
-        /// The time of the last flush.
-        var lastFlush: WallTime?
-    }
+    private var secondsSinceFlush = 0
+    private let flushedAt = Mutex<WallTime?>(nil)
     /// The unavailable partitions that have already been logged.
     private let reportedFaults = Mutex<Set<PartitionID>>([])
-    private let times = Mutex(Times())
     private let seen = Mutex<[PartitionStatus]>([])
     private let goalMet = Mutex(true)
     private let seenCluster = Mutex<ClusterStatus?>(nil)
     private let leaders = Mutex(LeaderChangeCounter())
-    /// Accessed only by `everySecond`.
     private var scrubbed: LogScrub
+    private var scrubSteps = 0
     private let scrubFile: ScrubFile
     /// The queue on which old rows are deleted. That rewrites files and can take minutes, and
     /// closing the store cancels it.
@@ -70,7 +56,6 @@ package final class NodeMaintenance: @unchecked Sendable {
         rotation: KeyRotation,
         seal: DirectorySeal,
         clockCheckSeconds: Int,
-        checkCertificate: @escaping @Sendable () -> Void,
         logger: Logger
     ) {
         closedTime = ClosedTimestampFile(seal)
@@ -82,24 +67,64 @@ package final class NodeMaintenance: @unchecked Sendable {
         self.health = health
         self.rotation = rotation
         self.clockCheckSeconds = clockCheckSeconds
-        self.checkCertificate = checkCertificate
         self.logger = logger
     }
 
     /// Whether the node is ready, has a quorum and serves all of its partitions.
     var isHealthy: Bool { health.isReady && !health.lacksQuorum && health.faults.isEmpty }
 
-    package func start() {
-        let source = DispatchSource.makeTimerSource(queue: queue)
+    /// Reads the node's status for the first time, and returns the maintenance jobs.
+    package func start() -> [Job] {
         node.updateStorageSpace(disk.level)
         refreshStatus()
         logFaults()
-        rotation.rotateIfDue(now: WallTime.now)
-        source.schedule(deadline: .now() + 1, repeating: 1)
-        source.setEventHandler { [self] in everySecond() }
-        source.resume()
-        timer = source
+        rotateKey(JobRun())
         oldRowsQueue.async { [self] in dropOldRows() }
+        let directory = closedTime.seal.directory
+        /// Returns a job that ends before the node's files are closed.
+        func job(
+            _ name: String,
+            seconds: Int,
+            work: @escaping @Sendable (JobRun) throws -> Void
+        ) -> Job {
+            Job(
+                name,
+                every: .seconds(seconds),
+                after: .seconds(seconds),
+                stopTimeout: nil,
+                work: work
+            )
+        }
+        return [
+            job("node-status", seconds: 1) { [self] _ in updateStatus() },
+            job("state-flush", seconds: 1, work: flushIfDue),
+            job("key-rotation", seconds: 60, work: rotateKey),
+            job("clock-skew", seconds: clockCheckSeconds) { [self] _ in logClockSkew() },
+            job("closed-timestamp", seconds: 10) { [self] _ in try closedTime.update(node) },
+            job("free-memory", seconds: 60) { _ in RocksKeyValueStore.returnFreeMemory() },
+            job("old-directories", seconds: 3_600) { _ in
+                try RecoveredDirectory.removeOld(in: directory)
+            },
+            Job(
+                "log-scrub",
+                every: .seconds(1),
+                after: .seconds(1),
+                stopTimeout: nil,
+                work: scrub,
+                finish: { [self] in try? scrubFile.write(scrubbed.position) }
+            ),
+            Job(
+                "replaced-rows",
+                every: .seconds(1),
+                after: .seconds(1),
+                executor: .queue(oldRowsQueue),
+                stopTimeout: .zero
+            ) { [node] _ in try node.dropReplacedRows() },
+        ]
+    }
+
+    private func rotateKey(_ run: JobRun) {
+        if !rotation.rotateIfDue(now: WallTime.now) { run.failWithoutLogging() }
     }
 
     private func dropOldRows() {
@@ -120,11 +145,6 @@ package final class NodeMaintenance: @unchecked Sendable {
                 [.reason: LogValue("\(error)")]
             )
         }
-    }
-
-    package func stop() {
-        timer?.cancel()
-        queue.sync { scrubFile.write(scrubbed.position) }
     }
 
     /// Refreshes the partition status, the state of the survival goal and the disk space level.
@@ -240,53 +260,44 @@ package final class NodeMaintenance: @unchecked Sendable {
     }
 
     /// Reads part of the logs and Raft snapshots to find corruption before the data is needed.
-    private func scrub() {
-        do {
+    private func scrub(_ run: JobRun) throws {
+        run.attempt {
             for finding in try node.scrub(&scrubbed, entryCount: Self.scrubEntriesPerSecond) {
                 logger.record(finding)
             }
-        } catch {
-            if let error = error as? StoreError, [.closed, .busy].contains(error.code) { return }
-            logger.log(.warning, "log scrub failed", [.reason: LogValue("\(error)")])
+        }
+        scrubSteps += 1
+        if scrubSteps.isMultiple(of: Self.scrubStepsPerSave) {
+            try scrubFile.write(scrubbed.position)
         }
     }
 
-    private func everySecond() {
+    private func updateStatus() {
         refreshStatus()
         snapshotAlarms.update(partitions, logger)
         logFaults()
-        scrub()
         logTransfers()
-        // A failure is retried, and a failure of the store is reported elsewhere.
-        oldRowsQueue.async { [node] in try? node.dropReplacedRows() }
         feed.sweep(now: WallTime.now)
-        let (waited, age) = times.withLock {
-            $0.sinceFlush += 1
-            $0.sinceStart += 1
-            return ($0.sinceFlush, $0.sinceStart)
-        }
-        if age % Self.rotationCheckSeconds == 0 { rotation.rotateIfDue(now: WallTime.now) }
-        if age % clockCheckSeconds == 0 { logClockSkew() }
-        if age % Self.closedTimeSeconds == 0 { closedTime.update(node) }
-        if age % Self.scrubFileSeconds == 0 { scrubFile.write(scrubbed.position) }
-        if age % Self.memoryReturnSeconds == 0 { RocksKeyValueStore.returnFreeMemory() }
-        if age % Self.oldDirectorySeconds == 0 {
-            RecoveredDirectory.removeOld(in: closedTime.seal.directory)
-        }
-        if age % Self.certificateCheckSeconds == 0 { checkCertificate() }
+    }
+
+    private func flushIfDue(_ run: JobRun) {
+        secondsSinceFlush += 1
         let (entries, bytes) = node.unflushed
-        guard entries > 0,
-            entries >= Self.entriesMax || bytes >= Self.bytesMax || waited >= Self.flushSeconds
-        else { return }
-        times.withLock { $0.sinceFlush = 0 }
-        do {
-            try node.flush()
-            times.withLock { $0.lastFlush = WallTime.now }
-            health.remove(.faulty)
-        } catch {
-            health.add(.faulty)
-            logger.log(.error, "cannot flush the state store", [.reason: LogValue("\(error)")])
+        let isDue =
+            entries >= Self.entriesMax || bytes >= Self.bytesMax
+            || secondsSinceFlush >= Self.flushSeconds
+        if entries > 0, isDue {
+            secondsSinceFlush = 0
+            do {
+                try node.flush()
+                flushedAt.withLock { $0 = WallTime.now }
+                health.remove(.faulty)
+            } catch {
+                health.add(.faulty)
+                logger.log(.error, "cannot flush the state store", [.reason: LogValue("\(error)")])
+            }
         }
+        if health.reasons.contains(.faulty) { run.failWithoutLogging() }
     }
 
     /// The status of all partitions, at most one second old. It is cached so that metrics do not
@@ -307,7 +318,7 @@ package final class NodeMaintenance: @unchecked Sendable {
 
     /// The time at which the state store was last flushed because of the age or number of unflushed
     /// entries.
-    package var lastFlush: WallTime? { times.withLock { $0.lastFlush } }
+    package var lastFlush: WallTime? { flushedAt.withLock { $0 } }
 }
 
 extension Logger {

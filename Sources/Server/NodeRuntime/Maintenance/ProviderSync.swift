@@ -8,7 +8,7 @@ import Partitions
 import Primitives
 package import Providers
 import Synchronization
-import Platform
+package import Platform
 
 /// A service that locks the accounts of users whom LDAP or an OIDC provider no longer accepts, and
 /// unlocks those who return. A node has one instance for LDAP and one for all OIDC providers.
@@ -16,8 +16,7 @@ import Platform
 /// Every node queries LDAP so that it can report the status. Only the leader of the control
 /// partition queries OIDC providers and changes accounts.
 ///
-/// `@unchecked Sendable`: the state that `everySecond` changes is accessed only on the timer's
-/// queue.
+/// `@unchecked Sendable`: `lastLogged` is accessed only on the job's queue.
 package final class ProviderSync: @unchecked Sendable {
     /// The kind of provider whose users an instance checks.
     package enum Kind: String, Sendable {
@@ -42,10 +41,7 @@ package final class ProviderSync: @unchecked Sendable {
     /// Returns whether this node leads the control partition.
     private let leads: @Sendable () -> Bool
     private let logger: Logger
-    private let timer = EverySecond("wbl-providers")
     private let found = Mutex<Problem?>(nil)
-    private var next = MonotonicTime.zero
-    private var wasLeader = false
     private var lastLogged: Problem?
 
     /// Creates the sync for the accounts of `service`. Returns nil if no provider of this kind is
@@ -69,8 +65,15 @@ package final class ProviderSync: @unchecked Sendable {
         leads = { maintenance.partitions.contains { $0.partition == .control && $0.isLeader } }
     }
 
-    package func start() { timer.start { [self] in everySecond() } }
-    package func stop() { timer.stop() }
+    /// The job that runs the sync.
+    package var job: Job {
+        Job(
+            kind == .ldap ? "ldap-sync" : "oidc-revalidation",
+            every: .seconds(pauseSeconds),
+            on: kind == .ldap ? .allAndNewLeader(leads) : .leader(leads),
+            work: sync
+        )
+    }
 
     /// The problem found by this node's last query, if any.
     package var problem: Problem? { found.withLock { $0 } }
@@ -78,9 +81,9 @@ package final class ProviderSync: @unchecked Sendable {
     private var accounts: AccountAdministration { AccountAdministration(service) }
 
     /// Queries the provider about all linked users and returns the accounts to lock and unlock.
-    package func makePlan() throws -> ProviderSyncPlan {
+    package func makePlan(during run: JobRun = JobRun()) throws -> ProviderSyncPlan {
         do {
-            let plan = try service.gateway.waiting { [self] in try await queryProvider() }
+            let plan = try service.gateway.waiting { [self] in try await queryProvider(run) }
             var problem = plan.skipped.isEmpty ? nil : Problem.skipped(plan.skipped)
             if let failure = plan.failure { problem = .failed(failure) }
             if needsConfirmation(plan) {
@@ -94,9 +97,9 @@ package final class ProviderSync: @unchecked Sendable {
         }
     }
 
-    private func queryProvider() async throws -> ProviderSyncPlan {
+    private func queryProvider(_ run: JobRun) async throws -> ProviderSyncPlan {
         guard kind == .ldap, let directory = service.ldap else {
-            return try await accounts.revalidateOIDCUsers { [self] in leads() && !timer.isStopped }
+            return try await accounts.revalidateOIDCUsers { [self] in leads() && !run.isCancelled }
         }
         let (members, skipped) = try await accounts.ldapMembers()
         let missing = try await directory.missing(among: members.flatMap(\.subjects))
@@ -116,14 +119,18 @@ package final class ProviderSync: @unchecked Sendable {
     ///
     /// - Parameter isConfirmed: Whether an administrator confirmed the plan, however many users are
     ///   missing.
-    package func apply(on plan: ProviderSyncPlan, isConfirmed: Bool) throws {
+    package func apply(
+        on plan: ProviderSyncPlan,
+        isConfirmed: Bool,
+        during run: JobRun = JobRun()
+    ) throws {
         let locksMissing = isConfirmed || !needsConfirmation(plan)
         let changes =
             plan.returned.map { ($0, false) }
             + (locksMissing ? plan.missing : []).map { ($0, true) }
         var changed = 0
         var failure: (any Error)?
-        for (user, isLocked) in changes where !timer.isStopped {
+        for (user, isLocked) in changes where !run.isCancelled {
             do {
                 try service.gateway.waiting { [self] in try await lock(user, isLocked) }
                 changed += 1
@@ -154,24 +161,17 @@ package final class ProviderSync: @unchecked Sendable {
         }
     }
 
-    // MARK: =
-
-    private func everySecond() {
-        let leads = leads()
-        defer { wasLeader = leads }
-        guard leads || kind == .ldap else { return }
-        // A new leader does not know when its predecessor last ran the sync.
-        guard MonotonicTime.now >= next || leads && !wasLeader else { return }
-        var pause = pauseSeconds
+    private func sync(_ run: JobRun) {
+        let isLeader = leads()
         do {
-            let plan = try makePlan()
-            if leads { try apply(on: plan, isConfirmed: false) }
+            let plan = try makePlan(during: run)
+            if isLeader { try apply(on: plan, isConfirmed: false, during: run) }
         } catch {
-            // Failures to read or lock accounts are logged elsewhere.
-            pause = min(pause, Self.retrySeconds)
+            if problem == nil { run.fail(with: error) }
+            run.runAgain(after: .seconds(min(pauseSeconds, Self.retrySeconds)))
         }
+        if problem != nil { run.failWithoutLogging() }
         logChange(problem)
-        next = MonotonicTime.now.adding(milliseconds: UInt64(pause) * 1_000)
     }
 
     /// Logs one message for each change of state.

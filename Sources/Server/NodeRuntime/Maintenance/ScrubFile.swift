@@ -23,9 +23,8 @@ struct ScrubFile {
         )
     }
 
-    func write(_ position: LogScrub.Position?) {
+    func write(_ position: LogScrub.Position?) throws {
         let text = position.map { "\($0.partition.raw) \($0.chunk) \($0.entry.raw)\n" } ?? ""
-        // A full disk is reported elsewhere.
-        try? replaceFile(Array(text.utf8), at: path)
+        try replaceFile(Array(text.utf8), at: path)
     }
 }

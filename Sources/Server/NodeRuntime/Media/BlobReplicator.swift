@@ -15,7 +15,7 @@ import Partitions
 package import Primitives
 import Projections
 import Synchronization
-import Platform
+package import Platform
 
 /// A service that ensures that this node has exactly the uploaded files that the state store
 /// references.
@@ -59,13 +59,11 @@ package final class BlobReplicator: @unchecked Sendable {
     private let disk: DiskReserve
     private let logger: Logger
     private let queue = DispatchQueue(label: "wbl-media", qos: .utility)
-    private var timer: (any DispatchSourceTimer)?
     /// The index up to which each partition's blob changes have been processed.
     private var seen: [PartitionID: LogIndex] = [:]
     /// The partitions whose last blob changes could not be read.
     private var unread: Set<PartitionID> = []
     private var hasFiles = false
-    private var seconds = 0
     private var round: UInt8 = 0
     private let keepDays: UInt64
     private let usage: DiskUsage
@@ -168,29 +166,36 @@ package final class BlobReplicator: @unchecked Sendable {
         fetch(blob, done)
     }
 
-    /// Starts replication.
+    /// Starts replication and returns its jobs. Call `stop` before they stop, to end long runs.
     ///
     /// - Parameter gateway: The gateway through which expired media is deleted.
-    package func start(_ gateway: Gateway) {
+    package func start(_ gateway: Gateway) -> [Job] {
         self.gateway.withLock { $0 = gateway }
         queue.async { [self] in
             _ = processAll()
-            updateUsage()
-            reportFiles()
+            try? updateUsage()
         }
-        let timer = DispatchSource.makeTimerSource(queue: queue)
-        timer.schedule(
-            deadline: .now() + .seconds(Self.retrySeconds),
-            repeating: .seconds(Self.retrySeconds)
+        let (retry, sweep) = (
+            Duration.seconds(Self.retrySeconds), Duration.seconds(Self.sweepSeconds)
         )
-        timer.setEventHandler { [self] in runMaintenance() }
-        timer.resume()
-        self.timer = timer
+        return [
+            Job("media-completeness", every: .seconds(1), stopTimeout: nil, work: reportFiles),
+            Job("media-retry", every: retry, after: retry, executor: .queue(queue)) { [self] _ in
+                fetchAgain()
+                try updateUsage()
+            },
+            Job(
+                "media-cleanup",
+                every: sweep,
+                after: sweep,
+                executor: .queue(queue),
+                work: cleanUp
+            ),
+        ]
     }
 
     package func stop() {
         isStopped.store(true, ordering: .relaxed)
-        timer?.cancel()
         queue.sync {}
     }
 
@@ -201,15 +206,15 @@ package final class BlobReplicator: @unchecked Sendable {
 
     // MARK: Replication
 
-    /// Reports periodically whether this node has all files that its reachable peers can supply,
+    /// Reports whether this node has all files that its reachable peers can supply,
     /// which is a condition for becoming a voter.
-    private func reportFiles() {
+    private func reportFiles(_ run: JobRun) {
         guard !isStopped.load(ordering: .relaxed) else { return }
         let isCurrent = node.map.shared.allSatisfy {
             node.lagMilliseconds($0) < Self.lagMillisecondsMax
         }
         // This block runs after the blob changes that the state store contained above.
-        queue.async { [self] in
+        queue.sync {
             for partition in unread { process(partition) }
             let peers = Set(others().filter(\.isUp).map(\.node))
             let isComplete =
@@ -219,9 +224,8 @@ package final class BlobReplicator: @unchecked Sendable {
                 }
             if isComplete != hasFiles { node.updateHasFiles(isComplete) }
             hasFiles = isComplete
-            queue.asyncAfter(deadline: .now() + .milliseconds(isComplete ? 1_000 : 200)) {
-                [weak self] in self?.reportFiles()
-            }
+            if !unread.isEmpty { run.failWithoutLogging() }
+            if !isComplete { run.runAgain(after: .milliseconds(200)) }
         }
     }
 
@@ -301,64 +305,54 @@ package final class BlobReplicator: @unchecked Sendable {
         for (blob, _) in awaited.prefix(Self.fetchBatchSize) { fetch(blob) }
     }
 
-    private func runMaintenance() {
-        seconds += Self.retrySeconds
-        fetchAgain()
-        updateUsage()
-        guard seconds >= Self.sweepSeconds else { return }
-        seconds = 0
-        removeExpired()
-        sweep(round)
+    private func cleanUp(_ run: JobRun) {
+        removeExpired(run)
+        run.attempt { try sweep(round) }
         round = (round + 1) % 16
     }
 
-    private func updateUsage() {
-        let sum = try? node.map.shared.reduce(0 as UInt64) { sum, partition in
+    private func updateUsage() throws {
+        let sum = try node.map.shared.reduce(0 as UInt64) { sum, partition in
             try node.view().reader(partition).allMediaUsage().reduce(sum) { $0 + $1.row.bytes }
         }
-        if let sum { usage.bytes.store(sum, ordering: .relaxed) }
+        usage.bytes.store(sum, ordering: .relaxed)
     }
 
     /// Deletes expired media. Each partition's leader handles the users of that partition.
-    private func removeExpired() {
+    private func removeExpired(_ run: JobRun) {
         guard let gateway = gateway.withLock({ $0 }) else { return }
         let led = node.partitions().filter(\.isLeader).map(\.partition)
             .filter(node.map.isShared)
         guard !led.isEmpty else { return }
         // Finding the avatars reads all rooms, so it is done once. If it fails, no age limit
         // applies, but the media of erased users is still deleted.
-        let roomAvatars =
-            keepDays > 0 && (try? node.view().reader(.control).isExpiryPaused()) == false
-            ? try? gateway.waiting { try await gateway.roomAvatars() } : nil
-        let limit = roomAvatars.flatMap { _ in
-            try? node.view().reader(.audit).retentionCutoff(days: keepDays, now: gateway.time)
+        var roomAvatars: Set<ByteString> = []
+        var cutoff: WallTime?
+        run.attempt {
+            guard keepDays > 0, try !node.view().reader(.control).isExpiryPaused() else { return }
+            roomAvatars = try gateway.waiting { try await gateway.roomAvatars() }
+            cutoff = try node.view().reader(.audit).retentionCutoff(
+                days: keepDays,
+                now: gateway.time
+            )
         }
         for partition in led {
             guard !isStopped.load(ordering: .relaxed) else { return }
-            do {
-                try gateway.waiting {
+            run.attempt {
+                try gateway.waiting { [cutoff, roomAvatars] in
                     try await gateway.removeExpiredMedia(
                         in: partition,
-                        before: limit,
-                        sparing: roomAvatars ?? []
+                        before: cutoff,
+                        sparing: roomAvatars
                     )
                 }
-            } catch {
-                logger.log(
-                    .warning,
-                    "cannot delete expired media; will retry",
-                    [
-                        .partition: LogValue(partition.description),
-                        .reason: LogValue("\(error)"),
-                    ]
-                )
             }
         }
     }
 
     /// Deletes unreferenced files in one sixteenth of the directory, such as abandoned uploads and
     /// files restored from a backup.
-    private func sweep(_ part: UInt8) {
+    private func sweep(_ part: UInt8) throws {
         var orphans: Set<Digest> = []
         for first in part << 4...part << 4 | 15 {
             orphans.formUnion(
@@ -366,18 +360,16 @@ package final class BlobReplicator: @unchecked Sendable {
             )
         }
         guard !orphans.isEmpty, let gateway = gateway.withLock({ $0 }) else { return }
-        do {
-            // A lagging or rebuilt replica references too few files, and would treat the rest as
-            // orphans.
-            let node = node
-            try gateway.waiting { try await node.readBarrier(node.map.shared) }
-            for partition in node.map.shared {
-                try node.readBlobChanges(of: partition) { notes, _ in
-                    for note in notes where note.size != nil { orphans.remove(note.blob) }
-                    return !isStopped.load(ordering: .relaxed)
-                }
+        // A lagging or rebuilt replica references too few files, and would treat the rest as
+        // orphans.
+        let node = node
+        try gateway.waiting { try await node.readBarrier(node.map.shared) }
+        for partition in node.map.shared {
+            try node.readBlobChanges(of: partition) { notes, _ in
+                for note in notes where note.size != nil { orphans.remove(note.blob) }
+                return !isStopped.load(ordering: .relaxed)
             }
-        } catch { return }
+        }
         guard !isStopped.load(ordering: .relaxed) else { return }
         for blob in orphans { directory.remove(blob) }
     }

@@ -8,7 +8,7 @@ import Logging
 import MatrixModel
 package import Observability
 import Partitions
-import Platform
+package import Platform
 import Primitives
 import Synchronization
 
@@ -18,7 +18,6 @@ package final class NodeReports: Sendable {
     private static let reportSeconds = 2
     /// Finding the active users takes time in proportion to the number of devices.
     private static let activeUsersSeconds = 10
-    private static let saveSeconds = 60
 
     private let directory: String
     private let startedAt = WallTime.now
@@ -27,9 +26,6 @@ package final class NodeReports: Sendable {
     /// The difference between the cluster's time and the system clock.
     private let clockCorrectionMilliseconds = Atomic<Int64>(0)
     private let seconds = Atomic(0)
-    private let timer = EverySecond("wbl-reports")
-    /// The work that remains when the node stops.
-    private let finish = Mutex<@Sendable () -> Void>({})
     private let upgrade: Mutex<UpgradeReporter>
     /// The feature level that this node asks all nodes to record, and the level that a node has
     /// requested since this node's last report.
@@ -67,7 +63,8 @@ package final class NodeReports: Sendable {
 
     func receive(_ history: UsageHistory) { usage.withLock { $0.merge(history, at: time) } }
 
-    /// Creates this node's first report, and starts sending reports.
+    /// Creates this node's first report, and returns the jobs that send reports and save the
+    /// history. Both do so once more when they stop.
     package func start(
         _ view: ClusterView,
         _ gateway: Gateway,
@@ -75,7 +72,7 @@ package final class NodeReports: Sendable {
         _ disk: DiskReserve,
         _ server: HTTPServer,
         _ metrics: Metrics
-    ) {
+    ) -> [Job] {
         let links = view.links
         let send: @Sendable () -> Void = { [self] in
             var report = NodeReport(version: BuildInfo.version, startedAt: startedAt, sentAt: .now)
@@ -103,15 +100,10 @@ package final class NodeReports: Sendable {
             receive(report, from: gateway.node.number())
             links.send(links.reachable.map { ($0.node, .nodeReport(report)) })
         }
-        let save: @Sendable () -> Void = { [self] in usage.withLock { $0 }.save(in: directory) }
-        send()
-        finish.withLock {
-            $0 = {
-                send()
-                save()
-            }
+        let save: @Sendable () throws -> Void = { [self] in
+            try usage.withLock { $0 }.save(in: directory)
         }
-        timer.start { [self] in
+        let report: @Sendable (JobRun) -> Void = { [self] _ in
             let age = seconds.add(1, ordering: .relaxed).oldValue
             if age.isMultiple(of: Self.activeUsersSeconds) {
                 let since = gateway.time.subtracting(milliseconds: UsageHistory.bucketMilliseconds)
@@ -121,12 +113,18 @@ package final class NodeReports: Sendable {
             }
             let isFinalizing = levels.withLock { ($0.sent ?? $0.received) != nil }
             if isFinalizing || age.isMultiple(of: Self.reportSeconds) { send() }
-            if age.isMultiple(of: Self.saveSeconds) { save() }
         }
+        send()
+        return [
+            Job(
+                "usage-history",
+                every: .seconds(60),
+                work: { _ in try save() },
+                finish: { try? save() }
+            ),
+            Job("node-reports", every: .seconds(1), work: report, finish: send),
+        ]
     }
-
-    /// Sends a last report and saves the history.
-    func stop() { timer.stop(after: finish.withLock { $0 }) }
 
     private func sampleUsage(_ gateway: Gateway, _ metrics: Metrics) -> NodeUsage {
         let now = gateway.time

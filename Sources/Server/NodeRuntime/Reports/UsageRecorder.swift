@@ -28,14 +28,13 @@ struct UsageRecorder: Sendable {
     }
 
     /// Replaces the file. It omits the sketch, so that it holds nothing derived from user IDs.
-    func save(in directory: String) {
+    func save(in directory: String) throws {
         var (writer, own) = (ByteWriter(), own)
         own.userSketch = []
         writer.u8(UsageHistory.version)
         history.encode(into: &writer)
         own.encode(into: &writer)
-        // A full disk is reported elsewhere.
-        try? replaceFile(writer.bytes, at: directory + Self.fileName)
+        try replaceFile(writer.bytes, at: directory + Self.fileName)
     }
 
     /// Adds the increase of this node's counters since the previous sample to `own`.

@@ -7,7 +7,7 @@ import KeyFiles
 import KeyValue
 package import Logging
 package import Observability
-import Platform
+package import Platform
 import Primitives
 import Queries
 import RocksKeyValue
@@ -31,16 +31,14 @@ package final class SearchIndexService: @unchecked Sendable {
     private let disk: DiskReserve
     private let logger: Logger
     private let path: String
-    private let thread = DeferredThread()
-    private let wakeUp = Semaphore()
-    private let isStopped = Atomic(false)
+    private let writer: SearchIndexWriter?
     private var store: RocksKeyValueStore?
     /// The data key epoch that all files of the open store use, or nil if it is not known.
     private var epoch: UInt32?
     private var nextCompaction = MonotonicTime.now.adding(milliseconds: compactionMilliseconds)
     private var pauseMilliseconds: UInt64 = 0
 
-    /// Starts the thread and registers its metrics.
+    /// Creates the service and registers its metrics.
     package init(
         _ gateway: Gateway,
         _ feed: ChangeFeed,
@@ -61,34 +59,36 @@ package final class SearchIndexService: @unchecked Sendable {
             ? SearchIndexWriter(gateway.reading, feed: feed, quietMilliseconds: quiet) : nil
         metrics.gauge(.searchIndexPendingRooms) { Double(writer?.pendingRooms ?? 0) }
         metrics.gauge(.searchIndexBytes) { Double(writer?.index?.bytes ?? 0) }
-        if let writer { thread.start { [self] in run(writer) } }
+        self.writer = writer
     }
 
-    /// Stops the thread and saves the index.
-    package func stop() {
-        isStopped.store(true, ordering: .relaxed)
-        wakeUp.signal()
-        thread.join()
+    /// The job that updates the index and saves it at shutdown, unless the index is disabled.
+    package var jobs: [Job] {
+        guard let writer else { return [] }
+        let job = Job(
+            "search-index",
+            every: .seconds(1),
+            executor: .thread(niceness: Self.niceness),
+            stopTimeout: nil,
+            work: { [self] in update(writer, $0) },
+            finish: { [self] in try? store?.close() }
+        )
+        return [job]
     }
 
-    private func run(_ writer: SearchIndexWriter) {
-        lowerThreadPriority(by: Self.niceness)
-        while !isStopped.load(ordering: .relaxed) {
-            var pause: UInt64 = 1_000
-            do {
-                if try work(writer) { continue }
-            } catch {
-                discard(writer, after: error)
-                pause = pauseMilliseconds
-                pauseMilliseconds = min(2 * pauseMilliseconds + 500, Self.pauseMillisecondsMax)
-            }
-            _ = wakeUp.wait(until: MonotonicTime.now.adding(milliseconds: pause))
+    private func update(_ writer: SearchIndexWriter, _ run: JobRun) {
+        do {
+            if try work(writer, run) { run.runAgain(after: .zero) }
+        } catch {
+            discard(writer, after: error)
+            run.failWithoutLogging()
+            run.runAgain(after: .milliseconds(pauseMilliseconds))
+            pauseMilliseconds = min(2 * pauseMilliseconds + 500, Self.pauseMillisecondsMax)
         }
-        try? store?.close()
     }
 
     /// Runs one round. Returns true if the next round should follow at once.
-    private func work(_ writer: SearchIndexWriter) throws -> Bool {
+    private func work(_ writer: SearchIndexWriter, _ run: JobRun) throws -> Bool {
         let store = try self.store ?? open(writer)
         guard access(path + "/CURRENT", F_OK) == 0 else {
             throw StoreError(.notFound, "the files in \(path) were deleted")
@@ -113,7 +113,7 @@ package final class SearchIndexService: @unchecked Sendable {
             pauseMilliseconds = 0
             try store.compactRange(from: [], to: [], in: .default, bottommost: false)
         }
-        return try writer.work(now: .now) { isStopped.load(ordering: .relaxed) }
+        return try writer.work(now: .now) { run.isCancelled }
     }
 
     private func open(_ writer: SearchIndexWriter) throws -> RocksKeyValueStore {

@@ -1,6 +1,7 @@
 package import Logging
 import Observability
 import PeerLinks
+package import Platform
 import Synchronization
 
 /// A background check that the other seeds belong to the same cluster as this node.
@@ -9,31 +10,28 @@ import Synchronization
 /// their data, or if a removed node returns with an old volume. A node is not ready and admits no
 /// other node unless its own cluster has more running seeds than all other clusters together.
 package final class SeedConflictMonitor: Sendable {
-    private static let intervalSeconds: UInt64 = 5
-
     private let links: ClusterLinks
     private let health: Health
     private let logger: Logger
-    private let timer = EverySecond("wbl-conflicts")
-    private let secondsRunning = Atomic<UInt64>(0)
     /// The seeds that were last logged as belonging to another cluster.
     private let reported = Mutex<[PeerAddress]>([])
 
-    /// Starts the check, or returns nil if no seeds are configured. It also runs without a quorum.
+    /// Creates the check, or returns nil if no seeds are configured. It also runs without a quorum.
     package init?(_ links: ClusterLinks, _ health: Health, _ logger: Logger) {
         guard links.seeds.withLock({ $0 }) != nil else { return nil }
         self.links = links
         self.health = health
         self.logger = logger
-        // A node without peers may have been restored a moment ago, so it must ask first.
-        if links.reachable.isEmpty { check() }
-        timer.start { [self] in
-            let seconds = secondsRunning.add(1, ordering: .relaxed).newValue
-            if seconds.isMultiple(of: Self.intervalSeconds) { check() }
-        }
     }
 
-    package func stop() { timer.stop() }
+    /// Returns the check's job, after a first check if the node has no peers.
+    package func start() -> [Job] {
+        // A node without peers may have been restored a moment ago, so it must ask first.
+        if links.reachable.isEmpty { check() }
+        return [
+            Job("seed-conflicts", every: .seconds(5), after: .seconds(4)) { [self] _ in check() }
+        ]
+    }
 
     private func check() {
         guard let seeds = links.seeds.withLock({ $0 }) else { return }

@@ -7,7 +7,7 @@ import MultiRaft
 import Observability
 import Partitions
 import PeerLinks
-import Platform
+package import Platform
 import Primitives
 import Synchronization
 
@@ -28,14 +28,11 @@ package final class SeedMembership: Sendable {
     private let health: Health
     private let logger: Logger
     private let reread: @Sendable () throws -> Configuration
-    private let timer = EverySecond("wbl-seeds")
     private let secondsRunning = Atomic<UInt64>(0)
     /// The value of `secondsRunning` at which this node first saw the row of each member.
     private let firstSeen = Mutex<[NodeID: UInt64]>([:])
-    /// The last error that was logged, so that a lasting error is logged once.
-    private let lastProblem = Mutex<String?>(nil)
 
-    /// Starts the task, or returns nil if no seeds are configured. The node must be serving.
+    /// Creates the task, or returns nil if no seeds are configured.
     package init?(
         _ view: ClusterView,
         _ media: BlobReplicator,
@@ -49,27 +46,20 @@ package final class SeedMembership: Sendable {
         self.health = health
         self.logger = logger
         self.reread = reread
-        health.add(.joining)
-        timer.start { [self] in tick() }
     }
 
-    package func stop() { timer.stop() }
+    /// Reports the node as joining, and returns the task's job. The node must accept commands.
+    package func start() -> [Job] {
+        health.add(.joining)
+        return [Job("seed-membership", every: .seconds(1)) { [self] _ in try tick() }]
+    }
 
-    private func tick() {
+    private func tick() throws {
         let seconds = secondsRunning.add(1, ordering: .relaxed).newValue
-        do {
-            if let seeds = view.links.seeds.withLock({ $0 }) { try reconcile(seeds, seconds) }
-            guard seconds.isMultiple(of: Self.rereadSeconds) else { return }
-            // The list takes effect at the next start if it was emptied.
-            if let seeds = try SeedList(reread().cluster) {
-                view.links.seeds.withLock { $0 = seeds }
-            }
-            lastProblem.withLock { $0 = nil }
-        } catch {
-            let problem = "\(error)"
-            guard lastProblem.withLock({ exchange(&$0, with: problem) }) != problem else { return }
-            logger.log(.warning, "cannot apply the list of seeds", [.reason: LogValue(problem)])
-        }
+        if let seeds = view.links.seeds.withLock({ $0 }) { try reconcile(seeds, seconds) }
+        guard seconds.isMultiple(of: Self.rereadSeconds) else { return }
+        // The list takes effect at the next start if it was emptied.
+        if let seeds = try SeedList(reread().cluster) { view.links.seeds.withLock { $0 = seeds } }
     }
 
     private func reconcile(_ seeds: SeedList, _ seconds: UInt64) throws {

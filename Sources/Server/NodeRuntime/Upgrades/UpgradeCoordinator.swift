@@ -11,7 +11,7 @@ import MatrixModel
 import MultiRaft
 import Observability
 import Partitions
-import Platform
+package import Platform
 import Primitives
 import Synchronization
 
@@ -33,13 +33,11 @@ package final class UpgradeCoordinator: Sendable {
         var services: Services?
         /// The result of the last backup check.
         var hasBackup = true
-        var nextCheck = MonotonicTime.zero
     }
 
     private let periodSeconds: UInt32
     private let logger: Logger
     private let state = Mutex(State())
-    private let timer = EverySecond("wbl-upgrade")
     /// The lock that allows one finalization at a time on this node.
     private let turn = DispatchSemaphore(value: 1)
 
@@ -48,21 +46,23 @@ package final class UpgradeCoordinator: Sendable {
         self.logger = logger
     }
 
-    /// Starts to watch for an upgrade that is due for automatic finalization.
+    /// Enables finalization, and returns the job that finalizes an upgrade when it is due.
     ///
     /// - Parameter hasRecentBackup: A check of the backup targets, which may block for seconds.
     package func start(
         _ view: ClusterView,
         _ gateway: Gateway,
         hasRecentBackup: @escaping @Sendable () -> Bool
-    ) {
+    ) -> [Job] {
         let services = Services(view: view, gateway: gateway, hasRecentBackup: hasRecentBackup)
         state.withLock { $0.services = services }
-        timer.start { [self] in check(services) }
+        return [
+            Job("upgrade-finalization", every: .seconds(1)) { [self] in try check(services, $0) }
+        ]
     }
 
-    func stop() {
-        timer.stop()
+    /// Rejects further requests to finalize.
+    package func stop() {
         state.withLock { $0.services = nil }
     }
 
@@ -105,24 +105,18 @@ package final class UpgradeCoordinator: Sendable {
 
     /// Checks the backups during the waiting time. The leader of the control partition finalizes
     /// the upgrade when that time has passed.
-    private func check(_ services: Services) {
-        let (view, now) = (services.view, MonotonicTime.now)
-        guard BuildInfo.release.levels.upperBound > view.node.featureLevel,
-            now >= state.withLock({ $0.nextCheck }),
-            let status = try? view.upgradeStatus(), status.isUnderObservation
-        else { return }
-        let pause = UInt64(min(periodSeconds, Self.checkSecondsMax)) * 1_000
-        state.withLock { $0.nextCheck = now.adding(milliseconds: pause) }
-        guard status.isDue(after: periodSeconds, hasBackup: checkBackup()), !timer.isStopped,
+    private func check(_ services: Services, _ run: JobRun) throws {
+        let view = services.view
+        guard BuildInfo.release.levels.upperBound > view.node.featureLevel else { return }
+        let status = try view.upgradeStatus()
+        guard status.isUnderObservation else { return }
+        run.runAgain(after: .seconds(max(1, min(periodSeconds, Self.checkSecondsMax))))
+        guard status.isDue(after: periodSeconds, hasBackup: checkBackup()), !run.isCancelled,
             let cluster = view.node.cluster(),
             cluster.groups.contains(where: { $0.partition == .control && $0.leader == cluster.own })
         else { return }
-        do {
-            _ = try finalize(services, trigger: "automatic") {
-                $0.isDue(after: periodSeconds, hasBackup: true) ? nil : "A node is not healthy."
-            }
-        } catch {
-            logger.log(.warning, "cannot finalize the upgrade", [.reason: LogValue("\(error)")])
+        _ = try finalize(services, trigger: "automatic") {
+            $0.isDue(after: periodSeconds, hasBackup: true) ? nil : "A node is not healthy."
         }
     }
 
@@ -213,7 +207,7 @@ package final class UpgradeCoordinator: Sendable {
         let arrival = DispatchSemaphore(value: 0)
         view.links.reports.onReport.withLock { $0 = { arrival.signal() } }
         defer { view.links.reports.onReport.withLock { $0 = nil } }
-        while !timer.isStopped {
+        while state.withLock({ $0.services != nil }) {
             let status = try view.upgradeStatus()
             if condition(status) || arrival.wait(timeout: deadline) == .timedOut { return status }
         }

@@ -1,0 +1,264 @@
+import Accounts
+import AdminAPI
+import AdminProtocol
+import Assistant
+import BackupService
+import ChangeFeeds
+import ClientAPI
+import Configuration
+import Console
+import DetectionService
+import Egress
+import GatewayCore
+import HTTPService
+import Homeserver
+import Integrations
+import Logging
+import MCP
+import MultiRaft
+import NodeRuntime
+import Observability
+import Partitions
+import Platform
+import Primitives
+import PushDelivery
+import WebUI
+import Webhooks
+
+/// Creates the services of a running node, and determines the order in which they start and stop.
+extension Service {
+    /// The started partitions and the components on which the services depend.
+    struct Core: Sendable {
+        let files: NodeFiles
+        let feed: ChangeFeed
+        let cluster: ClusterLinks
+        let node: RocksNode
+        let keyRings: ClusterKeyRingService
+        let disk: DiskReserve
+        let replicator: BlobReplicator
+        let gateway: Gateway
+        let accounts: AccountService
+        let client: ClientServices
+        let rotation: KeyRotation
+        let maintenance: NodeMaintenance
+        /// The jobs that have been running since before the partitions started.
+        let monitorJobs: [Job]
+        let alertJobs: [Job]
+
+        var view: ClusterView { ClusterView(node: node, links: cluster) }
+    }
+
+    private typealias Backups = (
+        source: SnapshotSource, drills: BackupDrills, shipper: BackupShipper
+    )
+
+    /// Returns all services. They start from top to bottom, and stop from bottom to top.
+    func makeServiceList(
+        _ core: Core,
+        _ frontend: HTTPFrontend,
+        _ admin: AdminSocketServer
+    ) throws -> ServiceList {
+        let (node, gateway, cluster, maintenance) = (
+            core.node, core.gateway, core.cluster, core.maintenance
+        )
+        let backups = makeBackups(core)
+        let audit = AuditService(node, gateway, core.files, configuration, maintenance, logger)
+        let directory = ProviderSync(.ldap, core.accounts, configuration, maintenance, logger)
+        let revalidation = ProviderSync(.oidc, core.accounts, configuration, maintenance, logger)
+        cluster.recorder.withLock { $0 = gateway }
+        let commands = try makeCommands(core, frontend, backups, audit, directory)
+        let pushing = makePushService(node, core.feed, gateway, maintenance)
+        let index = SearchIndexService(
+            gateway,
+            core.feed,
+            core.files,
+            core.disk,
+            configuration,
+            metrics,
+            logger
+        )
+        let anomalies = AnomalyMonitor(gateway, cluster, maintenance, configuration, logger)
+        let seeds = SeedMembership(core.view, core.replicator, health, logger, reread: reread)
+        let egress = EgressClient(EgressClient.Settings(configuration))
+        let delivery = makeDelivery(core, egress)
+
+        var services = ServiceList(jobs)
+        addCore(core, frontend, to: &services)
+        services.add(start: commands.startUpgradeCoordinator, stop: cluster.upgrades.stop)
+        services.add(stop: egress.stop)
+        services.add(start: { [pushing.job] }, stop: pushing.stop)
+        services.add(start: { core.replicator.start(gateway) })
+        services.add(stop: core.replicator.stop)
+        // The shipper's last pass includes everything that the later services have written.
+        services.add(stop: backups.drills.stop)
+        services.add(start: backups.shipper.start, stop: backups.shipper.stop)
+        services.add(start: audit.start)
+        services.add(jobs: [cluster.auditMonitor.job(node, cluster, logger)])
+        services.add(jobs: [ApprovalMonitor(core.accounts, maintenance, logger).job])
+        services.add(jobs: [ExpiryService(node, gateway, configuration.testing, logger).job])
+        services.add(jobs: index.jobs)
+        services.add(start: anomalies.start)
+        services.add(jobs: [directory?.job, revalidation?.job].compactMap { $0 })
+        services.add(start: { seeds?.start() ?? [] })
+        services.add(stop: admin.stop)
+        addFrontend(frontend, core, audit, to: &services)
+        // These stop before the handover, so that no two nodes deliver or notify at the same time.
+        services.add(start: { [delivery.job] }, stop: delivery.stop)
+        services.add(running: core.alertJobs)
+        return services
+    }
+
+    /// Adds the components that must outlive every other service.
+    private func addCore(_ core: Core, _ frontend: HTTPFrontend, to services: inout ServiceList) {
+        services.add(stop: {
+            core.gateway.stop {
+                core.accounts.stop()
+                core.client.stop()
+            }
+        })
+        services.add(stop: core.node.stop)
+        services.add(stop: core.cluster.stop)
+        services.add(stop: core.keyRings.thread.stop)
+        services.add(running: core.monitorJobs)
+        services.add(start: core.maintenance.start)
+        services.add(start: { [metrics] in
+            core.cluster.reports.start(
+                core.view,
+                core.gateway,
+                core.maintenance,
+                core.disk,
+                frontend.server,
+                metrics
+            )
+        })
+    }
+
+    /// Adds the HTTP API. At shutdown, the node transfers its leadership and then drains requests.
+    private func addFrontend(
+        _ frontend: HTTPFrontend,
+        _ core: Core,
+        _ audit: AuditService,
+        to services: inout ServiceList
+    ) {
+        let graceMilliseconds = configuration.server.shutdownGraceSeconds * 1_000
+        services.add(running: frontend.jobs)
+        services.add(
+            start: { [self] in
+                log.logFailedLogins(of: core.gateway)
+                ClusterMetrics(view: core.view, maintenance: core.maintenance).register(
+                    with: metrics
+                )
+                metrics.registerActivity(core.gateway, audit)
+                frontend.open(core.gateway) { addRoutes(of: core, to: &$0) }
+                return []
+            },
+            stop: { [logger] in
+                Handover(node: core.node, server: frontend.server, logger: logger)
+                    .run(withinMilliseconds: UInt64(graceMilliseconds))
+                frontend.drain(withinMilliseconds: graceMilliseconds) {
+                    core.client.releaseLongPolls()
+                }
+            }
+        )
+    }
+
+    private func addRoutes(of core: Core, to router: inout Router<HTTPRoute>) {
+        let (node, gateway, accounts, client) = (
+            core.node, core.gateway, core.accounts, core.client
+        )
+        client.addRoutes(to: &router)
+        WebRoutes.add(to: &router, accounts: accounts)
+        IncomingWebhooks(gateway).add(to: &router)
+        MCPEndpoint(accounts).add(to: &router)
+        ConsoleServer(accounts, adminDispatcher, health).add(to: &router)
+        adminDispatcher.remoteAPI(at: accounts).add(to: &router)
+        if mode.isBench {
+            AppendRoute(node).add(to: &router)
+            MembersRoute(accounts).add(to: &router)
+        }
+    }
+
+    private func makeBackups(_ core: Core) -> Backups {
+        let (node, files, cluster, maintenance) = (
+            core.node, core.files, core.cluster, core.maintenance
+        )
+        let source = SnapshotSource(
+            node: node,
+            directory: files.directory,
+            replicator: core.replicator
+        )
+        let drills = BackupDrills(source, files, core.disk, logger)
+        let shipper = BackupShipper(
+            source,
+            partitions: { maintenance.partitions },
+            drills: drills,
+            settings: configuration.testing,
+            broadcast: { report in
+                cluster.send(cluster.reachable.map { ($0.node, .backupErrors(report)) })
+            },
+            logger: logger
+        )
+        cluster.onBackupErrors { shipper.receive($0, from: $1) }
+        BackupMetrics(source: source, shipper: shipper).register(with: metrics)
+        keysErased.withLock { $0 = { shipper.noteErasure() } }
+        return (source, drills, shipper)
+    }
+
+    private func makeDelivery(_ core: Core, _ egress: EgressClient) -> DeliveryService {
+        let (node, feed, gateway, accounts) = (core.node, core.feed, core.gateway, core.accounts)
+        gateway.connectAppServices(through: egress)
+        let subscribers: [IntegrationKind: any Subscriber] = [
+            .outgoingWebhook: OutgoingWebhooks(gateway, egress),
+            .assistant: AssistantService(accounts, egress),
+            .applicationService: AppServiceSubscriber(gateway),
+        ]
+        return DeliveryService(accounts, feed, metrics, logger, subscribers: subscribers) {
+            node.partitions().filter(\.isLeader).map(\.partition)
+        }
+    }
+
+    /// Creates the admin commands and makes them available.
+    private func makeCommands(
+        _ core: Core,
+        _ frontend: HTTPFrontend,
+        _ backups: Backups,
+        _ audit: AuditService,
+        _ directory: ProviderSync?
+    ) throws -> AdminCommands {
+        let made = AdminCommands(
+            node: core.node,
+            accountService: core.accounts,
+            files: core.files,
+            configuration: configuration,
+            rotation: core.rotation,
+            cluster: core.cluster,
+            health: health,
+            nodeStatus: NodeStatusReporter(
+                configuration: configuration,
+                node: core.node,
+                reading: core.gateway.reading,
+                waitingSyncs: { core.client.waitingSyncs },
+                files: core.files,
+                server: frontend.server,
+                maintenance: core.maintenance,
+                disk: core.disk,
+                rotation: core.rotation,
+                health: health,
+                keyRings: core.keyRings,
+                blobReplicator: core.replicator,
+                providerSync: directory,
+                metrics: metrics
+            ),
+            keyRings: core.keyRings,
+            audit: audit,
+            source: backups.source,
+            shipper: backups.shipper,
+            drills: backups.drills,
+            providerSync: directory
+        )
+        commands.withLock { $0 = made }
+        try made.replaceLostServerKeys(logger)
+        made.attach(to: alerts)
+        return made
+    }
+}
