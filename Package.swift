@@ -208,24 +208,24 @@ let package = Package(
         library("Server/CRE2", linking: ["re2"]),
         library("Server/CSandbox", linking: ["seccomp"]),
         library("Server/CZlib", linking: ["z"]),
-        effectful("Server/Egress", ["NIOCore", "NIOHTTP1", "NIOPosix", "NIOSSL", "Platform"]),
-        effectful(
-            "Server/HTTPService",
-            [
-                "CZlib", "Logging", "NIOCore", "NIOHPACK", "NIOHTTP2", "NIOPosix", "NIOSSL",
-                "NIOTLS", "Primitives",
-            ]
-        ),
+        effectful("Server/Egress", ["Configuration", "NIOCore", "NIOHTTP1", "NIOPosix", "NIOSSL"]),
         effectful(
             "Server/Identity",
             ["CFido", "Encryption", "MatrixModel", "Platform", "UnicodeText"]
+        ),
+        effectful(
+            "Server/HTTPService",
+            [
+                "CZlib", "Configuration", "Logging", "NIOCore", "NIOHPACK", "NIOHTTP2", "NIOPosix",
+                "NIOSSL", "NIOTLS",
+            ]
         ),
         effectful("Server/Providers", ["CLDAP", "Egress", "Encryption", "MatrixModel"]),
         effectful("Server/Doctor", ["AdminDefinitions", "NIOSSL"]),
         effectful("Server/AuditTrail", ["AdminDefinitions", "KeyFiles"]),
         effectful("Server/Media", ["Blobs", "CSandbox", "Partitions", "Platform"]),
         effectful("Server/LogFiles", ["MultiRaft", "RocksKeyValue"]),
-        effectful("Server/Queries", ["MultiRaft", "Sync", "UnicodeText"]),
+        effectful("Server/Queries", ["Configuration", "MultiRaft", "Sync", "UnicodeText"]),
         effectful("Server/Commands", ["Queries"]),
         effectful(
             "Server/Backups",

@@ -1,3 +1,4 @@
+import Configuration
 import Encryption
 package import GatewayCore
 package import Identity
@@ -42,8 +43,8 @@ package final class AccountService: Sendable {
         networks = NetworkHasher(key: node.permanentKey)
         notices = Mutex(NoticeQueue(interval: settings.noticeIntervalMilliseconds))
         passwords = PasswordHasher(
-            threads: settings.passwordThreads,
-            waitingMax: settings.passwordWaitingMax,
+            threads: settings.passwords.concurrentHashes,
+            waitingMax: settings.passwords.waitingHashes,
             cost: settings.passwordCost,
             pepper: node.pepper,
             keyGeneration: { node.keyGenerations().last?.number ?? 0 },

@@ -1,4 +1,5 @@
 import Commands
+import Configuration
 package import GatewayCore
 import HTTPService
 import Homeserver
@@ -100,7 +101,7 @@ extension Gateway {
 extension AccountCall {
     /// Returns whether a user may ask for their own erasure now. See `Gateway.mayEraseItself`.
     package func mayAskForErasure(_ user: UserID) async throws -> Bool {
-        if settings.selfErasureNeedsApproval { return true }
+        if settings.approvals.selfServiceErasure { return true }
         return try await gateway.mayEraseItself(user)
     }
 
@@ -117,7 +118,7 @@ extension AccountCall {
             }
         }
         guard erase else { return try await close(erasing: false) }
-        guard settings.selfErasureNeedsApproval else {
+        guard settings.approvals.selfServiceErasure else {
             do {
                 try await gateway.erasing(subject) {
                     try await close(erasing: true)

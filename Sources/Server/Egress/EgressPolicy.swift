@@ -1,3 +1,4 @@
+package import Configuration
 import Glibc
 import Primitives
 import Synchronization
@@ -107,5 +108,16 @@ extension EgressPolicy {
             bytes.append(contentsOf: part.dropFirst(2).utf8)
         }
         return String(decoding: bytes, as: UTF8.self)
+    }
+}
+
+extension EgressPolicy {
+    /// Creates the policy of the `outbound` section.
+    package init(_ outbound: Configuration.Outbound) {
+        self.init()
+        let credentials = outbound.proxyCredentials?.revealed
+        proxy = outbound.proxyAddress.map { Proxy(host: $0, port: $1, credentials: credentials) }
+        directHosts = outbound.noProxy
+        allowedHosts = outbound.allowedHosts
     }
 }

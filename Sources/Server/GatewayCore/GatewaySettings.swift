@@ -1,46 +1,52 @@
+package import Configuration
 package import Egress
 package import Encryption
 package import Identity
 package import MatrixModel
-import MatrixRules
 package import Primitives
 package import Providers
 package import Queries
 
-/// The configuration of the gateway, with its defaults.
+/// The sections of the configuration that endpoints read, the values that are derived from the
+/// configuration, and the gateway's fixed limits.
 package struct GatewaySettings: Sendable {
-    package var serverName: String
+    package var server: Configuration.Server
+    package var network: Configuration.Network
+    package var login: Configuration.Login
+    package var passwords: Configuration.Passwords
+    package var approvals: Configuration.Approvals
+    package var limits: Configuration.Limits
+    package var calls: Configuration.Calls
+    package var media: Configuration.Media
+
+    package var serverName: String { server.name }
     /// The URL that `/.well-known/matrix/client` advertises, without a trailing slash.
-    package var publicBaseURL: String?
+    package var publicBaseURL: String? {
+        get { server.publicBaseURL }
+        set { server.publicBaseURL = newValue }
+    }
     /// The name that web pages show instead of `serverName`.
     package var organisationName: String?
-    package var logo = Branding.Logo.warbler
+    package var logo: Branding.Logo
     /// Whether OAuth is advertised to clients. It also requires `publicBaseURL`.
-    package var isOAuthAdvertised = true
+    package var isOAuthAdvertised: Bool
     /// Whether users can connect AI agents. It also requires OAuth.
-    package var isMCPEnabled = false
-    package var defaultRoomVersion = RoomVersion.v11
-    package var newRoomEncryption = NewRoomEncryption.off
-    package var registration = Registration.closed
-    /// Whether `?access_token=` is accepted in addition to the `Authorization` header.
-    package var isTokenInQueryAccepted = false
-    /// Whether the public room directory can be read without logging in.
-    package var isDirectoryOpen = false
+    package var isMCPEnabled: Bool
+    package var defaultRoomVersion: RoomVersion
+    package var newRoomEncryption: NewRoomEncryption
+    package var registration: Registration
     /// Whether push gateways on a private network may be contacted, including without TLS.
-    package var allowsPrivatePushGateways = false
+    package var allowsPrivatePushGateways: Bool
     /// The proxy and the allowlist for outbound requests.
-    package var outbound = EgressPolicy()
-    /// Whether profiles can be read without logging in, which reveals which accounts exist.
-    package var areProfilesPublic = false
+    package var outbound: EgressPolicy
 
     /// The OIDC providers with which users can log in.
-    package var openIDProviders: [OpenIDProvider] = []
+    package var openIDProviders: [OpenIDProvider]
     /// The LDAP server whose users can log in with their LDAP password.
     package var ldap: LDAPSettings?
-    package var login = LoginPolicy()
 
     /// The users who must use a second factor to log in.
-    package var secondFactorFor = SecondFactorFor.administrators
+    package var secondFactorFor: SecondFactorFor
 
     /// The groups of users for which a second factor can be required.
     package enum SecondFactorFor: String, Sendable, CaseIterable {
@@ -49,55 +55,87 @@ package struct GatewaySettings: Sendable {
         case allUsers = "everybody"
     }
 
-    /// Whether an administrator must approve the erasure that a user asks for.
-    package var selfErasureNeedsApproval = true
-    /// Whether a requester without an eligible approver may approve the request after a delay.
-    package var allowsSelfApproval = true
     /// The localparts of the accounts that the role `support` cannot change.
-    package var protectedUsers: Set<ByteString> = []
+    package var protectedUsers: Set<ByteString>
 
-    /// Whether users receive server notices about security events on their accounts.
-    package var sendsServerNotices = true
     /// The minimum interval between two notices of the same kind to one user.
     package var noticeIntervalMilliseconds: UInt64 = 3_600_000
 
-    /// The lifetime of the access tokens of devices that use refresh tokens.
-    package var accessTokenLifetimeMilliseconds: UInt64 = 3_600_000
-    /// The time for which the previous refresh token stays valid, and for which two clients may
-    /// refresh one login in parallel.
-    package var refreshGraceMilliseconds: UInt64 = 86_400_000
 
-    package var passwordCharactersMin = 8
     package static let passwordBytesMax = 512
-    package var passwordCost = PasswordCost.user
-    package var passwordThreads = 2
-    package var passwordWaitingMax = 64
+    package var passwordCost: PasswordCost
 
     /// The TURN server that relays calls when two clients cannot connect directly.
     package var turnServer: TURNServer?
-    /// The URL of the LiveKit service that Element uses for group calls.
-    package var callsURL: String?
 
     /// The maximum number of requests on the request threads, including waiting ones. Further
     /// requests receive status 503.
     package var requestsMax = 4_096
     package var sessionsCachedMax = 100_000
     /// The time for which a cached session is trusted without contact with its account's partition.
-    package var accountContact = TokenFreshnessLimits()
+    package var accountContact: TokenFreshnessLimits
     /// The time for which a command is retried under its ID before the client receives an error.
     package var deadlineMilliseconds: UInt64 = 10_000
 
-    package var limits = Limits()
-    /// The maximum total size of one user's uploads. Partitions enforce the same limit
-    /// (`AccountLimits`).
-    package var mediaBytesPerUser: UInt64 = 10 << 30
-    package var longPolls = SyncWaiter.Limits(pauseMilliseconds: 25)
     package var rates: Rates
 
-    package init(serverName: String, rates: Rates) {
-        self.serverName = serverName
-        self.rates = rates
+    package init(_ configuration: Configuration, isBench: Bool) {
+        server = configuration.server
+        network = configuration.network
+        login = configuration.login
+        passwords = configuration.passwords
+        approvals = configuration.approvals
+        limits = configuration.limits
+        calls = configuration.calls
+        media = configuration.media
+        isMCPEnabled = configuration.mcp.isEnabled
+        rates = isBench ? .unlimited : Rates(configuration)
+        organisationName = configuration.branding.name
+        logo =
+            configuration.branding.logo.map { .init(bytes: $0.bytes, mediaType: $0.mediaType) }
+            ?? .warbler
+        isOAuthAdvertised = configuration.oauthDisabledReason == nil
+        defaultRoomVersion =
+            RoomVersion(rawValue: configuration.server.defaultRoomVersion.rawValue) ?? .v11
+        openIDProviders = configuration.openIDProviders.map { OpenIDProvider($0) }
+        ldap = LDAPSettings(configuration.ldap)
+        switch configuration.server.registration {
+        case .closed: registration = .closed
+        case .open: registration = .open
+        case .token: registration = .token(configuration.server.registrationToken?.revealed ?? "")
+        }
+        newRoomEncryption =
+            NewRoomEncryption(rawValue: configuration.server.encryptNewRooms.rawValue) ?? .all
+        protectedUsers = Set(configuration.approvals.protectedUsers.map { ByteString($0) })
+        if let secret = configuration.calls.turnSecret, !configuration.calls.turnURIs.isEmpty {
+            turnServer = TURNServer(
+                addresses: configuration.calls.turnURIs,
+                secret: secret.revealed,
+                seconds: configuration.calls.turnCredentialSeconds
+            )
+        }
+        outbound = EgressPolicy(configuration.outbound)
+        allowsPrivatePushGateways = !configuration.push.allowedPrivateNetworks.isEmpty
+        secondFactorFor =
+            switch configuration.effectiveSecondFactorPolicy {
+            case .noUsers: .noUsers
+            case .administrators: .administrators
+            case .allUsers, .auto: .allUsers
+            }
+        passwordCost = PasswordCost(
+            passes: UInt32(configuration.passwords.passes),
+            memoryKiB: UInt32(configuration.passwords.memoryBytes >> 10),
+            lanes: 1
+        )
+        precondition(
+            configuration.limits.jsonDepth <= JSONLimits.acceptedDepthMax,
+            "limits.json_depth exceeds the depth at which stored JSON can be parsed"
+        )
+        accountContact = TokenFreshnessLimits(configuration)
     }
+
+    /// The limits on concurrent long polls.
+    package var longPolls: SyncWaiter.Limits { .init(limits, pauseMilliseconds: 25) }
 
     /// The policy for self-service registration.
     package enum Registration: Sendable, Equatable {
@@ -119,28 +157,53 @@ package struct GatewaySettings: Sendable {
             self.seconds = seconds
         }
     }
+}
 
-    /// The size and time limits of requests.
-    package struct Limits: Sendable, Equatable {
-        package var jsonDepth = 64
-        package var bodyBytes = 1 << 20
-        package var filterBodyBytes = 64 << 10
-        package var accountDataBodyBytes = 64 << 10
-        /// This limit is high because bots send keys to all devices of a room in one request.
-        package var toDeviceBodyBytes = 10 << 20
-        /// The maximum size of one uploaded file.
-        package var uploadBytes = 100 << 20
-        /// The maximum time that a download waits for a file whose ID exists but whose content has
-        /// not been uploaded.
-        package var uploadWaitMilliseconds: UInt64 = 60_000
-        package var invitesPerCreateRoom = 100
-        package var initialStateEvents = 50
-        package var longPollMilliseconds: UInt64 = 60_000
-        package var typingMilliseconds: UInt64 = 120_000
-        package var displayNameBytes = 256
-        package var avatarURLBytes = 1_000
-        package var pushRules = PushRules.ownRulesMax
-        package var pushPatternCharacters = Glob.lengthMax
-        package init() {}
+/// The limits of requests that are fixed or that need another unit.
+extension Configuration.Limits {
+    /// This limit is high because bots send keys to all devices of a room in one request.
+    package var toDeviceBodyBytes: Int { 10 << 20 }
+    /// The maximum time that a download waits for a file whose ID exists but whose content has not
+    /// been uploaded.
+    package var uploadWaitMilliseconds: UInt64 { 60_000 }
+    package var longPollMilliseconds: UInt64 { UInt64(longPollSeconds) * 1_000 }
+    package var typingMilliseconds: UInt64 { 120_000 }
+    package var displayNameBytes: Int { 256 }
+    package var avatarURLBytes: Int { 1_000 }
+}
+
+extension TokenFreshnessLimits {
+    /// Creates the limits. A configured staleness limit replaces both automatic values.
+    package init(_ configuration: Configuration) {
+        self.init()
+        guard let seconds = configuration.cluster.authStalenessSecondsMax else { return }
+        lostMilliseconds = UInt64(seconds) * 1_000
+        multiRegionLostMilliseconds = lostMilliseconds
+    }
+}
+
+extension GatewaySettings.Rates {
+    fileprivate init(_ configuration: Configuration) {
+        self.init { kind in
+            switch kind {
+            case .roomsPerDay: .init(perDay: configuration.limits.roomsPerUserPerDay)
+            case .throttledGuess: .init(perSecond: 1.0 / 60, burst: 1)
+            case .throttledRequest: .init(perSecond: 0.1, burst: 1)
+            case .invitesPerDay: .init(perDay: configuration.limits.invitesPerUserPerDay)
+            case .bytesPerDay: .init(perDay: configuration.limits.megabytesPerUserPerDay << 20)
+            case .unknownNetworkLoginsPerDay:
+                .init(perDay: configuration.limits.unknownNetworkLoginsPerUserPerDay)
+            // The name is sent between nodes, so it differs from the name of the setting.
+            case .unknownNetworkLogin: .init(configuration.rateLimits["unknown_network_login"])
+            case .refused: .init(perSecond: 5, burst: 20)
+            default: .init(configuration.rateLimits[kind.name])
+            }
+        }
+    }
+}
+
+extension GatewaySettings.Rate {
+    fileprivate init(_ rate: Configuration.Rate) {
+        self.init(perSecond: rate.perSecond, burst: Double(rate.burst))
     }
 }

@@ -1,3 +1,4 @@
+import Configuration
 package import Logging
 import NIOCore
 import NIOPosix
@@ -46,7 +47,7 @@ package final class HTTPServer: Sendable {
         }
         certificates = try tls.map { try TLSCertificates($0) }
         var settings = settings
-        settings.connectionsMax = DescriptorLimit.connectionsMax(wanted: settings.connectionsMax)
+        settings.limits.connections = DescriptorLimit.connectionsMax(wanted: settings.limits.connections)
         service = ServiceCore(
             settings: settings,
             router: router,

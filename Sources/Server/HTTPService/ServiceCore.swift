@@ -1,3 +1,4 @@
+import Configuration
 import Logging
 import NIOHPACK
 import Primitives
@@ -42,7 +43,7 @@ final class ServiceCore: Sendable {
         accessLog: (@Sendable (AccessRecord) -> Void)?,
         logger: Logger
     ) {
-        let headBytesMax = settings.requestLineBytesMax + settings.headerBytesMax
+        let headBytesMax = settings.limits.requestLineBytes + settings.limits.headerBytes
         precondition(headBytesMax < 1 << 24, "the request head limit must be below 16 MiB")
         precondition(settings.tickMilliseconds > 0, "the timer tick must be positive")
         self.settings = settings

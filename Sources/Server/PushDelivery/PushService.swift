@@ -1,4 +1,5 @@
 package import ChangeFeeds
+package import Configuration
 import Dispatch
 package import Egress
 package import Homeserver
@@ -20,12 +21,15 @@ package final class PushService: @unchecked Sendable {
     /// The configuration of push delivery.
     package struct Settings: Sendable {
         /// Whether notifications include the content and sender, unless the app requests IDs only.
-        package var includesContent = false
+        package var includesContent: Bool
         /// The delay before a new leader starts to push. By then, the previous leader's in-flight
         /// requests have completed and been committed.
         package var takeoverMilliseconds: UInt64 = 12_000
         package var ageMaxMilliseconds: UInt64 = 24 * 3_600 * 1_000
-        package init() {}
+
+        package init(_ configuration: Configuration = Configuration()) {
+            includesContent = configuration.push.includesContent
+        }
     }
 
     /// Submits a command to a partition. Returns false if the outcome is unknown.

@@ -1,3 +1,5 @@
+package import Configuration
+
 /// The limits and server identity that `ReadService` uses.
 package struct ReadSettings: Sendable {
     package var serverName: String
@@ -5,7 +7,7 @@ package struct ReadSettings: Sendable {
     package var timelineNumber: UInt64
     /// The value of `storage.cache_bytes`. The caches that grow with the number of messages are
     /// sized in proportion to it.
-    package var storageCacheBytes = 64 << 20
+    package var storageCacheBytes: Int
     /// A value for `historyBytes` that does not depend on `storageCacheBytes`, for tests.
     package var historyBytesOverride: Int?
     /// The default number of timeline events per room in an initial sync.
@@ -13,7 +15,7 @@ package struct ReadSettings: Sendable {
     /// The default number of timeline events per room in an incremental sync.
     package var laterTimelineEvents = 50
     package var pageEvents = 10
-    package var pageEventsMax = 1_000
+    package var pageEventsMax: Int
     /// The number of rows that one page may scan for events that pass a filter.
     package var pageRowsMax = 20_000
     /// The size of events at which a page is full, or a room's timeline in a sync becomes limited.
@@ -29,15 +31,15 @@ package struct ReadSettings: Sendable {
     /// The work of one `/hierarchy` request, including the earlier pages that it skips. Each child
     /// event counts as one row plus one per KiB, and each room as ten rows.
     package var hierarchyRowsMax = 60_000
-    package var publicRoomsMax = 500
+    package var publicRoomsMax: Int
     /// The size of the room directory cache.
     package var directoryBytes = 16 << 20
     /// The size of the cache of the room sections that initial syncs share.
     package var initialSyncCacheBytes = 24 << 20
     /// The languages whose inflected forms a message search finds.
-    package var searchLanguages = ["english"]
+    package var searchLanguages: [String]
     /// The work of one search request, in scanned events. `SearchWork` defines the other costs.
-    package var searchWorkMax = 100_000
+    package var searchWorkMax: Int
     package var aliasesMax = 100
     /// The number of users whose memberships and push rules are cached. Every sync needs them, so
     /// one generation of the cache, which is half of this number, must hold all connected users.
@@ -47,9 +49,14 @@ package struct ReadSettings: Sendable {
     /// The number of user and room pairs whose unread counts are cached.
     package var unreadMax = 131_072
 
-    package init(serverName: String, timelineNumber: UInt64) {
+    package init(serverName: String, timelineNumber: UInt64, configuration: Configuration = Configuration()) {
         self.serverName = serverName
         self.timelineNumber = timelineNumber
+        pageEventsMax = configuration.limits.pageItems
+        publicRoomsMax = min(500, configuration.limits.pageItems)
+        storageCacheBytes = configuration.storage.cacheBytes
+        searchLanguages = configuration.search.languages
+        searchWorkMax = configuration.testing.searchWorkLimit
     }
 
     /// The size of the cache of decrypted events.

@@ -94,8 +94,9 @@ final class HTTPFrontend: Sendable {
         guard let (address, port) = configuration.metrics.listener else { return nil }
         var settings = HTTPSettings()
         settings.eventLoops = 1
-        settings.connectionsMax = 1_024
-        settings.connectionsPerAddressMax = 64
+        settings.trustedProxies = []
+        settings.limits.connections = 1_024
+        settings.limits.connectionsPerAddress = 64
         // Without CORS headers, a web page cannot read the metrics through a visitor's browser.
         settings.commonHeaders = []
         return try HTTPServer(

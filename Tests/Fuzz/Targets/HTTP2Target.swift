@@ -1,3 +1,4 @@
+import Configuration
 import HTTPService
 import NIOCore
 import NIOEmbedded
@@ -20,8 +21,8 @@ enum HTTP2Target {
 
     private static func validate(_ request: HTTPRequest) throws {
         let settings = HTTPTarget.settings
-        try require(request.body.count <= settings.bodyBytesMax, "The body is limited")
-        try require(request.headerCount <= settings.headerCountMax, "The headers are limited")
+        try require(request.body.count <= settings.limits.bodyBytes, "The body is limited")
+        try require(request.headerCount <= settings.limits.headerCount, "The headers are limited")
         try require(request.header("transfer-encoding") == nil, "Only frames delimit the body")
         for length in request.headerValues("content-length") {
             try requireEqual(Int(length), request.body.count, "The body has the declared length")

@@ -1,3 +1,4 @@
+import Configuration
 import HTTPService
 import NIOCore
 import NIOEmbedded
@@ -87,10 +88,10 @@ enum HTTPTarget {
     /// Limits that short inputs can reach.
     static let settings: HTTPSettings = {
         var settings = HTTPSettings()
-        settings.requestLineBytesMax = 100
-        settings.headerBytesMax = 200
-        settings.headerCountMax = 8
-        settings.bodyBytesMax = 100
+        settings.limits.requestLineBytes = 100
+        settings.limits.headerBytes = 200
+        settings.limits.headerCount = 8
+        settings.limits.bodyBytes = 100
         return settings
     }()
 

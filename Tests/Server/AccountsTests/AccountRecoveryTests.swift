@@ -1,6 +1,7 @@
 import Accounts
 import AdminAPI
 import AdminProtocol
+import Configuration
 import GatewayCore
 import GatewayTestSupport
 import HTTPService

@@ -1,4 +1,5 @@
 import Accounts
+import Configuration
 import GatewayCore
 import GatewayTestSupport
 import Homeserver
@@ -79,13 +80,13 @@ struct NoticeTests {
     }
 
     private func run(_ body: (TestServer) async throws -> Void) async throws {
-        try await TestServer.run({ $0.sendsServerNotices = true }, body)
+        try await TestServer.run({ $0.server.notices = true }, body)
     }
 
     @Test("A login from a new device sends a notice to a room in which only the server can post")
     func device() async throws {
         try await TestServer.run {
-            $0.sendsServerNotices = true
+            $0.server.notices = true
             $0.newRoomEncryption = .all
         } _: { server in
             let alice = try await server.user("alice")
@@ -203,7 +204,7 @@ struct NoticeTests {
     @Test("Repeated logins are coalesced into fewer notices that state the number of logins")
     func bot() async throws {
         try await TestServer.run {
-            $0.sendsServerNotices = true
+            $0.server.notices = true
             $0.noticeIntervalMilliseconds = 2_000
         } _: { server in
             var reader = try await NoticeReader(try await server.user("alice"))
@@ -309,7 +310,7 @@ struct NoticeTests {
 
     @Test("Notices that three nodes send concurrently arrive in one room")
     func cluster() async throws {
-        try await TestCluster.run({ $0.sendsServerNotices = true }) { cluster in
+        try await TestCluster.run({ $0.server.notices = true }) { cluster in
             let alice = try await cluster.servers[0].user("alice")
             var reader = try await NoticeReader(alice)
             try await withThrowingTaskGroup(of: Void.self) { group in
@@ -328,7 +329,7 @@ struct NoticeTests {
     @Test("A node that is partitioned after a login sends the notice once it reconnects")
     func partitionedNode() async throws {
         try await TestCluster.run {
-            $0.sendsServerNotices = true
+            $0.server.notices = true
             // The node's first attempt has timed out by then.
             $0.accountContact.lostMilliseconds = $0.deadlineMilliseconds + 1_000
         } _: { cluster in

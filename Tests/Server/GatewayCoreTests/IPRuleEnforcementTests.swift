@@ -1,3 +1,4 @@
+import Configuration
 import GatewayCore
 import GatewayTestSupport
 import HTTPService
@@ -34,7 +35,7 @@ struct IPRuleEnforcementTests {
     )
     func everyRoute(hasToken: Bool) async throws {
         try await TestServer.run {
-            $0.limits.longPollMilliseconds = 1_000
+            $0.limits.longPollSeconds = 1
         } _: { server in
             let token = hasToken ? try await server.user("alice").token : nil
             try await deny(IPRuleScope(), at: server)
@@ -77,7 +78,7 @@ struct IPRuleEnforcementTests {
     @Test("An expired token from a denied address receives 403 but can still be refreshed")
     func ended() async throws {
         try await TestServer.run {
-            $0.accessTokenLifetimeMilliseconds = 0
+            $0.server.accessTokenSeconds = 0
         } _: { server in
             _ = try await server.user("alice")
             let app = try await OAuthApp(at: server)

@@ -1,3 +1,4 @@
+import Configuration
 import Primitives
 import Synchronization
 import Testing
@@ -51,7 +52,7 @@ struct ConnectionLifecycleTests {
     func slowBody() async throws {
         try await TestServer.with({
             $0.bodyGraceMilliseconds = 100
-            $0.bodyBytesPerSecondMin = 100
+            $0.limits.bodyBytesPerSecond = 100
         }) { test in
             let client = try test.client()
             try client.send("POST /echo HTTP/1.1\r\nHost: a\r\nContent-Length: 1000\r\n\r\nab")
@@ -65,7 +66,7 @@ struct ConnectionLifecycleTests {
         try await TestServer.with({
             $0.bodyStallMilliseconds = 200
             $0.bodyGraceMilliseconds = 100
-            $0.bodyBytesPerSecondMin = 100
+            $0.limits.bodyBytesPerSecond = 100
         }) { test in
             let client = try test.client()
             let head = "POST /echo HTTP/1.1\r\nHost: a\r\nContent-Length: 100000\r\n\r\n"
@@ -258,7 +259,7 @@ struct ConnectionLifecycleTests {
 
     @Test("Connections beyond the per-address limit are rejected")
     func cap() async throws {
-        try await TestServer.with({ $0.connectionsPerTrustedAddressMax = 3 }) { test in
+        try await TestServer.with({ $0.limits.connectionsPerTrustedAddress = 3 }) { test in
             var held: [RawClient] = []
             for _ in 0..<3 {
                 let client = try test.client(from: "127.0.0.2")

@@ -1,3 +1,4 @@
+import Configuration
 import Primitives
 import Testing
 
@@ -76,20 +77,20 @@ struct HTTP1ServerTests {
     func headLimits(over: Int) async throws {
         try await TestServer.with { test in
             let settings = HTTPSettings()
-            let line = settings.requestLineBytesMax + over - "GET /hello? HTTP/1.1".utf8.count
+            let line = settings.limits.requestLineBytes + over - "GET /hello? HTTP/1.1".utf8.count
             let long = try test.client()
             let query = String(repeating: "q", count: line)
             try long.send("GET /hello?\(query) HTTP/1.1\r\nHost: a\r\n\r\n")
             #expect(try long.response()?.status == (over > 0 ? 414 : 200))
 
             let wide = try test.client()
-            let room = settings.headerBytesMax + over - "Host: a\r\nX: \r\n".utf8.count
+            let room = settings.limits.headerBytes + over - "Host: a\r\nX: \r\n".utf8.count
             let value = String(repeating: "v", count: room)
             try wide.send("GET /hello HTTP/1.1\r\nHost: a\r\nX: \(value)\r\n\r\n")
             #expect(try wide.response()?.status == (over > 0 ? 431 : 200))
 
             let many = try test.client()
-            let fields = String(repeating: "X: y\r\n", count: settings.headerCountMax - 1 + over)
+            let fields = String(repeating: "X: y\r\n", count: settings.limits.headerCount - 1 + over)
             try many.send("GET /hello HTTP/1.1\r\nHost: a\r\n\(fields)\r\n")
             #expect(try many.response()?.status == (over > 0 ? 431 : 200))
         }

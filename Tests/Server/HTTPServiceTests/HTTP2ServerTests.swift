@@ -1,3 +1,4 @@
+import Configuration
 import NIOCore
 import NIOHPACK
 import NIOHTTP2
@@ -57,7 +58,7 @@ struct HTTP2ServerTests {
 
     @Test("Large bodies pass through HTTP/2 flow control in both directions")
     func large() async throws {
-        try await with({ $0.bodyBytesMax = 3_000_000 }) { test, client in
+        try await with({ $0.limits.bodyBytes = 3_000_000 }) { test, client in
             client.widenConnection(by: 10_000_000)
             let body = (0..<2_500_000).map { UInt8(truncatingIfNeeded: $0 &* 7 &+ $0 >> 9) }
             client.write(
@@ -109,7 +110,7 @@ struct HTTP2ServerTests {
     func limits() async throws {
         try await with { _, client in
             let settings = HTTPSettings()
-            let room = settings.requestLineBytesMax - "/hello?".utf8.count
+            let room = settings.limits.requestLineBytes - "/hello?".utf8.count
             // The server's header size setting applies only after the client has acknowledged it.
             client.request("GET", "/hello", 1)
             #expect(await client.response(1)?.status == "200")
@@ -117,7 +118,7 @@ struct HTTP2ServerTests {
             client.request("GET", "/hello?" + String(repeating: "q", count: room + 1), 19)
             #expect(await client.response(17)?.status == "200")
             #expect(await client.response(19)?.status == "414")
-            let fields = (0..<settings.headerCountMax).map { ("x-\($0)", "y") }
+            let fields = (0..<settings.limits.headerCount).map { ("x-\($0)", "y") }
             // The authority counts as the Host field.
             client.request("GET", "/hello", 21, fields: Array(fields.dropLast()))
             client.request("GET", "/hello", 23, fields: fields)
@@ -215,7 +216,7 @@ struct HTTP2ServerTests {
 
     @Test("Too many stream resets close the connection")
     func rapidReset() async throws {
-        try await with({ $0.streamResetsMax = 20 }) { test, client in
+        try await with({ $0.limits.http2ResetsPer10Seconds = 20 }) { test, client in
             for index in 0..<200 {
                 let id = HTTP2StreamID(1 + 2 * index)
                 client.request("GET", "/park", id)
@@ -244,7 +245,7 @@ struct HTTP2ServerTests {
         try await with({
             $0.bodyStallMilliseconds = 200
             $0.bodyGraceMilliseconds = 100
-            $0.bodyBytesPerSecondMin = 100
+            $0.limits.bodyBytesPerSecond = 100
         }) { test, client in
             client.request("POST", "/echo", 1, endsStream: false)
             client.send([UInt8](repeating: 1, count: 16_000), 1, isLast: false)

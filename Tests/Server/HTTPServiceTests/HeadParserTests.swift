@@ -1,3 +1,4 @@
+import Configuration
 import Testing
 
 import HTTPService
@@ -122,9 +123,9 @@ struct HeadParserTests {
 struct HeadScannerTests {
     private var settings: HTTPSettings {
         var settings = HTTPSettings()
-        settings.requestLineBytesMax = 40
-        settings.headerBytesMax = 60
-        settings.headerCountMax = 3
+        settings.limits.requestLineBytes = 40
+        settings.limits.headerBytes = 60
+        settings.limits.headerCount = 3
         return settings
     }
 

@@ -1,3 +1,4 @@
+import Configuration
 import Primitives
 import Testing
 
@@ -63,9 +64,9 @@ struct AddressTests {
     @Test("Connections are limited per address and in total, and closing one frees its slot")
     func ledger() throws {
         var settings = HTTPSettings()
-        settings.connectionsPerAddressMax = 2
-        settings.connectionsPerTrustedAddressMax = 3
-        settings.connectionsMax = 4
+        settings.limits.connectionsPerAddress = 2
+        settings.limits.connectionsPerTrustedAddress = 3
+        settings.limits.connections = 4
         let ledger = ConnectionLimiter(settings)
         let untrusted = try #require(IPAddress("1.2.3.4"))
         let loopback = try #require(IPAddress("127.0.0.1"))
@@ -82,7 +83,7 @@ struct AddressTests {
     @Test("A site is limited to the connections of four networks, however many it has")
     func sites() throws {
         var settings = HTTPSettings()
-        settings.connectionsPerAddressMax = 2
+        settings.limits.connectionsPerAddress = 2
         let ledger = ConnectionLimiter(settings)
         let networks = try (1...9).map { try #require(IPAddress("2001:db8:1:\($0)::1")) }
         func enters(_ address: IPAddress) -> Bool { ledger.enter(address) == nil }

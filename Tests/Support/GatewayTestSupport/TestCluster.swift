@@ -58,10 +58,8 @@ package final class TestCluster: Sendable {
         _ adjust: (inout GatewaySettings) -> Void = { _ in },
         _ body: (TestCluster) async throws -> Void
     ) async throws {
-        var settings = GatewaySettings(serverName: TestServer.name, rates: .unlimited)
-        settings.registration = .open
-        settings.passwordCost = PasswordCost(passes: 1, memoryKiB: 64, lanes: 1)
-        settings.sendsServerNotices = false
+        var settings = GatewaySettings.forTests
+        settings.publicBaseURL = nil
         adjust(&settings)
         let cluster = try await TestCluster(settings)
         do {

@@ -2,6 +2,7 @@ package import Accounts
 import Blobs
 package import ChangeFeeds
 package import ClientAPI
+import Configuration
 package import Encryption
 import Foundation
 package import GatewayCore
@@ -71,12 +72,7 @@ package final class TestServer: Sendable {
         hasPresence: Bool = false,
         _ body: (TestServer) async throws -> Void
     ) async throws {
-        var settings = GatewaySettings(serverName: name, rates: .unlimited)
-        settings.registration = .open
-        settings.passwordCost = PasswordCost(passes: 1, memoryKiB: 64, lanes: 1)
-        settings.publicBaseURL = "http://localhost:8008"
-        // Many tests log a user in twice, and a new-device notice would add an unexpected room.
-        settings.sendsServerNotices = false
+        var settings = GatewaySettings.forTests
         adjust(&settings)
         var readSettings = ReadSettings(serverName: name, timelineNumber: 1)
         adjustReading(&readSettings)
@@ -357,4 +353,19 @@ package struct TestResponse: Sendable {
 
 package func randomBytes(_ count: Int) -> [UInt8] {
     (0..<count).map { _ in UInt8.random(in: 0...255) }
+}
+
+extension GatewaySettings {
+    /// The shipped settings with open registration, cheap password hashes and no rate limits.
+    static var forTests: GatewaySettings {
+        var configuration = Configuration()
+        configuration.server.name = TestServer.name
+        configuration.server.publicBaseURL = "http://localhost:8008"
+        configuration.server.registration = .open
+        // Many tests log a user in twice, and a new-device notice would add an unexpected room.
+        configuration.server.notices = false
+        configuration.passwords.passes = 1
+        configuration.passwords.memoryBytes = 64 << 10
+        return GatewaySettings(configuration, isBench: true)
+    }
 }

@@ -1,3 +1,4 @@
+import Configuration
 import GatewayCore
 import HTTPService
 import Homeserver
@@ -23,7 +24,7 @@ extension AccountService {
         from address: String? = nil,
         in language: PageLanguage = .english
     ) {
-        guard gateway.settings.sendsServerNotices else { return }
+        guard gateway.settings.server.notices else { return }
         let pending = PendingNotice(
             userID: userID,
             notice: notice,

@@ -1,3 +1,4 @@
+package import Configuration
 package import GatewayCore
 import HTTPService
 package import Homeserver
@@ -7,7 +8,7 @@ import Primitives
 import Providers
 package import Queries
 
-/// Applies the `LoginPolicy` to local passwords and app passwords.
+/// Applies the `login` settings to local passwords and app passwords.
 extension Gateway {
     /// Returns whether the provider of an identity is in the configuration.
     func isConfigured(_ identity: ExternalIdentity) -> Bool {
@@ -60,12 +61,12 @@ extension Gateway {
     /// Returns whether the policy lets a user log in with one of their app passwords now.
     package func allows(_ password: Factors.AppPassword, of user: UserID) -> Bool {
         guard allowsAppPasswords(of: user) else { return false }
-        guard let days = settings.login.appPasswordDaysMax else { return true }
+        guard let days = settings.login.appPasswordDaysMax.map({ UInt64($0) }) else { return true }
         return password.createdAt.adding(milliseconds: days * 86_400_000) > time
     }
 }
 
-extension LoginPolicy {
+extension Configuration.Login {
     /// Returns whether a login, or only the grant of an AI agent, may be sent to `address`.
     package func allows(_ address: RedirectAddress, forAgent: Bool) -> Bool {
         allowedRedirects.isEmpty || allowedRedirects.contains(address.origin)

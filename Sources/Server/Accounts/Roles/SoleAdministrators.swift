@@ -1,3 +1,4 @@
+import Configuration
 import GatewayCore
 import Homeserver
 import MatrixModel
@@ -32,7 +33,7 @@ extension RoleAdministration {
         for action: AccessAction,
         among all: [ProvisioningChain]
     ) throws -> Set<UserID> {
-        guard gateway.settings.allowsSelfApproval else { return [] }
+        guard gateway.settings.approvals.selfApproval else { return [] }
         let permitted = all.filter { $0.holder.role.approves(action) }
         let present = permitted.filter(\.holder.hasAccount)
         // A removal is recorded before it takes effect, so the records are read last.

@@ -1,3 +1,4 @@
+import Configuration
 package import GatewayCore
 import Identity
 import Keyspace
@@ -45,7 +46,7 @@ extension Gateway {
         refresh: UInt64,
         parent: UInt64 = 0
     ) -> DeviceTokens {
-        let lifetime = settings.accessTokenLifetimeMilliseconds
+        let lifetime = UInt64(settings.server.accessTokenSeconds * 1_000)
         func token(_ kind: AccessToken.Kind, endsAt: WallTime) -> String {
             refreshTokens.mint(
                 kind,

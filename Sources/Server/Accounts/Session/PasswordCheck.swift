@@ -1,4 +1,5 @@
 import AuditLog
+import Configuration
 package import GatewayCore
 import HTTPService
 package import Homeserver
@@ -27,10 +28,10 @@ extension GatewaySettings {
         // Normalisation can expand one character to eighteen.
         let typedCount = password.count
         let password = Normalization.nfkc(password)
-        guard min(typedCount, password.count) >= passwordCharactersMin else {
+        guard min(typedCount, password.count) >= passwords.charactersMin else {
             throw MatrixError(
                 .weakPassword,
-                "The password must be at least \(passwordCharactersMin) characters long"
+                "The password must be at least \(passwords.charactersMin) characters long"
             )
         }
         guard !CommonPasswords.contains(password) else {

@@ -1,5 +1,6 @@
 import AuditLog
 import Commands
+import Configuration
 import GatewayCore
 import Homeserver
 import Identity
@@ -22,7 +23,7 @@ extension AccountService {
         // separately, so one device cannot block the others.
         let isDue =
             owner.refreshedAt.adding(
-                milliseconds: gateway.settings.accessTokenLifetimeMilliseconds / 2
+                milliseconds: UInt64(gateway.settings.server.accessTokenSeconds * 1_000) / 2
             )
             <= gateway.time
         let counted = isDue ? "\(owner.userID) \(owner.deviceID)" : owner.userID.raw
@@ -86,7 +87,7 @@ extension AccountService {
 
     /// Returns nil for an ordinary refresh, or for a retry after a lost response.
     private func classify(_ token: RefreshExchange, of owner: TokenOwner) -> Reuse? {
-        let (now, grace) = (gateway.time, gateway.settings.refreshGraceMilliseconds)
+        let (now, grace) = (gateway.time, UInt64(gateway.settings.server.refreshGraceSeconds * 1_000))
         let (used, history) = (owner.refreshGeneration, owner.refreshHistory)
         guard
             RefreshGeneration.isValid(

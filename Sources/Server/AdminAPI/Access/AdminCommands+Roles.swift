@@ -88,7 +88,7 @@ extension AdminCommands {
             }
             if rule.action == .eraseUsers, !found.waits, let remoteUser = request.remoteUser {
                 let mayErase = try await gateway.mayEraseItself(remoteUser)
-                found.waits = gateway.settings.selfErasureNeedsApproval || !mayErase
+                found.waits = gateway.settings.approvals.selfServiceErasure || !mayErase
             }
             return CommandAuthorization(
                 role: found.holder?.role ?? .user,

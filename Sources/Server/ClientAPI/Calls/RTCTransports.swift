@@ -1,3 +1,4 @@
+import Configuration
 import GatewayCore
 import HTTPService
 import MatrixModel
@@ -21,7 +22,7 @@ extension Endpoint {
 extension GatewaySettings {
     /// The list of media services for group calls, or nil if none is configured.
     var rtcTransports: JSONValue? {
-        guard let callsURL else { return nil }
+        guard let callsURL = calls.livekitServiceURL else { return nil }
         return [["type": "livekit", "livekit_service_url": .string(callsURL)]]
     }
 }

@@ -1,3 +1,4 @@
+import Configuration
 import GatewayCore
 import HTTPService
 import MatrixModel
@@ -20,7 +21,7 @@ extension Endpoint {
         let alias = try call.alias()
         let unknown = MatrixError.notFound("Room alias not found")
         guard let roomID = try await call.roomID(of: alias) else { throw unknown }
-        if call.authenticated == nil, !call.settings.isDirectoryOpen {
+        if call.authenticated == nil, !call.settings.server.directoryWithoutLogin {
             guard let room = try await call.latest(roomID).room(roomID),
                 try room.joinRules().rule == .public || room.isPublished()
             else { throw unknown }

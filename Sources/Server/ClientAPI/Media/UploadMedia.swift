@@ -1,4 +1,5 @@
 import Blobs
+import Configuration
 import Encryption
 import GatewayCore
 import HTTPService
@@ -20,7 +21,7 @@ extension Endpoint {
         by: .userOrService,
         counts: .request
     ) { call in
-        Reply(["m.upload.size": .integer(Int64(call.settings.limits.uploadBytes))])
+        Reply(["m.upload.size": .integer(Int64(call.settings.media.uploadBytes))])
     }
 }
 
@@ -193,7 +194,7 @@ private final class MediaReservation {
     func reserve(upTo size: UInt64) throws(MatrixError) {
         guard size > taken else { return }
         let used = try gateway.reading.mediaUsage(of: user).bytes
-        let limit = gateway.settings.mediaBytesPerUser
+        let limit = UInt64(gateway.settings.media.bytesPerUser)
         guard used <= limit, files.uploads.reserve(size - taken, for: user, of: limit - used) else {
             throw .noMediaSpace
         }

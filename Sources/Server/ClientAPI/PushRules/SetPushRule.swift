@@ -1,3 +1,4 @@
+import Configuration
 import GatewayCore
 import HTTPService
 import MatrixRules
@@ -24,8 +25,8 @@ extension Endpoint {
                 body,
                 before: before,
                 after: after,
-                rulesMax: call.settings.limits.pushRules,
-                patternMax: call.settings.limits.pushPatternCharacters
+                rulesMax: call.settings.limits.pushRulesPerUser,
+                patternMax: call.settings.limits.pushGlobCharacters
             )
         }
     }

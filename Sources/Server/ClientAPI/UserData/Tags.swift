@@ -1,3 +1,4 @@
+import Configuration
 import GatewayCore
 import HTTPService
 import Homeserver

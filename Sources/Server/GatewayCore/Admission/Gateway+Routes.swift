@@ -1,3 +1,4 @@
+import Configuration
 import HTTPService
 import Homeserver
 
@@ -15,7 +16,7 @@ extension Gateway {
             case .filter: settings.limits.filterBodyBytes
             case .accountData: settings.limits.accountDataBodyBytes
             case .toDevice: settings.limits.toDeviceBodyBytes
-            case .upload: settings.limits.uploadBytes
+            case .upload: settings.media.uploadBytes
             case .bytes(let count): count
             }
         let route = HTTPRoute(
@@ -41,8 +42,8 @@ extension Gateway {
         switch endpoint.descriptor.caller {
         case .anyone, .anyoneOrUser, .anyoneOrService: false
         case .userOrService, .userOrBridgedUser, .userOnly: true
-        case .directoryReader: !settings.isDirectoryOpen
-        case .profileReader: !settings.areProfilesPublic
+        case .directoryReader: !settings.server.directoryWithoutLogin
+        case .profileReader: !settings.server.publicProfiles
         }
     }
 }

@@ -1,3 +1,4 @@
+import Configuration
 package import HTTPService
 import Homeserver
 import Identity

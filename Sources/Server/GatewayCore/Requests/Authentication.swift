@@ -1,3 +1,4 @@
+import Configuration
 package import Encryption
 import HTTPService
 import Homeserver
@@ -32,7 +33,7 @@ package struct TokenMAC: Sendable {
 extension Gateway {
     func token(of request: HTTPRequest) -> String? {
         if let token = request.bearerToken { return token }
-        guard settings.isTokenInQueryAccepted, !request.queryBytes.isEmpty else { return nil }
+        guard settings.network.tokenInQuery, !request.queryBytes.isEmpty else { return nil }
         return request.query("access_token").flatMap { $0.isEmpty ? nil : $0 }
     }
 

@@ -1,3 +1,4 @@
+import Configuration
 import Encryption
 package import HTTPService
 import Homeserver

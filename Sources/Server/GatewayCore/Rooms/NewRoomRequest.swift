@@ -1,3 +1,4 @@
+package import Configuration
 package import MatrixModel
 import MatrixRules
 package import Primitives
@@ -39,7 +40,7 @@ package struct NewRoomRequest: Sendable {
         _ body: JSONView,
         defaultVersion: RoomVersion,
         server: String,
-        limits: GatewaySettings.Limits
+        limits: Configuration.Limits
     ) throws(MatrixError) {
         version = try Self.version(try body.text("room_version")) ?? defaultVersion
         switch try body.text("visibility") ?? "private" {

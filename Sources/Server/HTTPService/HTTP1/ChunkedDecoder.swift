@@ -1,3 +1,4 @@
+import Configuration
 import Primitives
 
 /// A strict decoder for the chunked transfer coding (RFC 9112 §7.1).
@@ -55,7 +56,7 @@ package struct ChunkedDecoder {
                 precondition(line.isEmpty, "a line of at most no bytes is empty")
                 phase = .size
             case .trailer:
-                let room = settings.headerBytesMax - trailerBytes
+                let room = settings.limits.headerBytes - trailerBytes
                 guard let line = try Self.line(bytes, &index, room) else { return }
                 try endTrailerLine(bytes, line, settings)
             case .done:
@@ -84,7 +85,7 @@ package struct ChunkedDecoder {
         trailerBytes += line.count + 2
         trailerFields += 1
         let isTooLarge =
-            trailerBytes > settings.headerBytesMax || trailerFields > settings.headerCountMax
+            trailerBytes > settings.limits.headerBytes || trailerFields > settings.limits.headerCount
         if isTooLarge { throw .headersTooLarge }
     }
 

@@ -1,3 +1,4 @@
+import Configuration
 import NIOCore
 
 /// Request parsing and dispatch.
@@ -55,7 +56,7 @@ extension HTTP1Connection {
     private func begin(_ parsed: ParsedHead) throws(HTTPFault) {
         let plan = context.service.plan(parsed.request)
         if case .none = parsed.framing { return dispatch(plan, keepsAlive: parsed.keepsAlive) }
-        var bytesMax = settings.bodyBytesMax
+        var bytesMax = settings.limits.bodyBytes
         let purpose: RequestBodyReader.Purpose
         let request: HTTPRequest
         switch plan {

@@ -1,3 +1,5 @@
+import Configuration
+
 /// An incremental scanner that finds the end of an HTTP/1 request head.
 ///
 /// It rejects a head that exceeds the limits without waiting for the rest, and scans each byte only
@@ -50,19 +52,19 @@ package struct HeadScanner {
         lines += 1
         if lines == 1 {
             headersStart = scanned
-            return lineBytes > settings.requestLineBytesMax ? .requestLineTooLong : nil
+            return lineBytes > settings.limits.requestLineBytes ? .requestLineTooLong : nil
         }
         let isTooLarge =
-            lines - 1 > settings.headerCountMax
-            || scanned - headersStart > settings.headerBytesMax
+            lines - 1 > settings.limits.headerCount
+            || scanned - headersStart > settings.limits.headerBytes
         return isTooLarge ? .headersTooLarge : nil
     }
 
     /// Checks an incomplete head against the limits, allowing for a partly received line ending.
     private func unfinishedFault(_ count: Int, _ settings: HTTPSettings) -> HTTPFault? {
         if lines == 0 {
-            return count - lineStart > settings.requestLineBytesMax + 1 ? .requestLineTooLong : nil
+            return count - lineStart > settings.limits.requestLineBytes + 1 ? .requestLineTooLong : nil
         }
-        return count - headersStart > settings.headerBytesMax + 2 ? .headersTooLarge : nil
+        return count - headersStart > settings.limits.headerBytes + 2 ? .headersTooLarge : nil
     }
 }

@@ -1,3 +1,4 @@
+import Configuration
 import Primitives
 
 /// A reader for one request body that enforces its size limit, minimum transfer rate and memory
@@ -72,7 +73,7 @@ final class RequestBodyReader {
         received += growth
         transferRate.recordProgress(
             growth,
-            bytesPerSecondMin: service.settings.bodyBytesPerSecondMin,
+            bytesPerSecondMin: service.settings.limits.bodyBytesPerSecond,
             context
         )
         switch purpose {

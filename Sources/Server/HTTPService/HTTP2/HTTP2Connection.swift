@@ -1,3 +1,4 @@
+import Configuration
 import NIOCore
 import NIOHPACK
 import NIOHTTP2
@@ -69,13 +70,13 @@ final class HTTP2Connection: WheelEntry {
         let settings = loop.settings
         var connection = NIOHTTP2Handler.ConnectionConfiguration()
         connection.initialSettings = [
-            HTTP2Setting(parameter: .maxConcurrentStreams, value: settings.streamsMax),
+            HTTP2Setting(parameter: .maxConcurrentStreams, value: settings.limits.http2Streams),
             HTTP2Setting(
                 parameter: .maxHeaderListSize,
                 // HPACK adds 32 bytes to the size of each field. `HTTP2Head` checks the exact
                 // limits.
-                value: settings.requestLineBytesMax + settings.headerBytesMax
-                    + (settings.headerCountMax + 8) * 32
+                value: settings.limits.requestLineBytes + settings.limits.headerBytes
+                    + (settings.limits.headerCount + 8) * 32
             ),
             HTTP2Setting(parameter: .initialWindowSize, value: settings.streamWindowBytes),
         ]
@@ -86,9 +87,9 @@ final class HTTP2Connection: WheelEntry {
         connection.maximumBufferedControlFrames = 1_000
         var stream = NIOHTTP2Handler.StreamConfiguration()
         let window = TimeAmount.milliseconds(Int64(settings.streamResetWindowMilliseconds))
-        stream.streamResetFrameRateLimit.maximumCount = settings.streamResetsMax
+        stream.streamResetFrameRateLimit.maximumCount = settings.limits.http2ResetsPer10Seconds
         stream.streamResetFrameRateLimit.windowLength = window
-        stream.streamErrorRateLimit.maximumCount = settings.streamResetsMax
+        stream.streamErrorRateLimit.maximumCount = settings.limits.http2ResetsPer10Seconds
         stream.streamErrorRateLimit.windowLength = window
         let codec = NIOHTTP2Handler(
             mode: .server,
@@ -136,7 +137,7 @@ final class HTTP2Connection: WheelEntry {
             write(response, method: request.method, id, hasMore: !endsStream)
         case .handle(let route, let request):
             if endsStream { return dispatch(route, request, id) }
-            let bytesMax = route.bodyBytesMax ?? settings.bodyBytesMax
+            let bytesMax = route.bodyBytesMax ?? settings.limits.bodyBytes
             if let length = parsed.contentLength, length > bytesMax {
                 throw .bodyTooLarge(bytesMax: bytesMax)
             }

@@ -1,3 +1,4 @@
+import Configuration
 import NIOHPACK
 import Primitives
 
@@ -91,7 +92,7 @@ struct HTTP2Head {
             _ value: String,
             _ settings: HTTPSettings
         ) throws(HTTPFault) {
-            guard value.utf8.count <= settings.requestLineBytesMax else {
+            guard value.utf8.count <= settings.limits.requestLineBytes else {
                 throw .requestLineTooLong
             }
             guard !value.isEmpty else { throw .malformed("empty :path pseudo-header") }
@@ -105,7 +106,7 @@ struct HTTP2Head {
         ) throws(HTTPFault) {
             // The field counts as much as the equivalent HTTP/1 field line.
             headerBytes += name.utf8.count + value.utf8.count + 4
-            guard headerBytes <= settings.headerBytesMax, fields.count < settings.headerCountMax
+            guard headerBytes <= settings.limits.headerBytes, fields.count < settings.limits.headerCount
             else { throw .headersTooLarge }
             guard value.utf8.allSatisfy({ $0 >= 0x20 && $0 != 0x7f || $0 == 0x09 }) else {
                 throw .malformed("a header value contains a control character")

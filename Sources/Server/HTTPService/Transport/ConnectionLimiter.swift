@@ -1,3 +1,4 @@
+import Configuration
 package import Primitives
 import Synchronization
 
@@ -34,9 +35,9 @@ package final class ConnectionLimiter: Sendable {
     private let counts = Mutex(Counts())
 
     package init(_ settings: HTTPSettings) {
-        perAddressMax = settings.connectionsPerAddressMax
-        perTrustedAddressMax = settings.connectionsPerTrustedAddressMax
-        totalMax = settings.connectionsMax
+        perAddressMax = settings.limits.connectionsPerAddress
+        perTrustedAddressMax = settings.limits.connectionsPerTrustedAddress
+        totalMax = settings.limits.connections
         trusted = settings.trustedProxies
     }
 

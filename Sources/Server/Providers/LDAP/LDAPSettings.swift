@@ -1,26 +1,28 @@
+package import Configuration
+
 /// The settings for connecting to an LDAP server and for finding and identifying its users.
 package struct LDAPSettings: Sendable, Equatable {
     /// The name that is displayed to users.
-    package var title = "LDAP"
+    package var title: String
     /// The servers to try in order until one responds.
     package var addresses: [LDAPAddress]
     /// The path of a PEM file with the CAs that sign the server's certificates.
-    package var caFile = "/etc/ssl/certs/ca-certificates.crt"
+    package var caFile: String
     /// Whether TLS is disabled, so that passwords are sent unencrypted. Tests use this on a single
     /// machine.
-    package var isPlaintext = false
+    package var isPlaintext: Bool
     /// The account used for searches, or nil to search anonymously.
     package var serviceAccount: ServiceAccount?
     /// The base DN of the subtree that is searched for users.
     package var base: String
     /// The filter that selects the users who may log in.
-    package var filter = "(objectClass=person)"
+    package var filter: String
     /// The attribute that contains the login name.
-    package var nameAttribute = "uid"
-    package var displayNameAttribute = "cn"
+    package var nameAttribute: String
+    package var displayNameAttribute: String
     /// The attribute that contains an identifier which never changes and is never reassigned.
-    package var idAttribute = "entryUUID"
-    package var roles: [GroupRoleMapping] = []
+    package var idAttribute: String
+    package var roles: [GroupRoleMapping]
 
     /// The timeout for connecting and for each request.
     package var timeoutMilliseconds: UInt64 = 4_000
@@ -40,9 +42,32 @@ package struct LDAPSettings: Sendable, Equatable {
         }
     }
 
-    package init(addresses: [LDAPAddress], base: String) {
+    package init(addresses: [LDAPAddress], base: String, configuration: Configuration.LDAP = Configuration().ldap) {
         self.addresses = addresses
         self.base = base
+        caFile = configuration.authorityFile ?? "/etc/ssl/certs/ca-certificates.crt"
+        isPlaintext = configuration.withoutTLS
+        serviceAccount = configuration.bindDN.map {
+            ServiceAccount(name: $0, password: configuration.bindPassword?.revealed ?? "")
+        }
+        filter = configuration.filter
+        nameAttribute = configuration.nameAttribute
+        displayNameAttribute = configuration.displayNameAttribute
+        idAttribute = configuration.idAttribute
+        title = configuration.title
+        roles = configuration.roles.compactMap { GroupRoleMapping($0) }
+    }
+
+    /// Returns nil if LDAP is not configured.
+    package init?(_ configuration: Configuration.LDAP) {
+        guard let base = configuration.base, !configuration.servers.isEmpty else { return nil }
+        self.init(
+            addresses: configuration.servers.map {
+                LDAPAddress(host: $0.host, port: $0.port, isTLS: $0.isTLS)
+            },
+            base: base,
+            configuration: configuration
+        )
     }
 
     var attributes: [String] { [idAttribute, nameAttribute, displayNameAttribute] }

@@ -1,3 +1,4 @@
+package import Configuration
 import Egress
 
 /// The configuration of an OIDC provider through which users can log in. Its description and mirror
@@ -64,5 +65,31 @@ package struct OpenIDProvider: Sendable, CustomStringConvertible, CustomReflecta
         request.isHostConfigured = isIssuerOrigin(url)
         request.headers = [("Accept", "application/json")]
         return request
+    }
+}
+
+extension OpenIDProvider {
+    /// Creates the provider of an entry in the configuration.
+    package init(_ provider: Configuration.OpenIDProvider) {
+        self.init(
+            id: provider.id,
+            title: provider.title ?? provider.id,
+            issuer: provider.issuer,
+            clientID: provider.clientID,
+            clientSecret: provider.clientSecret?.revealed ?? ""
+        )
+        secondFactors = provider.mfaClaimValues
+        allowsPrivateAddress = provider.allowsPrivateAddress
+        roles = provider.roles.compactMap { GroupRoleMapping($0) }
+        createsAccounts = provider.autoCreatesUsers
+        logoutEndsSessions = provider.logoutRevokesDevices
+        revalidates = provider.revalidates
+    }
+}
+
+extension GroupRoleMapping {
+    init?(_ text: String) {
+        guard let parsed = Configuration.GroupRole(text) else { return nil }
+        self.init(role: parsed.role, group: parsed.group)
     }
 }

@@ -1,4 +1,5 @@
 import ChangeFeeds
+package import Configuration
 import Keyspace
 package import MatrixModel
 package import Primitives
@@ -23,8 +24,8 @@ package final class SyncWaiter: Sendable {
     package struct Limits: Sendable {
         /// The maximum number of polls per device and connection. Above it, the oldest poll
         /// immediately receives an empty response.
-        package var perDevice = 2
-        package var perUser = 20
+        package var perDevice: Int
+        package var perUser: Int
         /// The time for which a client whose token is ahead of this node waits for the node to
         /// catch up.
         package var behindMilliseconds: UInt64 = 2_000
@@ -32,9 +33,9 @@ package final class SyncWaiter: Sendable {
         /// client would otherwise receive one response per message. Updates that arrive during the
         /// pause are sent together.
         package var pauseMilliseconds: UInt64
-        package init(perDevice: Int = 2, perUser: Int = 20, pauseMilliseconds: UInt64 = 0) {
-            self.perDevice = perDevice
-            self.perUser = perUser
+        package init(_ limits: Configuration.Limits = Configuration().limits, pauseMilliseconds: UInt64 = 0) {
+            perDevice = limits.longPollsPerDevice
+            perUser = limits.longPollsPerUser
             self.pauseMilliseconds = pauseMilliseconds
         }
     }

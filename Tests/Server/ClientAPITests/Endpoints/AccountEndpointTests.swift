@@ -1,4 +1,5 @@
 import Accounts
+import Configuration
 import Encryption
 import GatewayCore
 import GatewayTestSupport
@@ -156,7 +157,7 @@ struct AccountEndpointTests {
         arguments: [true, false]
     )
     func deactivate(erase: Bool) async throws {
-        try await TestServer.run({ $0.selfErasureNeedsApproval = false }) { server in
+        try await TestServer.run({ $0.approvals.selfServiceErasure = false }) { server in
             let alice = try await server.user("alice")
             let bob = try await server.user("bob")
             let room = try await alice.createRoom(#"{"preset":"public_chat"}"#)

@@ -1,4 +1,5 @@
 import ChangeFeeds
+import Configuration
 import GatewayCore
 import GatewayTestSupport
 import Homeserver
@@ -106,15 +107,15 @@ struct LimitTests {
         }
     }
 
-    @Test("JSON nesting is limited to 64 levels")
+    @Test("JSON nesting is limited to 100 levels")
     func depth() async throws {
         try await TestServer.run { server in
             let alice = try await server.user("alice")
-            for depth in [63, 64, 65] {
+            for depth in [99, 100, 101] {
                 let body =
                     #"{"x":"# + text(depth - 1, "[") + text(depth - 1, "]") + "}"
                 try await alice.ask("PUT", "/user/\(alice.id)/account_data/x", body)
-                    .expect(depth <= 64 ? 200 : 400, depth <= 64 ? "" : "M_BAD_JSON")
+                    .expect(depth <= 100 ? 200 : 400, depth <= 100 ? "" : "M_BAD_JSON")
             }
         }
     }
@@ -142,8 +143,8 @@ struct LimitTests {
         (accounts.devices, accounts.filters) = (3, 2)
         try await TestServer.run(
             {
-                $0.limits.pushRules = 2
-                $0.limits.pushPatternCharacters = 300
+                $0.limits.pushRulesPerUser = 2
+                $0.limits.pushGlobCharacters = 300
             },
             accounts: accounts
         ) { server in
@@ -182,7 +183,7 @@ struct LimitTests {
     @Test("When a device exceeds its limit of concurrent long polls, its oldest poll returns")
     func longPolls() async throws {
         try await TestServer.run {
-            $0.longPolls.perDevice = 1
+            $0.limits.longPollsPerDevice = 1
         } _: { server in
             let alice = try await server.user("alice")
             let since = try #require(try await alice.get("/sync")["next_batch"]?.string)

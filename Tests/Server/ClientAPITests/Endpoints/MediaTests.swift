@@ -1,4 +1,5 @@
 import ClientAPI
+import Configuration
 import GatewayCore
 import GatewayTestSupport
 import Homeserver
@@ -190,8 +191,8 @@ struct MediaTests {
         accounts.mediaBytes = 250
         try await TestServer.run(
             { settings in
-                settings.limits.uploadBytes = 100
-                settings.mediaBytesPerUser = 250
+                settings.media.uploadBytes = 100
+                settings.media.bytesPerUser = 250
             },
             accounts: accounts
         ) { server in
@@ -217,7 +218,7 @@ struct MediaTests {
 
     @Test("Erasing a user also erases their uploads")
     func erased() async throws {
-        try await TestServer.run({ $0.selfErasureNeedsApproval = false }) { server in
+        try await TestServer.run({ $0.approvals.selfServiceErasure = false }) { server in
             let (alice, bob) = (try await server.user("alice"), try await server.user("bob"))
             let mediaPath = try mediaPath(try await upload(alice, [1, 2, 3]))
             let login = #"{"type":"m.login.password","user":"alice","password":"secret-alice"}"#

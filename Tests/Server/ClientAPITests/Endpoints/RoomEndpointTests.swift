@@ -1,3 +1,4 @@
+import Configuration
 import GatewayCore
 import GatewayTestSupport
 import MatrixModel
@@ -350,7 +351,7 @@ struct RoomEndpointTests {
     @Test("The public room directory requires a login unless the settings make it public")
     func openDirectory() async throws {
         for isOpen in [false, true] {
-            try await TestServer.run({ $0.isDirectoryOpen = isOpen }) { server in
+            try await TestServer.run({ $0.server.directoryWithoutLogin = isOpen }) { server in
                 let alice = try await server.user("alice")
                 let room = try await alice.createRoom(#"{"visibility":"public"}"#)
                 let path = "/_matrix/client/v3/publicRooms"

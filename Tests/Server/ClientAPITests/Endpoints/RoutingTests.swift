@@ -1,4 +1,5 @@
 import ClientAPI
+import Configuration
 import GatewayCore
 import GatewayTestSupport
 import HTTPService
@@ -85,8 +86,8 @@ struct RoutingTests {
     )
     func allowed() async throws {
         try await TestServer.run {
-            $0.isTokenInQueryAccepted = true
-            $0.areProfilesPublic = true
+            $0.network.tokenInQuery = true
+            $0.server.publicProfiles = true
         } _: { server in
             let alice = try await server.user("alice")
             try await server.ask(

@@ -1,3 +1,4 @@
+import Configuration
 import Encryption
 import GatewayCore
 import GatewayTestSupport
@@ -129,7 +130,7 @@ struct UserDirectoryEndpointTests {
                 secret: "between us",
                 seconds: 600
             )
-            settings.callsURL = "https://calls.test.example"
+            settings.calls.livekitServiceURL = "https://calls.test.example"
         } _: { server in
             let alice = try await server.user("alice")
             let credentials = try await alice.get("/voip/turnServer")

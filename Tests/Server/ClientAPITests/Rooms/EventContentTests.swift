@@ -1,3 +1,4 @@
+import Configuration
 import GatewayCore
 import GatewayTestSupport
 import MatrixModel
@@ -165,7 +166,7 @@ struct EventContentTests {
 
     @Test("Without a token, a private room's alias looks unknown", arguments: [true, false])
     func privateAlias(isOpen: Bool) async throws {
-        try await TestServer.run({ $0.isDirectoryOpen = isOpen }) { server in
+        try await TestServer.run({ $0.server.directoryWithoutLogin = isOpen }) { server in
             let alice = try await server.user("alice")
             _ = try await alice.createRoom(#"{"room_alias_name":"secret"}"#)
             _ = try await alice.createRoom(#"{"room_alias_name":"open","preset":"public_chat"}"#)

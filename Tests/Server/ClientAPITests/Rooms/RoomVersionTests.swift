@@ -1,3 +1,4 @@
+import Configuration
 import GatewayCore
 import GatewayTestSupport
 import MatrixModel
@@ -127,7 +128,7 @@ struct RoomVersionTests {
         arguments: [RoomVersion.v10, .v11]
     )
     func createEventStays(version: RoomVersion) async throws {
-        try await TestServer.run({ $0.selfErasureNeedsApproval = false }) { server in
+        try await TestServer.run({ $0.approvals.selfServiceErasure = false }) { server in
             let alice = try await server.user("alice")
             let bob = try await server.user("bob")
             let room = try await alice.createRoom(

@@ -68,6 +68,8 @@ final class TestServer: Sendable {
         _ adjust: (inout HTTPSettings) -> Void = { _ in }
     ) async throws {
         var settings = HTTPSettings()
+        // The test client connects from the loopback address and is not a proxy.
+        settings.trustedProxies = []
         settings.tickMilliseconds = 20
         adjust(&settings)
         let recorder = Recorder()

@@ -1,4 +1,5 @@
 import Accounts
+import Configuration
 import Encryption
 import GatewayCore
 import HTTPService
@@ -364,7 +365,7 @@ extension AccountCall {
         }
         let (now, day) = (time, UInt64(86_400_000))
         let daysText = (fields["days"] ?? "").filter { !$0.isWhitespace }
-        let daysMax = settings.login.appPasswordDaysMax
+        let daysMax = settings.login.appPasswordDaysMax.map { UInt64($0) }
         guard let days = daysText.isEmpty ? daysMax ?? 0 : UInt64(daysText),
             daysText.isEmpty || (1...(daysMax ?? 3_650)).contains(days)
         else {
@@ -484,11 +485,11 @@ extension AccountCall {
             ),
             action: action,
             requestingDevice: requestingDevice,
-            erasureNeedsApproval: settings.selfErasureNeedsApproval,
+            erasureNeedsApproval: settings.approvals.selfServiceErasure,
             language: language,
             server: settings.serverName,
             maySetPassword: try gateway.maySetOwnPassword(owner.account),
-            passwordCharactersMin: settings.passwordCharactersMin,
+            passwordCharactersMin: settings.passwords.charactersMin,
             allowsAppPasswords: gateway.allowsAppPasswords(of: owner.account.userID),
             hasPasskeys: relyingParty != nil,
             consoleURL: gateway.role(of: owner.account.userID).isPrivileged

@@ -1,4 +1,5 @@
 import Accounts
+import Configuration
 import GatewayCore
 import HTTPService
 import Homeserver

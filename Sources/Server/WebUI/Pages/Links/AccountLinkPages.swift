@@ -1,4 +1,5 @@
 import Accounts
+import Configuration
 import Encryption
 import GatewayCore
 import HTTPService
@@ -181,7 +182,7 @@ extension AccountCall {
                 <label for="password">\(language.t("New password"))</label>
                 <input id="password" name="password" type="password" autocomplete="new-password" required autofocus \
                 aria-describedby="rule">
-                <p class="small" id="rule">\(language.t("Use at least \(settings.passwordCharactersMin) characters. Common passwords are not accepted."))</p>
+                <p class="small" id="rule">\(language.t("Use at least \(settings.passwords.charactersMin) characters. Common passwords are not accepted."))</p>
                 <input type="hidden" name="token" value="\(text)">
                 <button>\(language.t("Continue"))</button>
                 </form>
