@@ -23,8 +23,11 @@ struct SettingTests {
         self.source = source
         fields = try types.filter { $0[0] != "Rate" }.flatMap { type -> [String] in
             let prefix = sections.first { $0[1] == type[0] }.map { $0[0] + "." } ?? ""
-            return try Self.matches(#"^        package var (\w+)(?:: [^{\n=]+)?(?: =.*)?$"#, in: type[1])
-                .map { prefix + $0[0] }
+            return try Self.matches(
+                #"^        package var (\w+)(?:: [^{\n=]+)?(?: =.*)?$"#,
+                in: type[1]
+            )
+            .map { prefix + $0[0] }
         }
     }
 
@@ -46,7 +49,9 @@ struct SettingTests {
 
     @Test("Every field of the configuration has a schema entry")
     func schema() throws {
-        let entries = Set(try Self.matches(#"(?:\\|\$0)\.(\w+(?:\.\w+)?)"#, in: source).map { $0[0] })
+        let entries = Set(
+            try Self.matches(#"(?:\\|\$0)\.(\w+(?:\.\w+)?)"#, in: source).map { $0[0] }
+        )
         #expect(fields.filter { !entries.contains($0) }.sorted() == Self.loadedFromFiles)
     }
 

@@ -61,7 +61,6 @@ package struct GatewaySettings: Sendable {
     /// The minimum interval between two notices of the same kind to one user.
     package var noticeIntervalMilliseconds: UInt64 = 3_600_000
 
-
     package static let passwordBytesMax = 512
     package var passwordCost: PasswordCost
 

@@ -47,7 +47,9 @@ package final class HTTPServer: Sendable {
         }
         certificates = try tls.map { try TLSCertificates($0) }
         var settings = settings
-        settings.limits.connections = DescriptorLimit.connectionsMax(wanted: settings.limits.connections)
+        settings.limits.connections = DescriptorLimit.connectionsMax(
+            wanted: settings.limits.connections
+        )
         service = ServiceCore(
             settings: settings,
             router: router,

@@ -49,7 +49,11 @@ package struct ReadSettings: Sendable {
     /// The number of user and room pairs whose unread counts are cached.
     package var unreadMax = 131_072
 
-    package init(serverName: String, timelineNumber: UInt64, configuration: Configuration = Configuration()) {
+    package init(
+        serverName: String,
+        timelineNumber: UInt64,
+        configuration: Configuration = Configuration()
+    ) {
         self.serverName = serverName
         self.timelineNumber = timelineNumber
         pageEventsMax = configuration.limits.pageItems

@@ -77,7 +77,11 @@ extension Service {
         let interval = UInt64(configuration.testing.presenceIntervalMilliseconds)
         let reading = ReadService(
             node,
-            settings: ReadSettings(serverName: configuration.server.name, timelineNumber: node.timeline.number, configuration: configuration),
+            settings: ReadSettings(
+                serverName: configuration.server.name,
+                timelineNumber: node.timeline.number,
+                configuration: configuration
+            ),
             feed: feed,
             presence: configuration.server.presence
                 ? PresenceTracker(node, intervalMilliseconds: interval) : nil,

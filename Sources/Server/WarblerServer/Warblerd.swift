@@ -77,6 +77,15 @@ struct Warblerd: ParsableCommand {
     @Flag(help: "With --bench: disable file encryption.")
     var benchPlain = false
 
+    @Flag(
+        help: """
+            Accept the `testing` settings, which shorten retention periods and other intervals \
+            for automated tests. Never use this option in production. The environment variable \
+            WARBLER_ALLOW_TESTING_SETTINGS=1 has the same effect.
+            """
+    )
+    var allowTestingSettings = false
+
     @Option(
         help: ArgumentHelp(
             "Join an existing cluster, print the result as JSON and exit.",
@@ -271,11 +280,17 @@ struct Warblerd: ParsableCommand {
                 (String(setting[..<equals]), String(setting[setting.index(after: equals)...]))
             )
         }
+        let variables = environment()
         var loaded = try Configuration.load(
             file: config,
-            environment: environment(),
+            environment: variables,
             overrides: overrides
         )
+        // Offline commands run no background work, and the CLI starts them without this option.
+        if offline == nil, !allowTestingSettings, variables["WARBLER_ALLOW_TESTING_SETTINGS"] != "1"
+        {
+            try loaded.rejectTestingSettings()
+        }
         if bench {
             guard loaded.listen.allSatisfy(\.isLoopback) else {
                 throw ValidationError(

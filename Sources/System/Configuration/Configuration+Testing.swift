@@ -6,8 +6,9 @@ extension Configuration {
     /// and a shorter retention period deletes old data sooner. Do not add an interval that affects
     /// the safety of acknowledged writes, such as the watchdog's timeout.
     ///
-    /// Generated files omit the section. If a value differs from its default, `warbler config show`
-    /// prints the section, and the startup log and `warbler status` contain a warning.
+    /// Generated files omit the section. If a value differs from its default, `warblerd` starts
+    /// only with `--allow-testing-settings`, `warbler config show` prints the section, and the
+    /// startup log and `warbler status` contain a warning.
     package struct Testing: Sendable, Equatable {
         package var presenceIntervalMilliseconds = 5_000
         package var clockCheckSeconds = 30
@@ -35,6 +36,21 @@ extension Configuration {
         guard testing != Testing() else { return nil }
         return
             "The `testing` section shortens internal intervals. Remove it on a production server."
+    }
+
+    /// Throws an error for each test-only setting that differs from its default.
+    package func rejectTestingSettings() throws(ConfigurationErrors) {
+        let defaults = Configuration()
+        let errors = ConfigurationSchema.testing.settings
+            .filter { $0.show(self) != $0.show(defaults) }
+            .map {
+                ConfigurationError(
+                    location: $0.path,
+                    message: "this setting is for automated tests and can delete data early. "
+                        + "Remove it, or start a test server with `warblerd --allow-testing-settings`."
+                )
+            }
+        guard errors.isEmpty else { throw ConfigurationErrors(errors: errors) }
     }
 }
 

@@ -221,7 +221,7 @@ def test_documented_upgrade_stops_a_broken_release_at_the_first_node(cluster, al
     page = (REPOSITORY / "Specs/HowTo/InstallWithCompose.md").read_text()
     loop = re.search(r"for node in .*?done\n", page, re.DOTALL)[0].replace("cluster check", "cluster check --observe 2")
     settings = cluster.directory / ".env"
-    common = settings.read_text() + "WARBLER_TESTING__BALANCE_SECONDS=2\n"
+    common = settings.read_text() + "WARBLER_ALLOW_TESTING_SETTINGS=1\nWARBLER_TESTING__BALANCE_SECONDS=2\n"
     settings.write_text(common)
 
     def upgrade(tag):

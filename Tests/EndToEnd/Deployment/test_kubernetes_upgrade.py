@@ -65,6 +65,7 @@ def test_helm_halts_a_broken_release_then_upgrades_rolls_back_and_finalizes_unde
         release = HelmRelease(kubernetes, chart)
         del release.values["backup"]
         release.values["upgrade"] = {"observeSeconds": 5}
+        release.values["extraEnv"] = [{"name": "WARBLER_ALLOW_TESTING_SETTINGS", "value": "1"}]
         release.values["config"] |= {
             "server": {"registration": "open", "notices": False},
             "rate_limits": UNLIMITED,

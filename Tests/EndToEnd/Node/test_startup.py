@@ -1,12 +1,15 @@
-"""The version that the programs report, and the log of a healthy start."""
+"""The version that the programs report, the log of a healthy start, and the option that test settings need."""
 
 import json
+import os
 import re
+import signal
 import subprocess
 
 import pytest
 
-from harness.node import binary
+from harness.eventually import eventually
+from harness.node import NotReady, binary
 from harness.remote_cli import PUBLIC
 
 pytestmark = [pytest.mark.ci, pytest.mark.timeout(60)]
@@ -40,3 +43,22 @@ def test_first_start_and_restart_log_no_warning(context):
         if line["level"] not in ("info", "notice") and line["message"] != "thumbnails are disabled"
     ]
     assert warnings == []
+
+
+def test_testing_settings_need_the_start_option(context):
+    del os.environ["WARBLER_ALLOW_TESTING_SETTINGS"]
+    node = context.node().start()
+    node.settings = {"testing": {"backup_day_seconds": 1}}
+    node.write_config()
+    node.process.send_signal(signal.SIGHUP)
+    eventually(lambda: "configuration reload failed" in node.log_text(), "the reload is refused")
+    node.stop()
+
+    with pytest.raises(NotReady) as refusal:
+        node.start()
+    assert refusal.value.status == 78
+    last_line = node.log_text().splitlines()[-1]
+    assert last_line.startswith("testing.backup_day_seconds: ") and "--allow-testing-settings" in last_line
+
+    node.flags = ["--allow-testing-settings"]
+    node.start()

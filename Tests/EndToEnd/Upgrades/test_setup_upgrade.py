@@ -23,7 +23,7 @@ def test_broken_build_is_rolled_back_at_the_first_node_and_a_good_build_replaces
     fcntl.flock(context.cleanup.enter_context(open("/tmp/warbler-test-peer-ports.lock", "a")), fcntl.LOCK_EX)
     checkout, port = Checkout(context), free_port(size)
     context.cleanup.callback(checkout.run, "--stop")
-    checkout.as_user.append("WARBLER_TESTING__BALANCE_SECONDS=2")
+    checkout.as_user.extend(["WARBLER_ALLOW_TESTING_SETTINGS=1", "WARBLER_TESTING__BALANCE_SECONDS=2"])
     installed = checkout.home / ".local/bin/warblerd"
 
     def run(*arguments, status=0):

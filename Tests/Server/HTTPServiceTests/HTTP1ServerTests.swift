@@ -90,7 +90,10 @@ struct HTTP1ServerTests {
             #expect(try wide.response()?.status == (over > 0 ? 431 : 200))
 
             let many = try test.client()
-            let fields = String(repeating: "X: y\r\n", count: settings.limits.headerCount - 1 + over)
+            let fields = String(
+                repeating: "X: y\r\n",
+                count: settings.limits.headerCount - 1 + over
+            )
             try many.send("GET /hello HTTP/1.1\r\nHost: a\r\n\(fields)\r\n")
             #expect(try many.response()?.status == (over > 0 ? 431 : 200))
         }

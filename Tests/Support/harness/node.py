@@ -37,6 +37,9 @@ UNLIMITED = {
     for kind in ("per_second", "burst")
 }  # fmt: skip
 
+# Every process that a test starts inherits this. Release 0.9.0 ignores the variable, but rejects the equivalent option.
+os.environ["WARBLER_ALLOW_TESTING_SETTINGS"] = "1"
+
 _started = set()
 
 

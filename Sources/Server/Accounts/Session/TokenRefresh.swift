@@ -87,7 +87,9 @@ extension AccountService {
 
     /// Returns nil for an ordinary refresh, or for a retry after a lost response.
     private func classify(_ token: RefreshExchange, of owner: TokenOwner) -> Reuse? {
-        let (now, grace) = (gateway.time, UInt64(gateway.settings.server.refreshGraceSeconds * 1_000))
+        let (now, grace) = (
+            gateway.time, UInt64(gateway.settings.server.refreshGraceSeconds * 1_000)
+        )
         let (used, history) = (owner.refreshGeneration, owner.refreshHistory)
         guard
             RefreshGeneration.isValid(

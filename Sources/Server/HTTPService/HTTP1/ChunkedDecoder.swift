@@ -85,7 +85,8 @@ package struct ChunkedDecoder {
         trailerBytes += line.count + 2
         trailerFields += 1
         let isTooLarge =
-            trailerBytes > settings.limits.headerBytes || trailerFields > settings.limits.headerCount
+            trailerBytes > settings.limits.headerBytes
+            || trailerFields > settings.limits.headerCount
         if isTooLarge { throw .headersTooLarge }
     }
 

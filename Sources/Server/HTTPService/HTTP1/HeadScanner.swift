@@ -63,7 +63,8 @@ package struct HeadScanner {
     /// Checks an incomplete head against the limits, allowing for a partly received line ending.
     private func unfinishedFault(_ count: Int, _ settings: HTTPSettings) -> HTTPFault? {
         if lines == 0 {
-            return count - lineStart > settings.limits.requestLineBytes + 1 ? .requestLineTooLong : nil
+            return count - lineStart > settings.limits.requestLineBytes + 1
+                ? .requestLineTooLong : nil
         }
         return count - headersStart > settings.limits.headerBytes + 2 ? .headersTooLarge : nil
     }

@@ -106,7 +106,8 @@ struct HTTP2Head {
         ) throws(HTTPFault) {
             // The field counts as much as the equivalent HTTP/1 field line.
             headerBytes += name.utf8.count + value.utf8.count + 4
-            guard headerBytes <= settings.limits.headerBytes, fields.count < settings.limits.headerCount
+            guard headerBytes <= settings.limits.headerBytes,
+                fields.count < settings.limits.headerCount
             else { throw .headersTooLarge }
             guard value.utf8.allSatisfy({ $0 >= 0x20 && $0 != 0x7f || $0 == 0x09 }) else {
                 throw .malformed("a header value contains a control character")

@@ -42,7 +42,11 @@ package struct LDAPSettings: Sendable, Equatable {
         }
     }
 
-    package init(addresses: [LDAPAddress], base: String, configuration: Configuration.LDAP = Configuration().ldap) {
+    package init(
+        addresses: [LDAPAddress],
+        base: String,
+        configuration: Configuration.LDAP = Configuration().ldap
+    ) {
         self.addresses = addresses
         self.base = base
         caFile = configuration.authorityFile ?? "/etc/ssl/certs/ca-certificates.crt"

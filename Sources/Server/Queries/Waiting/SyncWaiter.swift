@@ -33,7 +33,10 @@ package final class SyncWaiter: Sendable {
         /// client would otherwise receive one response per message. Updates that arrive during the
         /// pause are sent together.
         package var pauseMilliseconds: UInt64
-        package init(_ limits: Configuration.Limits = Configuration().limits, pauseMilliseconds: UInt64 = 0) {
+        package init(
+            _ limits: Configuration.Limits = Configuration().limits,
+            pauseMilliseconds: UInt64 = 0
+        ) {
             perDevice = limits.longPollsPerDevice
             perUser = limits.longPollsPerUser
             self.pauseMilliseconds = pauseMilliseconds

@@ -35,7 +35,8 @@ struct CallEndpointTests {
     @Test("The RTC transports are the configured LiveKit service, or an empty list")
     func transports() async throws {
         let path = "/_matrix/client/unstable/org.matrix.msc4143/rtc/transports"
-        try await TestServer.run({ $0.calls.livekitServiceURL = "https://calls.test.example" }) { server in
+        try await TestServer.run({ $0.calls.livekitServiceURL = "https://calls.test.example" }) {
+            server in
             let alice = try await server.user("alice")
             let response = try await server.ask("GET", path, token: alice.token).expect(200)
             let transports = try #require(response["rtc_transports"]?.elements)
