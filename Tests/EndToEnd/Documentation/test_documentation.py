@@ -22,7 +22,7 @@ def _assert_none(problems):
 
 
 def _messages(path):
-    """Yields the string literals of a Swift file that contain more than one word."""
+    """Yields the string literals of a Swift or PO file that contain more than one word."""
     source = re.sub(r'(?<!")"\s*\+\s*"(?!"")', "", path.read_text())
     for block, line in _SWIFT_TOKEN.findall(source):
         text = re.sub(r"\\\n\s*", "", block) or line
@@ -68,6 +68,8 @@ def test_documents_name_only_commands_and_settings_that_exist():
 
 def test_messages_name_only_commands_and_settings_that_exist():
     texts = [(path, text) for path in (ROOT / "Sources").rglob("*.swift") for text in _messages(path)]
+    # A page interpolates its translatable texts, so `_messages` skips them. The catalogues contain all of them.
+    texts += [(path, text) for path in (ROOT / "Sources").rglob("*.po") for text in _messages(path)]
     for path in (path for path in (ROOT / "Deploy").iterdir() if path.is_file()):
         script = path.read_text().replace('"$CLI" ', "warbler ").replace('"$DAEMON" ', "warblerd ")
         texts.append((path, script.replace("\\n", "\n")))
