@@ -1,0 +1,60 @@
+import Foundation
+import Testing
+
+/// Keeps periodic work in the job runner and the daemon's wiring readable.
+@Suite("Jobs and the daemon")
+struct DaemonTests {
+    private static let functionLinesMax = 60
+
+    /// Returns the Swift files in the directory of the module that has a file named `marker`.
+    private static func files(ofModuleWith marker: String) throws -> [String] {
+        let modules = try SourceTree.modules().map { SourceTree.swiftFiles(under: $0) }
+        return try #require(modules.first { $0.contains { $0.hasSuffix("/" + marker) } })
+    }
+
+    /// Returns the first line and the length of every function, initialiser and computed property.
+    /// The formatter guarantees that a closing brace has the indentation of its declaration.
+    private static func functions(in source: String) -> [(line: Int, length: Int)] {
+        let lines = source.split(separator: "\n", omittingEmptySubsequences: false)
+        let declaration = #"^ *(@?\w+ )*(func |init[?(<]|var \w+: [^=]*\{$)"#
+        return lines.indices.compactMap { start in
+            guard lines[start].range(of: declaration, options: .regularExpression) != nil else {
+                return nil
+            }
+            let indentation = lines[start].prefix { $0 == " " }
+            let end = lines[start...].firstIndex {
+                $0.hasSuffix("}") && $0.prefix { $0 == " " } == indentation
+            }
+            return end.map { (start + 1, $0 - start + 1) }
+        }
+    }
+
+    @Test("The length of a function includes its signature and its nested blocks")
+    func measuring() {
+        let source =
+            "    func a() {}\n    init(\n        b: Int\n    ) {\n        if c {\n        }\n    }\n"
+        #expect(Self.functions(in: source).map(\.length) == [1, 6])
+    }
+
+    @Test("No function of the daemon exceeds 60 lines")
+    func functionLength() throws {
+        for file in try Self.files(ofModuleWith: "Warblerd.swift") {
+            for (line, length) in Self.functions(in: try SourceTree.read(file)) {
+                #expect(length <= Self.functionLinesMax, "Split the function at \(file):\(line).")
+            }
+        }
+    }
+
+    @Test("Only Platform creates timers")
+    func timers() throws {
+        let platform = try Self.files(ofModuleWith: "JobRunner.swift")
+        let others = try SourceTree.modules().flatMap { SourceTree.swiftFiles(under: $0) }.filter {
+            !platform.contains($0)
+        }
+        #expect(others.count > 100)
+        for file in others {
+            let hasTimer = try SourceTree.read(file).contains("makeTimerSource")
+            #expect(!hasTimer, "\(file) must declare its periodic work as a `Job`.")
+        }
+    }
+}
