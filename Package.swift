@@ -227,6 +227,7 @@ let package = Package(
         effectful("Server/LogFiles", ["MultiRaft", "RocksKeyValue"]),
         effectful("Server/Queries", ["Configuration", "MultiRaft", "Sync", "UnicodeText"]),
         effectful("Server/Commands", ["Queries"]),
+        effectful("Server/DataRemoval", ["Commands"]),
         effectful(
             "Server/Backups",
             [
@@ -240,6 +241,7 @@ let package = Package(
             "Server/GatewayCore",
             ["CRE2", "Commands", "HTTPService", "Identity", "Media", "Observability", "Providers"]
         ),
+        effectful("Server/Agents", ["GatewayCore"]),
         effectful("Server/Accounts", ["GatewayCore", "Localization"]),
         effectful("Server/MCP", ["Accounts"]),
         effectful("Server/ClientAPI", ["Accounts", "URLPreviews"]),
