@@ -242,13 +242,13 @@ let package = Package(
             ["CRE2", "Commands", "HTTPService", "Identity", "Media", "Observability", "Providers"]
         ),
         effectful("Server/Agents", ["GatewayCore"]),
-        effectful("Server/Accounts", ["GatewayCore", "Localization"]),
-        effectful("Server/MCP", ["Accounts"]),
+        effectful("Server/Accounts", ["DataRemoval", "GatewayCore", "Localization"]),
         effectful("Server/ClientAPI", ["Accounts", "URLPreviews"]),
         effectful("Server/Integrations", ["Accounts", "CCMark"]),
-        effectful("Server/WebUI", ["Accounts", "CQRCode"]),
-        effectful("Server/Assistant", ["Integrations"]),
+        effectful("Server/MCP", ["Accounts", "Agents"]),
+        effectful("Server/WebUI", ["Accounts", "Agents", "CQRCode"]),
         effectful("Server/Webhooks", ["Integrations"]),
+        effectful("Server/Assistant", ["Agents", "Integrations"]),
         effectful(
             "Server/NodeRuntime",
             ["Accounts", "AuditTrail", "Backups", "LogFiles", "PeerLinks", "URLPreviews"]

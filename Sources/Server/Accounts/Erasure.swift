@@ -1,5 +1,6 @@
 import Commands
 import Configuration
+import DataRemoval
 package import GatewayCore
 import HTTPService
 import Homeserver
@@ -9,8 +10,19 @@ package import MatrixModel
 import Primitives
 import Queries
 
-/// Erases deactivated accounts, and records erasures so that they are completed after a crash.
-extension Gateway {
+/// A service that erases deactivated accounts, and records erasures so that they are completed
+/// after a crash.
+struct Erasures: Sendable {
+    private let commands: CommandClient
+    private let notices: ServerNotices
+    private let random: @Sendable (Int) -> [UInt8]
+
+    init(_ gateway: Gateway) {
+        commands = gateway.commands
+        notices = ServerNotices(gateway)
+        random = gateway.node.random
+    }
+
     /// Destroys the key of a deactivated account and the keys of its server notice rooms and its
     /// private rooms with assistants. Everything encrypted with them becomes unreadable on every
     /// replica and in every log and backup.
@@ -19,30 +31,30 @@ extension Gateway {
     func erase(_ account: AccountView) async throws {
         let noticeKeyIDs: [UInt64]
         do {
-            noticeKeyIDs = try await noticeKeys(of: account.userID)
+            noticeKeyIDs = try await notices.noticeKeys(of: account.userID)
         } catch {
-            throw matrixError(of: error, "notice")
+            throw commands.matrixError(of: error, "notice")
         }
         do {
-            try await destroyKeys([account.keyID] + noticeKeyIDs) { holds in
+            try await LegalHolds(commands).destroyKeys([account.keyID] + noticeKeyIDs) { holds in
                 try checkErasure(of: account, against: holds)
                 return true
             }
         } catch let deferred as ErasureDeferred {
-            try await record(AuditEvent("hold.defer-erasure", subject: account.userID))
+            try await commands.record([AuditEvent("hold.defer-erasure", subject: account.userID)])
             throw deferred
         }
         // The user's files can no longer be decrypted. If this call fails, each partition's leader
         // removes them later.
-        _ = try? await removeMedia(of: account.userID)
+        _ = try? await MediaRemoval(commands).removeMedia(of: account.userID)
     }
 
     /// Throws `ErasureDeferred` if a held room needs the key of an account.
     func checkErasure(of account: AccountView, against holds: LegalHoldView) throws {
-        guard !reading.isErased(account) else { return }
+        guard !commands.reading.isErased(account) else { return }
         let user = account.userID
         // These rooms are erased with the user, even if the user never joined them.
-        let own = (noticeRoomIDs(of: user) + assistantRoomIDs(of: user)).first {
+        let own = (notices.noticeRoomIDs(of: user) + notices.assistantRoomIDs(of: user)).first {
             holds.contains($0)
         }
         guard let room = try own ?? holds.room(needingKeyOf: user) else { return }
@@ -82,7 +94,7 @@ extension Gateway {
         }
     }
 
-    func newApprovalID() -> String { hexadecimal(node.random(6)) }
+    func newApprovalID() -> String { hexadecimal(random(6)) }
 
     /// Performs a step that accompanies an action with its own audit entries.
     func advanceUnaudited(
@@ -90,19 +102,19 @@ extension Gateway {
         _ id: String,
         _ subject: ByteString
     ) async throws {
-        let command = AdvanceApproval(step, id: id, subject: subject, by: nil, at: time)
+        let command = AdvanceApproval(step, id: id, subject: subject, by: nil, at: commands.time)
         _ = try await AuditScope.recording(nil) {
-            try await self.perform(.advanceApproval(command), in: .control)
+            try await commands.perform(.advanceApproval(command), in: .control)
         }
     }
 }
 
 /// Self-service deactivation and erasure.
 extension AccountCall {
-    /// Returns whether a user may ask for their own erasure now. See `Gateway.mayEraseItself`.
+    /// Returns whether a user may ask for their own erasure now. See `RoleDirectory.mayEraseItself`.
     package func mayAskForErasure(_ user: UserID) async throws -> Bool {
         if settings.approvals.selfServiceErasure { return true }
-        return try await gateway.mayEraseItself(user)
+        return try await RoleDirectory(gateway).mayEraseItself(user)
     }
 
     /// Deactivates the caller's account. With `erase`, also erases it or asks the administrators
@@ -110,7 +122,7 @@ extension AccountCall {
     package func deactivate(confirmedBy proof: some AccountProof, erase: Bool) async throws {
         let (user, subject) = (proof.userID, ByteString(proof.userID))
         func close(erasing: Bool) async throws {
-            try await gateway.keepingAnOwner(without: user) {
+            try await RoleDirectory(gateway).keepingAnOwner(without: user) {
                 try await perform(
                     .deactivateAccount(DeactivateAccount(userID: user, erase: erasing)),
                     confirmedBy: proof
@@ -120,10 +132,10 @@ extension AccountCall {
         guard erase else { return try await close(erasing: false) }
         guard settings.approvals.selfServiceErasure else {
             do {
-                try await gateway.erasing(subject) {
+                try await Erasures(gateway).erasing(subject) {
                     try await close(erasing: true)
                     if let account = try await gateway.account(user) {
-                        try await gateway.erase(account)
+                        try await Erasures(gateway).erase(account)
                     }
                 }
             } catch is ErasureDeferred {
@@ -139,9 +151,16 @@ extension AccountCall {
             address: request.remoteAddress.description
         )
         let id = try await AuditScope.recording(event) {
-            try await roles.advance(.request, roles.gateway.newApprovalID(), subject, .selfErasure)
+            try await roles.advance(
+                .request,
+                Erasures(roles.gateway).newApprovalID(),
+                subject,
+                .selfErasure
+            )
         }
-        try await gateway.withdrawingIfRejected(id, subject) { try await close(erasing: false) }
+        try await Erasures(gateway).withdrawingIfRejected(id, subject) {
+            try await close(erasing: false)
+        }
         // The daily reminder makes up for a notice that is lost here.
         try? await roles.notifyApprovers(of: roles.approval(id))
     }

@@ -1,4 +1,6 @@
+import Commands
 import Encryption
+package import GatewayCore
 package import Homeserver
 import Identity
 import Keyspace
@@ -6,15 +8,29 @@ package import MatrixModel
 import Primitives
 package import Queries
 
-/// Stores the grants of AI agents, and issues and checks their tokens.
-extension Gateway {
+/// A service that stores the grants of AI agents, and issues and checks their tokens.
+package struct AgentGrantStore: Sendable {
+    private let commands: CommandClient
+    private let rotatingKey: RotatingKey
+    private let random: @Sendable (Int) -> [UInt8]
+    private let integrations: IntegrationStore
+    private let isMCPEnabled: Bool
+
+    package init(_ gateway: Gateway) {
+        commands = gateway.commands
+        rotatingKey = gateway.node.rotatingKey
+        random = gateway.node.random
+        integrations = IntegrationStore(gateway)
+        isMCPEnabled = gateway.settings.mcp != nil
+    }
+
     private static let agentTokenPrefix = "wag_"
 
     private var agentTokens: EncryptedTokenCodec {
         EncryptedTokenCodec(
-            key: node.rotatingKey,
+            key: rotatingKey,
             for: .agentToken,
-            number: reading.settings.timelineNumber
+            number: commands.reading.settings.timelineNumber
         )
     }
 
@@ -23,12 +39,12 @@ extension Gateway {
         var writer = ByteWriter(reserving: 96)
         writer.string(grant.userID)
         writer.string(grant.id)
-        let nonce = node.random(Cipher.nonceCount)
+        let nonce = random(Cipher.nonceCount)
         let token =
             Self.agentTokenPrefix
             + agentTokens.seal(writer.bytes, until: grant.expiresAt, nonce: nonce)
         let hash = CredentialHash(.agentToken, of: grant.userID, token.utf8)
-        try await recordIssue(of: hash, until: grant.expiresAt)
+        try await IssuedCredentials(commands).recordIssue(of: hash, until: grant.expiresAt)
         return token
     }
 
@@ -38,12 +54,17 @@ extension Gateway {
     ) async throws -> (id: AgentGrantID, userID: UserID)? {
         let prefix = Self.agentTokenPrefix
         guard token.hasPrefix(prefix),
-            let payload = agentTokens.open(token.utf8.dropFirst(prefix.utf8.count), now: time)
+            let payload = agentTokens.open(
+                token.utf8.dropFirst(prefix.utf8.count),
+                now: commands.time
+            )
         else { return nil }
         var reader = ByteReader(payload.content)
         guard let userID: UserID = try? reader.string(),
             let id: AgentGrantID = try? reader.string(),
-            try await hasIssued(CredentialHash(.agentToken, of: userID, token.utf8))
+            try await IssuedCredentials(commands).hasIssued(
+                CredentialHash(.agentToken, of: userID, token.utf8)
+            )
         else { return nil }
         return (id, userID)
     }
@@ -56,7 +77,7 @@ extension Gateway {
         guard let (id, userID) = try await parseAgentToken(token),
             let grant = try await agentGrant(id, of: userID)
         else { throw MatrixError.unknownToken() }
-        guard try await !reading.latestIntegrations().areAgentsStopped() else {
+        guard try await !commands.reading.latestIntegrations().areAgentsStopped() else {
             throw MatrixError.forbidden("An administrator has stopped all agents.")
         }
         return grant
@@ -64,20 +85,23 @@ extension Gateway {
 
     /// Returns a grant, or nil if the grant has ended or MCP is turned off.
     package func agentGrant(_ id: AgentGrantID, of userID: UserID) async throws -> AgentGrant? {
-        guard settings.mcp != nil, let account = try await account(userID) else { return nil }
+        guard isMCPEnabled, let account = try await commands.account(userID) else { return nil }
         return try agentGrants(of: account).first { $0.id == id }
     }
 
     /// Returns the grants of an account that have not ended, oldest first.
     package func agentGrants(of account: AccountView) throws -> [AgentGrant] {
-        try account.agentGrants(at: time, timeline: reading.settings.timelineNumber).map {
+        try account.agentGrants(
+            at: commands.time,
+            timeline: commands.reading.settings.timelineNumber
+        ).map {
             try AgentGrant($0.grant, of: account.userID, content: $0.content)
         }
     }
 
     /// Returns the grants of all users that have not ended, sorted by user.
     package func allAgentGrants() async throws -> [AgentGrant] {
-        try await reading.latestOfShared().accounts().flatMap { try agentGrants(of: $0) }
+        try await commands.reading.latestOfShared().accounts().flatMap { try agentGrants(of: $0) }
     }
 
     /// Stores a grant, unless the account's password version has changed or the account is locked.
@@ -85,7 +109,7 @@ extension Gateway {
         let validity = AgentGrantsRow.Validity(
             expiresAt: grant.expiresAt,
             passwordVersion: passwordVersion,
-            timelineNumber: reading.settings.timelineNumber
+            timelineNumber: commands.reading.settings.timelineNumber
         )
         let command = AddAgentGrant(
             userID: grant.userID,
@@ -93,13 +117,19 @@ extension Gateway {
             validity: validity,
             content: grant.content
         )
-        _ = try await perform(.addAgentGrant(command), in: node.map.partition(of: grant.userID))
+        _ = try await commands.perform(
+            .addAgentGrant(command),
+            in: commands.node.map.partition(of: grant.userID)
+        )
     }
 
     /// Ends a grant. Throws an error with status 404 if the grant does not exist.
     package func revokeAgentGrant(_ id: AgentGrantID, of userID: UserID) async throws {
-        try requireIntegrations()
+        try integrations.requireIntegrations()
         let command = RevokeAgentGrant(userID: userID, id: id)
-        _ = try await perform(.revokeAgentGrant(command), in: node.map.partition(of: userID))
+        _ = try await commands.perform(
+            .revokeAgentGrant(command),
+            in: commands.node.map.partition(of: userID)
+        )
     }
 }

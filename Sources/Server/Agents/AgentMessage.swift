@@ -62,8 +62,20 @@ extension AgentGrant {
     }
 }
 
-/// Sends the messages of agents. A room applies the same rules as for the user's own messages.
-extension Gateway {
+/// A service that sends the messages of agents. A room applies the same rules as for the user's own
+/// messages.
+package struct AgentSender: Sendable {
+    private let commands: CommandClient
+    private let grants: AgentGrantStore
+    /// Applies the rate limits.
+    private let gateway: Gateway
+
+    package init(_ gateway: Gateway) {
+        commands = gateway.commands
+        grants = AgentGrantStore(gateway)
+        self.gateway = gateway
+    }
+
     /// Sends a message with one audit entry. The caller checks the scope or the user's approval.
     ///
     /// - Parameter id: An idempotency key. For 24 hours, the same key returns the same event.
@@ -76,13 +88,13 @@ extension Gateway {
     ) async throws -> EventID {
         let event = try await prepare(message, under: grant)
         let command = Command(
-            id: id ?? node.mintCommandID(),
+            id: id ?? commands.node.mintCommandID(),
             resultLifetime: id == nil ? Command.generatedIDLifetime : Command.clientLifetime,
             action: .sendEvent(event)
         )
         let entry = grant.auditEvent("agent.send", in: message.roomID, from: address)
         let result = try await AuditScope.recording(entry) {
-            try await self.perform(command, in: self.node.map.partition(of: message.roomID))
+            try await commands.perform(command, in: commands.node.map.partition(of: message.roomID))
         }
         guard case .event(let eventID) = result else { throw MatrixError.internalError }
         return eventID
@@ -97,8 +109,8 @@ extension Gateway {
                 "The text must be 1 to \(AgentMessage.textBytesMax) bytes long."
             )
         }
-        try limit(.message, grant.ratePrincipal)
-        let view = try await reading.latest([ByteString(userID), ByteString(roomID)])
+        try gateway.limit(.message, grant.ratePrincipal)
+        let view = try await commands.reading.latest([ByteString(userID), ByteString(roomID)])
         guard let account = try view.account(userID), let room = try view.room(roomID),
             try room.membership(of: userID) == .join
         else { throw MatrixError.forbidden("The user is not a member of the room.") }
@@ -113,13 +125,14 @@ extension Gateway {
             throw MatrixError.notFound("The room has no thread with this ID.")
         }
         let json = message.content(agentName: grant.clientName).serialized()
-        try limit(
+        try gateway.limit(
             .bytesPerDay,
             grant.ratePrincipal,
             cost: Double(json.count + Command.entryOverheadBytes)
         )
         // The read barrier above can take seconds, during which the grant may have ended.
-        guard try await agentGrant(grant.id, of: userID) != nil, try await agentStopMarker() != nil
+        guard try await grants.agentGrant(grant.id, of: userID) != nil,
+            try await agentStopMarker() != nil
         else { throw MatrixError.forbidden("The grant has ended, or all agents are stopped.") }
         let content = try JSONDocument(parsing: json).root
         let draft = EventIntent(
@@ -132,7 +145,7 @@ extension Gateway {
 
     /// Returns a value that changes with every stop of all agents, or nil during a stop.
     func agentStopMarker() async throws -> [UInt8]? {
-        let view = try await reading.latestIntegrations()
+        let view = try await commands.reading.latestIntegrations()
         return try view.areAgentsStopped() ? nil : view.lastAgentStop()
     }
 }

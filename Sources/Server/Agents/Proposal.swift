@@ -23,9 +23,21 @@ package struct Proposal: Sendable {
     }
 }
 
-/// Stores and decides the proposals of agents.
-extension AccountService {
-    /// Stores a proposal and notifies the user.
+/// A service that stores and decides the proposals of agents.
+package struct Proposals: Sendable {
+    private let commands: CommandClient
+    private let grants: AgentGrantStore
+    private let sender: AgentSender
+    private let random: @Sendable (Int) -> [UInt8]
+
+    package init(_ gateway: Gateway) {
+        commands = gateway.commands
+        grants = AgentGrantStore(gateway)
+        sender = AgentSender(gateway)
+        random = gateway.node.random
+    }
+
+    /// Stores a proposal. The caller then notifies the user.
     ///
     /// - Returns: The proposal's ID in hexadecimal.
     package func propose(
@@ -34,31 +46,30 @@ extension AccountService {
         from address: IPAddress
     ) async throws -> String {
         // The marker is read first, so that every later stop voids the proposal.
-        guard let stopMarker = try await gateway.agentStopMarker() else {
+        guard let stopMarker = try await sender.agentStopMarker() else {
             throw MatrixError.forbidden("An administrator has stopped all agents.")
         }
-        _ = try await gateway.prepare(message, under: grant)
+        _ = try await sender.prepare(message, under: grant)
         var writer = ByteWriter(reserving: 256)
         writer.string(grant.id)
         writer.blob(stopMarker)
         writer.string(message.roomID)
         writer.string(message.threadRoot?.raw ?? "")
         writer.string(message.text)
-        let id = gateway.node.random(ProposalRow.idCount)
+        let id = random(ProposalRow.idCount)
         try await perform(
             .storeProposal(StoreProposal(userID: grant.userID, id: id, content: writer.bytes)),
             of: grant.userID,
             recording: grant.auditEvent("agent.propose", in: message.roomID, from: address)
         )
-        notify(grant.userID, .agentProposal, about: hexadecimal(id))
         return hexadecimal(id)
     }
 
     /// Returns one of a user's proposals. Returns nil if it has expired, if its grant has ended, or
     /// if all agents were stopped after it was made.
     package func proposal(_ id: String, of userID: UserID) async throws -> Proposal? {
-        guard let (row, content) = try await gateway.account(userID)?.proposal(id),
-            gateway.time < row.expiresAt
+        guard let (row, content) = try await commands.account(userID)?.proposal(id),
+            commands.time < row.expiresAt
         else { return nil }
         var reader = ByteReader(content)
         let grantID: AgentGrantID = try reader.string()
@@ -66,10 +77,10 @@ extension AccountService {
         let roomID: RoomID = try reader.string()
         let thread: String = try reader.string()
         let text: String = try reader.string()
-        guard try await gateway.agentStopMarker() == stopMarker,
-            let grant = try await gateway.agentGrant(grantID, of: userID)
+        guard try await sender.agentStopMarker() == stopMarker,
+            let grant = try await grants.agentGrant(grantID, of: userID)
         else { return nil }
-        let view = try await gateway.reading.latest([ByteString(userID), ByteString(roomID)])
+        let view = try await commands.reading.latest([ByteString(userID), ByteString(roomID)])
         return Proposal(
             id: row.id,
             grant: grant,
@@ -106,7 +117,7 @@ extension AccountService {
         }
         guard isApproved, proposal.state != .rejected, !proposal.isSent else { return }
         let id = Proposal.commandID(of: proposal.id)
-        try await gateway.send(message, under: grant, id: id, from: address)
+        try await sender.send(message, under: grant, id: id, from: address)
     }
 
     private func perform(
@@ -115,7 +126,10 @@ extension AccountService {
         recording event: AuditEvent
     ) async throws {
         _ = try await AuditScope.recording(event) {
-            try await self.gateway.perform(action, in: self.gateway.node.map.partition(of: userID))
+            try await self.commands.perform(
+                action,
+                in: self.commands.node.map.partition(of: userID)
+            )
         }
     }
 }

@@ -207,7 +207,7 @@ package final class AlertService: Sendable {
             let text = notification.text(server: server) { utc($0) }
             let members = configuration.alerts.roomMembers
             try gateway.waiting {
-                try await gateway.sendAlert(text, as: notification.id, to: members)
+                try await ServerNotices(gateway).sendAlert(text, as: notification.id, to: members)
             }
         }
     }

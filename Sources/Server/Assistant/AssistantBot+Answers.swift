@@ -23,7 +23,7 @@ extension AssistantBot {
         if isOverloaded {
             var notice = Self.notice("Too many questions are waiting. Ask again later.")
             notice["m.relates_to"] = question.replyRelation
-            try await gateway.send(notice, to: roomID, as: integration, id: id)
+            try await Bots(gateway).send(notice, to: roomID, as: integration, id: id)
             return false
         }
         let timeout = UInt64(settings.timeoutSeconds) * 1_000
@@ -48,7 +48,7 @@ extension AssistantBot {
         }
         try await requireServed(question.asker)
         content["m.relates_to"] = question.replyRelation
-        let replyID = try await gateway.send(content, to: roomID, as: integration, id: id)
+        let replyID = try await Bots(gateway).send(content, to: roomID, as: integration, id: id)
         // A concurrent redaction may have been handled before the reply existed.
         if try await quotesRedactedMessage(content, in: roomID) {
             try await redact(replyID, in: roomID)

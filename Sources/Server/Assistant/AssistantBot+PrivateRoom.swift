@@ -34,7 +34,7 @@ extension AssistantBot {
     /// Returns the user's private room, which is created if necessary. Returns nil if all of the
     /// user's room IDs belong to other assistants or to erased rooms.
     private func privateRoom(of user: UserID, with bot: Member) async throws -> RoomID? {
-        for roomID in gateway.assistantRoomIDs(of: user) {
+        for roomID in ServerNotices(gateway).assistantRoomIDs(of: user) {
             if try await room(roomID) == nil {
                 let creation = Command.Action.createRoom(try creation(of: roomID, by: bot))
                 do throws(MatrixError) {

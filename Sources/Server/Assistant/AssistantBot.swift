@@ -27,7 +27,9 @@ struct AssistantBot: Sendable {
         do {
             switch trigger {
             case .invitation(let isDirect):
-                guard try await gateway.join(event.roomID, as: integration) else { return false }
+                guard try await Bots(gateway).join(event.roomID, as: integration) else {
+                    return false
+                }
                 if isDirect {
                     try await moveToPrivateRoom(after: event)
                 } else {
@@ -52,7 +54,8 @@ struct AssistantBot: Sendable {
     func requireActive() async throws {
         guard let account = try await gateway.account(userID), account.locks == .integration,
             !account.isSuspended, !account.isDeactivated,
-            try await gateway.confirmedIntegration(integration.id)?.isActive == true
+            try await IntegrationStore(gateway).confirmedIntegration(integration.id)?.isActive
+                == true
         else { throw MatrixError.integrationInactive }
         try Task.checkCancellation()
     }
@@ -87,7 +90,13 @@ struct AssistantBot: Sendable {
     /// Sends a fixed text, which is safe to send without encryption in an encrypted room.
     func announce(_ text: String, in roomID: RoomID, id: CommandID) async throws {
         let content = Self.notice(text)
-        try await gateway.send(content, to: roomID, as: integration, id: id, inEncryptedRoom: true)
+        try await Bots(gateway).send(
+            content,
+            to: roomID,
+            as: integration,
+            id: id,
+            inEncryptedRoom: true
+        )
     }
 
     private func explainEncryption(in roomID: RoomID) async throws {

@@ -23,7 +23,9 @@ struct Question: Sendable {
         else { return nil }
         // Through the assistant's tools, an agent could read rooms that are not in its grant.
         guard content["io.warbler.agent"] == nil else { return nil }
-        isInPrivateRoom = gateway.assistantRoomIDs(of: event.sender).contains(event.roomID)
+        isInPrivateRoom = ServerNotices(gateway).assistantRoomIDs(of: event.sender).contains(
+            event.roomID
+        )
         guard isInPrivateRoom || content.mentions(bot) else { return nil }
         (roomID, eventID, position) = (event.roomID, event.eventID, event.position)
         (asker, text, threadRoot) = (event.sender, body, content.threadRoot)

@@ -1,4 +1,4 @@
-import Accounts
+import Agents
 import GatewayCore
 import Homeserver
 import MatrixModel

@@ -49,6 +49,11 @@ package final class CommandClient: Sendable {
     /// The cluster's agreed time. Use it for every instant that other nodes also compare.
     package var time: WallTime { node.now() }
 
+    /// Returns the current state of an account, or nil if it does not exist.
+    package func account(_ user: UserID) async throws -> AccountView? {
+        try await reading.latest([user]).account(user)
+    }
+
     // MARK: Commands
 
     /// Returns a command with a new ID.

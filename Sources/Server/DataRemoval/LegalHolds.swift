@@ -1,4 +1,4 @@
-import Commands
+package import Commands
 import Homeserver
 import Keyspace
 package import MatrixModel
@@ -12,16 +12,26 @@ package struct ErasureDeferred: Error {
     package init(by roomID: RoomID) { self.roomID = roomID }
 }
 
-/// Places and lifts legal holds, and orders them against the deletion of keys and files.
-extension Gateway {
+/// A service that places and lifts legal holds, and orders them against the deletion of keys and
+/// files.
+package struct LegalHolds: Sendable {
+    private let commands: CommandClient
+
+    package init(_ commands: CommandClient) {
+        self.commands = commands
+    }
+
     /// Places a legal hold on a room. After this returns, no deletion that the hold forbids can
     /// take effect, even if it started earlier. An interrupted call can be repeated.
     package func placeLegalHold(on roomID: RoomID) async throws {
         let command = SetLegalHold(roomID: roomID, isHeld: true)
-        _ = try await perform(.setLegalHold(command), in: node.map.partition(of: roomID))
+        _ = try await commands.perform(
+            .setLegalHold(command),
+            in: commands.node.map.partition(of: roomID)
+        )
         try await AuditScope.recording(nil) {
-            for partition in [PartitionID.keys] + self.node.map.shared {
-                _ = try await self.perform(.fenceDeletions(FenceDeletions()), in: partition)
+            for partition in [PartitionID.keys] + commands.node.map.shared {
+                _ = try await commands.perform(.fenceDeletions(FenceDeletions()), in: partition)
             }
         }
     }
@@ -32,16 +42,20 @@ extension Gateway {
     ///   It has no effect until the upgrade to feature level 2 is finalized.
     package func liftLegalHold(on roomID: RoomID, withGrace: Bool) async throws {
         var action = Command.Action.setLegalHold(SetLegalHold(roomID: roomID, isHeld: false))
-        if withGrace, try await reading.latestIntegrations().featureLevel() >= .integrations {
+        if withGrace,
+            try await commands.reading.latestIntegrations().featureLevel() >= .integrations
+        {
             action = .setHoldGrace(SetHoldGrace(roomID: roomID, starts: true))
         }
-        _ = try await perform(action, in: node.map.partition(of: roomID))
+        _ = try await commands.perform(action, in: commands.node.map.partition(of: roomID))
     }
 
     /// Lifts the holds that room upgrades have passed on from a room. The newest is lifted first, so
     /// that an interrupted call can be repeated.
     package func liftLegalHolds(inheritedFrom roomID: RoomID, withGrace: Bool) async throws {
-        for replacement in try await reading.legalHolds().rooms(inheritingFrom: roomID).reversed() {
+        for replacement in try await commands.reading.legalHolds().rooms(inheritingFrom: roomID)
+            .reversed()
+        {
             var event = AuditScope.event
             event?.subject = ByteString(replacement)
             try await AuditScope.recording(event) {
@@ -60,7 +74,10 @@ extension Gateway {
     ) async throws {
         try await checkingHolds(toDeleteIn: .keys) { holds, index in
             guard try isPermitted(holds) else { return }
-            _ = try await perform(.destroyKeys(DestroyKeys(keyIDs, checkedAt: index)), in: .keys)
+            _ = try await commands.perform(
+                .destroyKeys(DestroyKeys(keyIDs, checkedAt: index)),
+                in: .keys
+            )
         }
     }
 
@@ -70,10 +87,10 @@ extension Gateway {
         toDeleteIn partition: PartitionID,
         _ delete: (LegalHoldView, LogIndex) async throws -> Void
     ) async throws {
-        try await retryingOnConflict {
+        try await commands.retryingOnConflict {
             // The index must be read before the holds.
-            let index = try await reading.latestIndex(of: partition)
-            try await delete(reading.legalHolds(), index)
+            let index = try await commands.reading.latestIndex(of: partition)
+            try await delete(commands.reading.legalHolds(), index)
         }
     }
 }

@@ -1,3 +1,4 @@
+package import Commands
 import Homeserver
 import Keyspace
 package import MatrixModel
@@ -16,8 +17,14 @@ package enum HeldFilePolicy: Sendable {
     case keepAll
 }
 
-/// Removes uploaded files, either for one user or after erasure or expiry.
-extension Gateway {
+/// A service that removes uploaded files, either for one user or after erasure or expiry.
+package struct MediaRemoval: Sendable {
+    private let commands: CommandClient
+
+    package init(_ commands: CommandClient) {
+        self.commands = commands
+    }
+
     /// Removes the files of a user that match `shouldRemove`, and returns how many were removed.
     @discardableResult
     package func removeMedia(
@@ -27,7 +34,7 @@ extension Gateway {
     ) async throws -> Int {
         var (last, count) = ("", 0)
         while true {
-            let files = try await reading.latest([user])
+            let files = try await commands.reading.latest([user])
                 .media(of: user, after: last, limit: RemoveMedia.countMax)
             guard let end = files.last else { return count }
             last = end.id.text
@@ -43,9 +50,9 @@ extension Gateway {
         of user: UserID,
         ifHeld policy: HeldFilePolicy
     ) async throws -> Int {
-        let partition = node.map.partition(of: user)
+        let partition = commands.node.map.partition(of: user)
         var count = 0
-        try await checkingHolds(toDeleteIn: partition) { holds, index in
+        try await LegalHolds(commands).checkingHolds(toDeleteIn: partition) { holds, index in
             guard policy != .keepAll || holds.holds.isEmpty else { return }
             let held = try holds.rooms(preserving: ids, of: user)
             if policy == .refuse, !held.isEmpty {
@@ -58,12 +65,12 @@ extension Gateway {
             }
             if policy == .removeLater, !held.isEmpty {
                 let command = DeferMediaPurge(userID: user, mediaIDs: held.keys.sorted().map(\.raw))
-                _ = try await perform(.deferMediaPurge(command), in: partition)
+                _ = try await commands.perform(.deferMediaPurge(command), in: partition)
             }
             let free = ids.filter { held[ByteString($0)] == nil }
             guard !free.isEmpty else { return }
             let command = RemoveMedia(userID: user, mediaIDs: free, checkedAt: index)
-            _ = try await perform(.removeMedia(command), in: partition)
+            _ = try await commands.perform(.removeMedia(command), in: partition)
             count = free.count
         }
         return count
@@ -71,7 +78,7 @@ extension Gateway {
 
     /// Returns the media IDs of room avatars, which are exempt from the retention limit.
     package func roomAvatars() async throws -> Set<ByteString> {
-        try await reading.latestOfAll().roomAvatars()
+        try await commands.reading.latestOfAll().roomAvatars()
     }
 
     /// Removes the files of erased users, the files whose removal a legal hold had deferred, and
@@ -86,16 +93,16 @@ extension Gateway {
         before cutoff: WallTime?,
         sparing spared: Set<ByteString>
     ) async throws {
-        for user in try reading.usersWithMedia(in: partition) {
-            guard let account = try await account(user) else { continue }
-            let deferred = try reading.deferredPurges(of: user)
+        for user in try commands.reading.usersWithMedia(in: partition) {
+            guard let account = try await commands.account(user) else { continue }
+            let deferred = try commands.reading.deferredPurges(of: user)
             if !deferred.isEmpty {
                 try await removeMedia(of: user) { deferred.contains(ByteString($0.id.text)) }
             }
-            if reading.isErased(account) {
+            if commands.reading.isErased(account) {
                 try await removeMedia(of: user)
             } else if let cutoff {
-                let view = try await reading.latest([user])
+                let view = try await commands.reading.latest([user])
                 guard try view.hasMedia(of: user, before: cutoff) else { continue }
                 let avatar = try view.avatarMediaIDs(of: user)
                 try await removeMedia(of: user, ifHeld: .keepAll) { file in

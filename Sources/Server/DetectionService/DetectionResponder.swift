@@ -220,7 +220,7 @@ final class DetectionResponder {
         do {
             try await AuditScope.recording(event("detection.respond", one)) {
                 guard response == .signOut else {
-                    return try await gateway.lock(user, for: .byAdministrator, true)
+                    return try await RoleDirectory(gateway).lock(user, for: .byAdministrator, true)
                 }
                 let action: Command.Action =
                     if let device = detection.deviceID {

@@ -1,7 +1,6 @@
 import Blobs
 import ChangeFeeds
 package import Commands
-import Egress
 package import HTTPService
 import Homeserver
 package import Identity
@@ -32,7 +31,7 @@ package final class Gateway: Sendable {
     package let rejections = RejectionCounters()
     package let timers: TimerQueue
     let loginObservers = Mutex<[@Sendable (LoginAttempt) -> Void]>([])
-    let appServiceClient = Mutex<EgressClient?>(nil)
+    package let appServices = AppServiceClient()
     let executor: RequestExecutor
     private let fairQueue: FairQueue
     package let pool: WorkerPool

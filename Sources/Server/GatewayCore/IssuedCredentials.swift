@@ -1,4 +1,4 @@
-import Commands
+package import Commands
 import Encryption
 package import Homeserver
 import Keyspace
@@ -26,26 +26,33 @@ package struct CredentialHash: Sendable {
     }
 }
 
-/// Stores and checks the hashes of self-contained credentials.
-extension Gateway {
+/// The stored hashes of self-contained credentials.
+package struct IssuedCredentials: Sendable {
+    private let commands: CommandClient
+
+    package init(_ commands: CommandClient) {
+        self.commands = commands
+    }
+
     /// Returns whether the feature level allows the hashes to be stored. They are required from
     /// then on.
     package func recordsCredentials() async throws -> Bool {
-        if try reading.localIntegrations().featureLevel() >= .integrations { return true }
-        return try await reading.latestIntegrations().featureLevel() >= .integrations
+        if try commands.reading.localIntegrations().featureLevel() >= .integrations { return true }
+        return try await commands.reading.latestIntegrations().featureLevel() >= .integrations
     }
 
     /// Stores the hash of a credential. Call this before sending the credential to its holder.
     package func recordIssue(of hash: CredentialHash, until end: WallTime) async throws {
-        guard try await recordsCredentials(), try !contains(hash, in: reading.localView()) else {
+        guard try await recordsCredentials(), try !contains(hash, in: commands.reading.localView())
+        else {
             return
         }
         let name = ExpiringName(hash.bytes, until: end)
         let command = RecordCredential(hash.kind, of: hash.userID, hash: name)
-        let partition = node.map.partition(of: hash.userID)
+        let partition = commands.node.map.partition(of: hash.userID)
         // The action that issues the credential has its own audit entry.
         _ = try await AuditScope.recording(nil) {
-            try await self.perform(.recordCredential(command), in: partition)
+            try await commands.perform(.recordCredential(command), in: partition)
         }
     }
 
@@ -55,14 +62,14 @@ extension Gateway {
         func isStored(in view: ReadView) throws -> Bool {
             try hashes.contains { try contains($0, in: view) }
         }
-        if try isStored(in: reading.localView()) { return true }
+        if try isStored(in: commands.reading.localView()) { return true }
         guard try await recordsCredentials() else { return true }
         // Another node may have just issued the credential.
-        return try isStored(in: await reading.latest(hashes.map(\.userID)))
+        return try isStored(in: await commands.reading.latest(hashes.map(\.userID)))
     }
 
     func contains(_ hash: CredentialHash, in view: ReadView) throws -> Bool {
-        try view.credentialHashes(hash.kind, of: hash.userID).unexpired(at: time)
+        try view.credentialHashes(hash.kind, of: hash.userID).unexpired(at: commands.time)
             .contains(hash.bytes)
     }
 }

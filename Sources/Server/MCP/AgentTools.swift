@@ -1,4 +1,5 @@
 import Accounts
+import Agents
 import AuditLog
 import GatewayCore
 import HTTPService
@@ -134,10 +135,16 @@ struct AgentTools {
             text: try arguments.required(.text) { $0 }
         )
         if grant.scopes.contains(.write) {
-            let eventID = try await gateway.send(message, under: grant, id: nil, from: address)
+            let eventID = try await AgentSender(gateway).send(
+                message,
+                under: grant,
+                id: nil,
+                from: address
+            )
             return ["status": "sent", "event_id": .string(eventID.raw)]
         }
-        let id = try await accounts.propose(message, under: grant, from: address)
+        let id = try await Proposals(gateway).propose(message, under: grant, from: address)
+        accounts.notify(grant.userID, .agentProposal, about: id)
         let url = (gateway.settings.oauth?.issuer ?? "") + "account?proposal=" + id
         return ["status": "awaiting_approval", "approval_url": .string(url)]
     }

@@ -1,4 +1,5 @@
 package import Accounts
+import Agents
 import GatewayCore
 package import HTTPService
 import Homeserver
@@ -86,7 +87,7 @@ package struct MCPEndpoint: Sendable {
         }
         let grant: AgentGrant
         do {
-            grant = try await gateway.agentGrant(request.bearerToken ?? "")
+            grant = try await AgentGrantStore(gateway).agentGrant(request.bearerToken ?? "")
         } catch let error as MatrixError where error.status == 401 {
             if request.bearerToken != nil { try gateway.limit(.unknownToken, call.network) }
             throw error

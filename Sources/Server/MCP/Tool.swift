@@ -1,4 +1,4 @@
-import Accounts
+import Agents
 import MatrixModel
 
 /// The tools that the MCP endpoint offers.

@@ -206,7 +206,7 @@ extension Service {
 
     private func makeDelivery(_ core: Core, _ egress: EgressClient) -> DeliveryService {
         let (node, feed, gateway, accounts) = (core.node, core.feed, core.gateway, core.accounts)
-        gateway.connectAppServices(through: egress)
+        gateway.appServices.connect(through: egress)
         let subscribers: [IntegrationKind: any Subscriber] = [
             .outgoingWebhook: OutgoingWebhooks(gateway, egress),
             .assistant: AssistantService(accounts, egress),

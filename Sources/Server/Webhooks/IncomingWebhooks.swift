@@ -59,7 +59,7 @@ package struct IncomingWebhooks: Sendable {
                 from: call.network
             )
         else { throw Self.unknownWebhook }
-        guard let found = try await gateway.confirmedIntegration(known.id),
+        guard let found = try await IntegrationStore(gateway).confirmedIntegration(known.id),
             Cipher.constantTimeEquals(found.row.tokenMAC, mac)
         else { throw Self.unknownWebhook }
         guard found.isActive else { throw MatrixError.integrationInactive }
@@ -82,11 +82,11 @@ package struct IncomingWebhooks: Sendable {
         let bytes = content.serialized().count + Command.entryOverheadBytes
         try gateway.limit(.bytesPerDay, webhook.row.account, cost: Double(bytes))
         do {
-            try await gateway.send(content, to: settings.room, as: webhook, id: id)
+            try await Bots(gateway).send(content, to: settings.room, as: webhook, id: id)
         } catch let error as MatrixError where error == .botNotInRoom {
             // The bot accepts a pending invitation with its first message.
-            guard try await gateway.join(settings.room, as: webhook) else { throw error }
-            try await gateway.send(content, to: settings.room, as: webhook, id: id)
+            guard try await Bots(gateway).join(settings.room, as: webhook) else { throw error }
+            try await Bots(gateway).send(content, to: settings.room, as: webhook, id: id)
         }
     }
 

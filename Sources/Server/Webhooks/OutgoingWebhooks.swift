@@ -50,7 +50,7 @@ package struct OutgoingWebhooks: Subscriber {
                 continue
             }
             // State events are only for the bot, and are never forwarded.
-            if try await gateway.join(event.roomID, as: webhook) {
+            if try await Bots(gateway).join(event.roomID, as: webhook) {
                 try await warnIfEncrypted(event.roomID, as: webhook)
             }
         }
@@ -98,7 +98,7 @@ package struct OutgoingWebhooks: Subscriber {
         let view = try await gateway.reading.latest([room])
         guard try view.room(room)?.isEncrypted() == true else { return }
         do {
-            try await gateway.send(
+            try await Bots(gateway).send(
                 Self.encryptionNotice,
                 to: room,
                 as: webhook,

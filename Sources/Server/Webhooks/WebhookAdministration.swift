@@ -92,11 +92,13 @@ package struct WebhookAdministration: Sendable {
 
     /// Replaces the secret of a webhook.
     package func rotate(_ name: String) async throws -> Outcome {
-        let webhook = try await gateway.latestIntegration(named: name)
+        let webhook = try await IntegrationStore(gateway).latestIntegration(named: name)
         let account = webhook.row.account
         if webhook.row.kind == .incomingWebhook {
             let (path, mac) = IncomingWebhooks.newSecret(gateway)
-            try await gateway.updateIntegration(webhook.id) { row, _ in row.tokenMAC = mac }
+            try await IntegrationStore(gateway).updateIntegration(webhook.id) { row, _ in
+                row.tokenMAC = mac
+            }
             return Outcome(account: account, secret: .path(path))
         }
         guard webhook.row.kind == .outgoingWebhook else {
@@ -104,7 +106,7 @@ package struct WebhookAdministration: Sendable {
         }
         let key = gateway.node.random(Self.keyBytes)
         var secrets = SigningSecrets(key: key)
-        try await gateway.updateIntegration(webhook.id) { _, json in
+        try await IntegrationStore(gateway).updateIntegration(webhook.id) { _, json in
             var settings = try OutgoingWebhookSettings(json)
             settings.secrets.rotate(to: key, at: gateway.time)
             (json, secrets) = (settings.json, settings.secrets)
@@ -120,9 +122,9 @@ package struct WebhookAdministration: Sendable {
         mac: [UInt8],
         _ settings: JSONValue
     ) async throws -> Integration {
-        try await gateway.addIntegration(
+        try await BotAccounts(gateway).addIntegration(
             kind,
-            id: gateway.newIntegrationID(),
+            id: BotAccounts(gateway).newIntegrationID(),
             name: name,
             displayName: "\(name) (\(kind == .incomingWebhook ? "incoming" : "outgoing") webhook)",
             owner: owner,
@@ -139,7 +141,7 @@ package struct WebhookAdministration: Sendable {
         var outcome = Outcome(account: webhook.row.account, secret: secret)
         for room in rooms {
             // The webhook exists now, so an error must not prevent the return of its secret.
-            let isJoined = try? await gateway.join(room, as: webhook)
+            let isJoined = try? await Bots(gateway).join(room, as: webhook)
             if isJoined != true { outcome.needsInvitationTo.append(room) }
         }
         return outcome
@@ -148,7 +150,7 @@ package struct WebhookAdministration: Sendable {
     /// Returns the distinct IDs of rooms, which must exist and be unencrypted.
     private func resolve(_ names: [String]) async throws -> [RoomID] {
         let view = try await gateway.reading.latestOfAll()
-        try gateway.requireIntegrations()
+        try IntegrationStore(gateway).requireIntegrations()
         guard (1...Self.roomsMax).contains(names.count) else {
             throw MatrixError.invalidParam("A webhook needs 1 to \(Self.roomsMax) rooms.")
         }

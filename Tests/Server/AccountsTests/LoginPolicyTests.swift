@@ -93,7 +93,7 @@ struct LoginPolicyTests {
             var password = try #require(try account.factors().appPasswords.first)
             #expect(password.expiresAt.milliseconds(since: password.createdAt) == 7 * 86_400_000)
             password.createdAt = password.createdAt.subtracting(milliseconds: 8 * 86_400_000)
-            #expect(!server.gateway.allows(password, of: account.userID))
+            #expect(!LoginRules(server.gateway).allows(password, of: account.userID))
 
             _ = try await RoleAdministration(server.accounts, by: nil).assign(.user, to: "robot")
             try await server.ask("POST", "/_matrix/client/v3/login", login).expect(403)

@@ -33,7 +33,7 @@ struct RoleTests {
             try await browser.logIn("olga")
             try await browser.send(["do": "close", "sure": olga.id], to: "account")
             #expect(browser.text.contains("last owner"))
-            let still = try await server.gateway.holder(UserID(trusted: olga.id))
+            let still = try await RoleDirectory(server.gateway).holder(UserID(trusted: olga.id))
             #expect(still.role == .owner && still.restriction == nil)
             _ = try await accounts.lock("otto", false)
             try await olga.ask("POST", "/account/deactivate", close).expect(200)
@@ -98,8 +98,12 @@ struct RoleTests {
                 let user = UserID(trusted: try await server.user("by-\(role.name)").id)
                 try await RoleAdministration(server.accounts, by: olga, tokenRole: role)
                     .provisioning(user, by: .supportUsers, isNew: false) {}
-                try await server.gateway.syncGroupRole("ldap", giving: "operator", to: user)
-                #expect(try await server.gateway.holder(user).role == expected)
+                try await GroupRoles(server.gateway).syncGroupRole(
+                    "ldap",
+                    giving: "operator",
+                    to: user
+                )
+                #expect(try await RoleDirectory(server.gateway).holder(user).role == expected)
             }
         }
     }
@@ -120,7 +124,8 @@ struct RoleTests {
                     }
                     throw MatrixError.forbidden("rejected")
                 }
-                let provisioners = try await server.gateway.holder(user).row.provisioners
+                let provisioners = try await RoleDirectory(server.gateway).holder(user).row
+                    .provisioners
                 #expect(provisioners.isEmpty == (name == "rejected"), "\(name)")
             }
         }

@@ -28,7 +28,7 @@ struct AppServiceAuthenticationTests {
     ) async throws {
         try await TestServer.run { server in
             let registration = try AppServiceRegistration(file: file())
-            let service = try await server.gateway.addAppService(
+            let service = try await BotAccounts(server.gateway).addAppService(
                 registration,
                 name: "irc",
                 owner: "unix:root"
@@ -126,9 +126,11 @@ struct AppServiceAuthenticationTests {
                 return found
             }
             #expect(try await statuses() == [200, 200, 401])
-            try await server.gateway.updateIntegration(service.id) { row, _ in row.isPaused = true }
+            try await IntegrationStore(server.gateway).updateIntegration(service.id) { row, _ in
+                row.isPaused = true
+            }
             #expect(try await statuses() == [403, 403, 401])
-            try await server.gateway.removeIntegration(service.id)
+            try await BotAccounts(server.gateway).removeIntegration(service.id)
             #expect(try await statuses() == [401, 401, 401])
         }
     }

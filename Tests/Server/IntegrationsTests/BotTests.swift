@@ -17,9 +17,9 @@ struct BotTests {
         _ kind: IntegrationKind = .incomingWebhook,
         to gateway: Gateway
     ) async throws -> Integration {
-        try await gateway.addIntegration(
+        try await BotAccounts(gateway).addIntegration(
             kind,
-            id: gateway.newIntegrationID(),
+            id: BotAccounts(gateway).newIntegrationID(),
             name: name,
             displayName: nil,
             owner: "unix:root",
@@ -52,18 +52,18 @@ struct BotTests {
             let bot = try await add("bot", to: gateway)
             let target = #"{"user_id":"\#(bot.row.account)"}"#
             let closed = RoomID(trusted: try await anna.createRoom())
-            #expect(try await !gateway.join(closed, as: bot))
+            #expect(try await !Bots(gateway).join(closed, as: bot))
             await #expect(throws: MatrixError.botNotInRoom) {
-                try await gateway.send(text, to: closed, as: bot, id: nil)
+                try await Bots(gateway).send(text, to: closed, as: bot, id: nil)
             }
             try await anna.post("/rooms/\(closed)/invite", target)
-            #expect(try await gateway.join(closed, as: bot))
-            #expect(try await gateway.join(closed, as: bot))
+            #expect(try await Bots(gateway).join(closed, as: bot))
+            #expect(try await Bots(gateway).join(closed, as: bot))
 
             let open = RoomID(trusted: try await anna.createRoom(#"{"preset":"public_chat"}"#))
-            #expect(try await gateway.join(open, as: bot))
+            #expect(try await Bots(gateway).join(open, as: bot))
             try await anna.post("/rooms/\(open)/kick", target)
-            #expect(try await !gateway.join(open, as: bot))
+            #expect(try await !Bots(gateway).join(open, as: bot))
         }
     }
 
@@ -74,18 +74,18 @@ struct BotTests {
             let anna = try await server.user("anna")
             let bot = try await add("bot", to: gateway)
             let room = RoomID(trusted: try await anna.createRoom(#"{"preset":"public_chat"}"#))
-            try await gateway.join(room, as: bot)
+            try await Bots(gateway).join(room, as: bot)
             let id = CommandID(of: [1])
-            let first = try await gateway.send(text, to: room, as: bot, id: id)
-            #expect(try await gateway.send(text, to: room, as: bot, id: id) == first)
+            let first = try await Bots(gateway).send(text, to: room, as: bot, id: id)
+            #expect(try await Bots(gateway).send(text, to: room, as: bot, id: id) == first)
             try await anna.put(
                 "/rooms/\(room)/state/m.room.encryption/",
                 #"{"algorithm":"m.megolm.v1.aes-sha2"}"#
             )
             await #expect(throws: MatrixError.roomIsEncrypted) {
-                try await gateway.send(text, to: room, as: bot, id: nil)
+                try await Bots(gateway).send(text, to: room, as: bot, id: nil)
             }
-            try await gateway.send(text, to: room, as: bot, id: nil, inEncryptedRoom: true)
+            try await Bots(gateway).send(text, to: room, as: bot, id: nil, inEncryptedRoom: true)
         }
     }
 
@@ -97,13 +97,13 @@ struct BotTests {
             let agent = try await add("agent", .assistant, to: gateway)
             let hook = try await add("hook", to: gateway)
             let room = RoomID(trusted: try await anna.createRoom(#"{"preset":"public_chat"}"#))
-            for bot in [agent, hook] { try await gateway.join(room, as: bot) }
+            for bot in [agent, hook] { try await Bots(gateway).join(room, as: bot) }
 
             func expectActive(_ expected: [Bool]) async throws {
                 #expect(gateway.integrations.all.map(\.isActive) == expected)
                 for (bot, isActive) in zip([agent, hook], expected) {
                     do {
-                        try await gateway.send(text, to: room, as: bot, id: nil)
+                        try await Bots(gateway).send(text, to: room, as: bot, id: nil)
                         #expect(isActive)
                     } catch let error as MatrixError {
                         #expect(!isActive && error == .integrationInactive)
@@ -111,13 +111,15 @@ struct BotTests {
                 }
             }
             try await expectActive([true, true])
-            try await gateway.setAgentsStopped(true)
+            try await IntegrationStore(gateway).setAgentsStopped(true)
             try await expectActive([false, true])
-            try await gateway.updateIntegration(hook.id) { row, _ in row.isPaused = true }
-            try await gateway.setAgentsStopped(false)
+            try await IntegrationStore(gateway).updateIntegration(hook.id) { row, _ in
+                row.isPaused = true
+            }
+            try await IntegrationStore(gateway).setAgentsStopped(false)
             try await expectActive([true, false])
 
-            try await gateway.removeIntegration(hook.id)
+            try await BotAccounts(gateway).removeIntegration(hook.id)
             try await expectActive([true])
             #expect(try await gateway.account(hook.row.account)?.isDeactivated == true)
         }

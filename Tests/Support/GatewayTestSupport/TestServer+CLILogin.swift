@@ -14,7 +14,7 @@ extension TestUser {
     package func withCLILogin() async throws -> TestUser {
         let (gateway, user) = (server.gateway, UserID(trusted: id))
         let version = try #require(try await gateway.account(user)).passwordVersion
-        let tenure = try await gateway.holder(user).row.roleGeneration
+        let tenure = try await RoleDirectory(gateway).holder(user).row.roleGeneration
         let end = gateway.time.adding(milliseconds: DeviceGrant.loginLifetime)
         let token = server.accounts.deviceGrant.token(
             for: .init(userID: user, passwordVersion: version, tenure: tenure),

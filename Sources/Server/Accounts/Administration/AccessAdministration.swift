@@ -89,7 +89,9 @@ extension AccountAdministration {
         guard let oauth = gateway.settings.oauth else { return nil }
         let recovered = try await find(name)
         // The user of an SSO account sets no password, and signs in through the provider instead.
-        guard try gateway.mayResetPassword(of: recovered) else { return oauth.issuer + "account" }
+        guard try LoginRules(gateway).mayResetPassword(of: recovered) else {
+            return oauth.issuer + "account"
+        }
         return try await link(
             AccountLink(
                 kind: .recovery,
@@ -128,14 +130,14 @@ extension AccountAdministration {
     /// - Returns: The updated account, which may still be locked by LDAP or OIDC.
     package func lock(_ name: String, _ isLocked: Bool) async throws -> AccountView {
         let account = try await find(name)
-        try await gateway.lock(account.userID, for: .byAdministrator, isLocked)
+        try await RoleDirectory(gateway).lock(account.userID, for: .byAdministrator, isLocked)
         return try await find(name)
     }
 
     /// Suspends an account or ends its suspension, and returns the updated account. A suspended
     /// user can log in and read, but cannot send or join.
     package func suspend(_ name: String, _ isSuspended: Bool) async throws -> AccountView {
-        try await gateway.lock(find(name).userID, for: .suspension, isSuspended)
+        try await RoleDirectory(gateway).lock(find(name).userID, for: .suspension, isSuspended)
         return try await find(name)
     }
 
@@ -191,9 +193,9 @@ extension AccountAdministration {
                 try await accounts.unlink(identity, from: user, by: change)
                 // The state of the external identity no longer applies to this account.
                 if identity.isLDAP {
-                    try await gateway.lock(user, byLDAP: false)
+                    try await RoleDirectory(gateway).lock(user, for: .byLDAP, false)
                 } else if liftsLock, try accounts.isConfirmed(await find(name)) != false {
-                    try await gateway.lock(user, for: .byOIDC, false)
+                    try await RoleDirectory(gateway).lock(user, for: .byOIDC, false)
                 }
             }
         } catch ExternalIdentityError.linked {
@@ -249,7 +251,7 @@ extension AccountAdministration {
             nonce: gateway.node.random(Cipher.nonceCount)
         )
         let hash = CredentialHash(.accountLink, of: link.userID, text.utf8)
-        try await gateway.recordIssue(of: hash, until: end)
+        try await IssuedCredentials(gateway.commands).recordIssue(of: hash, until: end)
         return oauth.issuer + "link?token=" + text
     }
 }

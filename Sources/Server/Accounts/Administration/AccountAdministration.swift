@@ -77,7 +77,7 @@ package struct AccountAdministration: Sendable {
     package func resetPassword(of name: String, to password: String) async throws -> UserID {
         let account = try await findLoginAccount(name)
         try gateway.settings.checkNewPassword(password)
-        guard try gateway.mayResetPassword(of: account) else {
+        guard try LoginRules(gateway).mayResetPassword(of: account) else {
             throw MatrixError.forbidden(
                 """
                 \(account.userID) uses single sign-on and cannot have a local password \
@@ -106,11 +106,11 @@ package struct AccountAdministration: Sendable {
         guard let caller, case .roles(let permitted) = AccessAction.manageUsers.grant else {
             return
         }
-        let role = try await gateway.holder(caller).role
+        let role = try await RoleDirectory(gateway).holder(caller).role
         guard !permitted.contains(tokenRole ?? role) else { return }
         let account = try await find(name)
-        guard gateway.enforcesSSO(for: try account.factors().identities),
-            try gateway.mayResetPassword(of: account)
+        guard LoginRules(gateway).enforcesSSO(for: try account.factors().identities),
+            try LoginRules(gateway).mayResetPassword(of: account)
         else { return }
         throw MatrixError.forbidden(
             "This command would unlink \(account.userID) from single sign-on, which your role "
@@ -135,10 +135,10 @@ package struct AccountAdministration: Sendable {
         }
         // A role that a provider's groups granted ends with the last link to that provider. Roles are
         // stored in another partition, so this step is separate; a repeated command completes it.
-        let provider = try await gateway.holder(user).row.provider
+        let provider = try await RoleDirectory(gateway).holder(user).row.provider
         let links = try await find(user.raw).factors().identities
         if !provider.isEmpty, !links.contains(where: { $0.provider == provider }) {
-            try await gateway.syncGroupRole(provider, giving: nil, to: user)
+            try await GroupRoles(gateway).syncGroupRole(provider, giving: nil, to: user)
         }
     }
 
@@ -148,7 +148,7 @@ package struct AccountAdministration: Sendable {
         let account = try await find(name)
         try await roles.recordRemovalOfApprovers(byChanging: account.userID)
         if erase {
-            try await gateway.erasing(ByteString(account.userID)) {
+            try await Erasures(gateway).erasing(ByteString(account.userID)) {
                 try await deactivate(account, erase: true)
             }
         } else {
@@ -159,13 +159,13 @@ package struct AccountAdministration: Sendable {
 
     /// Runs the steps of a deactivation, all of which can be repeated.
     func deactivate(_ account: AccountView, erase: Bool) async throws {
-        try await gateway.keepingAnOwner(without: account.userID) {
+        try await RoleDirectory(gateway).keepingAnOwner(without: account.userID) {
             _ = try await gateway.perform(
                 .deactivateAccount(DeactivateAccount(userID: account.userID, erase: erase)),
                 in: gateway.node.map.partition(of: account.userID)
             )
         }
-        if erase { try await gateway.erase(account) }
+        if erase { try await Erasures(gateway).erase(account) }
     }
 
     package func find(_ name: String) async throws -> AccountView {

@@ -1,3 +1,4 @@
+import DataRemoval
 import GatewayCore
 import Homeserver
 import Keyspace
@@ -31,13 +32,17 @@ package struct MediaAdministration: Sendable {
     package func purge(_ uri: String) async throws {
         let id = try await id(of: uri)
         guard let row = try await gateway.reading.mediaRow(id) else { throw MatrixError.noMedia }
-        _ = try await gateway.removeFiles([id.text], of: row.userID, ifHeld: .refuse)
+        _ = try await MediaRemoval(gateway.commands).removeFiles(
+            [id.text],
+            of: row.userID,
+            ifHeld: .refuse
+        )
     }
 
     /// Purges all files of a user and returns their number.
     package func purgeAll(of name: String) async throws -> Int {
         let user = try await AccountAdministration(accounts).find(name).userID
-        return try await gateway.removeMedia(of: user, ifHeld: .refuse)
+        return try await MediaRemoval(gateway.commands).removeMedia(of: user, ifHeld: .refuse)
     }
 
     /// Resolves `mxc://SERVER/ID` or a bare media ID. The ID may be abbreviated.

@@ -1,4 +1,5 @@
 import Commands
+import DataRemoval
 package import GatewayCore
 import Homeserver
 import Keyspace
@@ -16,7 +17,7 @@ package struct RoomAdministration: Sendable {
     /// members uploaded for it, its memberships, its aliases and its entry in the room directory.
     package func shred(_ roomID: RoomID) async throws {
         _ = try await room(roomID)
-        try await gateway.erasing(ByteString(roomID)) { try await erase(roomID) }
+        try await Erasures(gateway).erasing(ByteString(roomID)) { try await erase(roomID) }
     }
 
     /// Runs the steps of `shred`, all of which can be repeated.
@@ -36,11 +37,11 @@ package struct RoomAdministration: Sendable {
         let view = try await gateway.reading.latest([roomID])
         for (sender, files) in try view.mediaReferenced(in: roomID) {
             // A sender can also refer to other users' files, which are kept.
-            try await gateway.removeMedia(of: sender, ifHeld: .removeLater) {
+            try await MediaRemoval(gateway.commands).removeMedia(of: sender, ifHeld: .removeLater) {
                 files.contains(ByteString($0.id.text))
             }
         }
-        try await gateway.destroyKeys([keyID]) { holds in
+        try await LegalHolds(gateway.commands).destroyKeys([keyID]) { holds in
             try check(holds)
             return true
         }

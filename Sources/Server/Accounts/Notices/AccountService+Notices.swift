@@ -67,7 +67,7 @@ extension AccountService {
         while let entry = notices.withLock({ $0.next() }) {
             gateway.run("notice") { [self] in
                 do {
-                    try await gateway.deliver(entry.notice, count: entry.count)
+                    try await ServerNotices(gateway).deliver(entry.notice, count: entry.count)
                 } catch {
                     postpone(entry, after: error)
                 }

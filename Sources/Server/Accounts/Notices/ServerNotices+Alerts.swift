@@ -1,4 +1,5 @@
-package import GatewayCore
+import Commands
+import GatewayCore
 import Homeserver
 import Keyspace
 import MatrixModel
@@ -7,7 +8,7 @@ package import Primitives
 import Queries
 
 /// Delivery to the alerts room, a server notice room that the configured recipients share.
-extension Gateway {
+extension ServerNotices {
     /// Sends a message to the alerts room. The operation is idempotent.
     ///
     /// The function first creates the room if necessary, joins the recipients and removes all other
@@ -20,7 +21,7 @@ extension Gateway {
         var recipients: [AccountView] = []
         for name in names {
             guard let userID = UserID("@\(name):\(settings.serverName)"),
-                let account = try await account(userID), !account.isDeactivated
+                let account = try await commands.account(userID), !account.isDeactivated
             else { continue }
             recipients.append(account)
         }
@@ -49,7 +50,10 @@ extension Gateway {
                         content: MemberContents(.leave).bytes
                     )
                 )
-                _ = try await perform(.sendEvent(removal), in: node.map.partition(of: roomID))
+                _ = try await commands.perform(
+                    .sendEvent(removal),
+                    in: commands.node.map.partition(of: roomID)
+                )
             }
             try await sendMessage(text, as: id, in: roomID, by: sender, mentioning: userIDs)
         }

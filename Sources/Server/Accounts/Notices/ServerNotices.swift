@@ -1,3 +1,4 @@
+import Commands
 import Encryption
 package import GatewayCore
 import Homeserver
@@ -9,7 +10,7 @@ import MatrixRules
 import Primitives
 import Queries
 
-/// Delivery to a user's server notice room
+/// A service that delivers to a user's server notice room
 /// (<https://spec.matrix.org/v1.19/client-server-api/#server-notices>).
 ///
 /// The room ID is derived from the user ID, so the room is found without a search and is created
@@ -18,10 +19,20 @@ import Queries
 /// The specification invites the user, but a warning behind an invitation goes unread and looks
 /// like phishing. The server therefore joins the user directly. A user may leave, and the next
 /// notice joins the user again.
-extension Gateway {
+package struct ServerNotices: Sendable {
+    let commands: CommandClient
+    let settings: GatewaySettings
+    private let permanentKey: SecretKey
+
+    package init(_ gateway: Gateway) {
+        commands = gateway.commands
+        settings = gateway.settings
+        permanentKey = gateway.node.permanentKey
+    }
+
     /// Sends a notice to the user's server notice room. The operation is idempotent.
     func deliver(_ pending: PendingNotice, count: Int) async throws {
-        let view = try await reading.latest([pending.userID])
+        let view = try await commands.reading.latest([pending.userID])
         guard let recipient = try view.account(pending.userID), !recipient.isDeactivated,
             !recipient.isBridged,
             // A user who has not logged in yet sees the change on the web page instead.
@@ -79,7 +90,7 @@ extension Gateway {
     /// Returns the key IDs of a user's server notice rooms and private rooms with assistants.
     func noticeKeys(of userID: UserID) async throws -> [UInt64] {
         let rooms = noticeRoomIDs(of: userID) + assistantRoomIDs(of: userID)
-        let view = try await reading.latest(rooms)
+        let view = try await commands.reading.latest(rooms)
         return try rooms.compactMap { try view.room($0)?.keyID }
     }
 
@@ -87,7 +98,7 @@ extension Gateway {
     func noticesUser(named name: String) async throws -> Member {
         let server = ServerName(trusted: settings.serverName)
         let userID = UserID.serverNoticesUser(of: server)
-        var account = try await account(userID)
+        var account = try await commands.account(userID)
         if account == nil {
             // An empty hash matches no password.
             let new = CreateAccount(
@@ -97,12 +108,15 @@ extension Gateway {
                 device: nil
             )
             do throws(MatrixError) {
-                _ = try await perform(.createAccount(new), in: node.map.partition(of: userID))
+                _ = try await commands.perform(
+                    .createAccount(new),
+                    in: commands.node.map.partition(of: userID)
+                )
             } catch {
                 // Another node created the account first.
                 guard error.code == .userInUse else { throw error }
             }
-            account = try await self.account(userID)
+            account = try await commands.account(userID)
         }
         guard let account else {
             throw MatrixError.unavailable("The server notices account is not available")
@@ -118,13 +132,13 @@ extension Gateway {
     /// The result is the first candidate in a shared partition, so that notices do not depend on
     /// any region but the home region.
     private func noticeRoomID(of userID: UserID, _ number: Int) -> RoomID {
-        let key = node.permanentKey.expanded(for: .serverNoticeRoomID)
+        let key = permanentKey.expanded(for: .serverNoticeRoomID)
         var attempt = 0
         while true {
             let mac = Cipher.hmacSHA256(key: key, Array("\(number) \(attempt) \(userID)".utf8))
             let localpart = Base64.encode(mac.prefix(18), urlSafe: true)
             let roomID = RoomID(trusted: "!\(localpart):\(settings.serverName)")
-            if node.map.isShared(node.map.partition(of: roomID)) { return roomID }
+            if commands.node.map.isShared(commands.node.map.partition(of: roomID)) { return roomID }
             attempt += 1
         }
     }
@@ -148,7 +162,10 @@ extension Gateway {
                 isDirect: false
             )
             do throws(MatrixError) {
-                _ = try await perform(.createRoom(new), in: node.map.partition(of: roomID))
+                _ = try await commands.perform(
+                    .createRoom(new),
+                    in: commands.node.map.partition(of: roomID)
+                )
             } catch {
                 guard error.code == .roomInUse else { throw error }
             }
@@ -170,14 +187,17 @@ extension Gateway {
             draft: draft,
             returnsRoomID: true
         )
-        _ = try await perform(.sendEvent(join), in: node.map.partition(of: roomID))
+        _ = try await commands.perform(
+            .sendEvent(join),
+            in: commands.node.map.partition(of: roomID)
+        )
     }
 
     func noticeRoom(_ roomID: RoomID) async throws(MatrixError) -> RoomView? {
         do {
-            return try await reading.latest([roomID]).room(roomID)
+            return try await commands.reading.latest([roomID]).room(roomID)
         } catch {
-            throw matrixError(of: error, "notice")
+            throw commands.matrixError(of: error, "notice")
         }
     }
 
@@ -234,7 +254,10 @@ extension Gateway {
             content: (["tags": .object(tags)] as JSONValue).serialized(),
             replacing: stored.index
         )
-        _ = try await perform(.setAccountData(data), in: node.map.partition(of: recipient.userID))
+        _ = try await commands.perform(
+            .setAccountData(data),
+            in: commands.node.map.partition(of: recipient.userID)
+        )
     }
 
     func sendMessage(
@@ -262,7 +285,7 @@ extension Gateway {
             resultLifetime: Command.clientLifetime,
             action: .sendEvent(message)
         )
-        _ = try await perform(command, in: node.map.partition(of: roomID))
+        _ = try await commands.perform(command, in: commands.node.map.partition(of: roomID))
     }
 }
 

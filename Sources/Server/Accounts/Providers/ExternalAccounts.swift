@@ -96,11 +96,11 @@ extension AccountService {
         // Remove the role first. Otherwise one external user could accumulate several accounts with
         // that role.
         if try await account(of: identity)?.userID == user {
-            try await gateway.syncGroupRole(identity.provider, giving: nil, to: user)
+            try await GroupRoles(gateway).syncGroupRole(identity.provider, giving: nil, to: user)
         }
         try await change(.unlink(identity))
         // The mapping row alone grants no access, and `recordIdentityMove` needs it.
-        if try await gateway.everHadRole(user) { return }
+        if try await GroupRoles(gateway).everHadRole(user) { return }
         if try await owner(of: identity) == user { try await setMapping(identity, to: nil) }
     }
 
@@ -115,7 +115,7 @@ extension AccountService {
             name
         )
         if let previousOwner, let user {
-            try await gateway.recordIdentityMove(from: previousOwner, to: user)
+            try await GroupRoles(gateway).recordIdentityMove(from: previousOwner, to: user)
         }
         _ = try await gateway.perform(
             .setExternalAccount(

@@ -1,4 +1,4 @@
-package import GatewayCore
+import GatewayCore
 import HTTPService
 package import Homeserver
 import Keyspace
@@ -78,7 +78,7 @@ extension AccountCall {
             }
             // LDAP servers respond faster for unknown names, so the delay hides whether the name
             // exists.
-            await gateway.pause(
+            await gateway.timers.pause(
                 until: ConstantTimeDelay.fullSecond(since: start, now: .now)
             )
             throw refusal
@@ -103,14 +103,18 @@ extension AccountCall {
             // role.
             if settings.ldap?.roles.isEmpty == false {
                 let role = try await queryLDAP { try await $0.role(of: [externalUser.subject]) }
-                try await gateway.syncGroupRole(identity.provider, giving: role, to: account.userID)
+                try await GroupRoles(gateway).syncGroupRole(
+                    identity.provider,
+                    giving: role,
+                    to: account.userID
+                )
             }
             guard try suffices(account) else { return nil }
             try await accounts.confirm(identity, of: account.userID, as: externalUser)
             guard account.locks.contains(.byLDAP) else { return account }
             // The LDAP server has just accepted the user, so unlock the account without waiting for
             // the next LDAP sync.
-            try await gateway.lock(account.userID, byLDAP: false)
+            try await RoleDirectory(gateway).lock(account.userID, for: .byLDAP, false)
             return try await accounts.account(of: identity) ?? account
         } catch let problem as ExternalIdentityError {
             throw LDAPLoginError(reason: ProviderProblem(problem))
@@ -214,19 +218,15 @@ extension AccountCall {
     }
 }
 
-extension Gateway {
+extension TimerQueue {
     fileprivate func pause(until end: MonotonicTime) async {
         await withCheckedContinuation { continuation in
-            timers.schedule(at: end) {
+            schedule(at: end) {
                 continuation.resume()
             } ifStopped: {
                 continuation.resume()
             }
         }
-    }
-
-    package func lock(_ user: UserID, byLDAP isLocked: Bool) async throws {
-        try await lock(user, for: .byLDAP, isLocked)
     }
 }
 
@@ -242,6 +242,6 @@ extension AccountAdministration {
     }
 
     package func lock(_ user: UserID, byLDAP isLocked: Bool) async throws {
-        try await gateway.lock(user, byLDAP: isLocked)
+        try await RoleDirectory(gateway).lock(user, for: .byLDAP, isLocked)
     }
 }

@@ -8,8 +8,20 @@ import Primitives
 import Providers
 package import Queries
 
-/// Applies the `login` settings to local passwords and app passwords.
-extension Gateway {
+/// The rules that apply the `login` settings to passwords, app passwords and second factors.
+package struct LoginRules: Sendable {
+    let settings: GatewaySettings
+    let roles: RoleDirectory
+    let rotatingKey: RotatingKey
+    private let now: @Sendable () -> WallTime
+
+    package init(_ gateway: Gateway) {
+        settings = gateway.settings
+        roles = RoleDirectory(gateway)
+        rotatingKey = gateway.node.rotatingKey
+        now = gateway.node.now
+    }
+
     /// Returns whether the provider of an identity is in the configuration.
     func isConfigured(_ identity: ExternalIdentity) -> Bool {
         identity.isLDAP
@@ -25,7 +37,7 @@ extension Gateway {
     /// Returns whether a local password is valid for a user who has these identities. Owners are
     /// exempt from SSO enforcement, because someone must be able to log in during an outage.
     func allowsLocalPassword(of user: UserID, with identities: [ExternalIdentity]) -> Bool {
-        !enforcesSSO(for: identities) || role(of: user) == .owner
+        !enforcesSSO(for: identities) || roles.role(of: user) == .owner
     }
 
     /// Returns whether an account has a local password with which it may log in.
@@ -53,7 +65,7 @@ extension Gateway {
     package func allowsAppPasswords(of user: UserID) -> Bool {
         switch settings.login.appPasswordsFor {
         case .all: true
-        case .bots: role(of: user) == .bot
+        case .bots: roles.role(of: user) == .bot
         case .noUsers: false
         }
     }
@@ -62,7 +74,7 @@ extension Gateway {
     package func allows(_ password: Factors.AppPassword, of user: UserID) -> Bool {
         guard allowsAppPasswords(of: user) else { return false }
         guard let days = settings.login.appPasswordDaysMax.map({ UInt64($0) }) else { return true }
-        return password.createdAt.adding(milliseconds: days * 86_400_000) > time
+        return password.createdAt.adding(milliseconds: days * 86_400_000) > now()
     }
 }
 

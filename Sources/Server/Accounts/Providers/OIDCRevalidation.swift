@@ -35,7 +35,7 @@ extension AccountService {
         guard !identity.isLDAP, let account = try await gateway.account(user),
             account.locks.contains(.byOIDC), try isConfirmed(account) == true
         else { return }
-        try await gateway.lock(user, for: .byOIDC, false)
+        try await RoleDirectory(gateway).lock(user, for: .byOIDC, false)
     }
 
     private func setDisplayName(_ name: String, of user: UserID) async throws {
@@ -65,7 +65,7 @@ extension AccountService {
     /// An identity that the user linked counts only if it is the account's first. Otherwise a user
     /// could keep the account after leaving the organisation by linking a private identity.
     fileprivate func decidingIdentities(in factors: Factors) -> [ExternalIdentity] {
-        let configured = factors.identities.filter(gateway.isConfigured)
+        let configured = factors.identities.filter(LoginRules(gateway).isConfigured)
         let assigned = configured.filter { !factors.userLinks.contains($0) }
         return (assigned.isEmpty ? Array(configured.prefix(1)) : assigned).filter { !$0.isLDAP }
     }
@@ -103,7 +103,7 @@ extension AccountService {
             {
                 throw MatrixError.lastOwner
             }
-            try await gateway.lock(user, for: .byOIDC, !isConfirmed)
+            try await RoleDirectory(gateway).lock(user, for: .byOIDC, !isConfirmed)
         }
     }
 
@@ -111,7 +111,7 @@ extension AccountService {
         guard gateway.role(of: account.userID) == .owner, try account.hasPassword else {
             return false
         }
-        for owner in try await gateway.holders(where: { $0 == .owner })
+        for owner in try await RoleDirectory(gateway).holders(where: { $0 == .owner })
         where owner.userID != account.userID && owner.restriction == nil {
             if try await gateway.account(owner.userID)?.hasPassword == true { return false }
         }

@@ -9,13 +9,21 @@ import Queries
 
 /// Roles that are granted through a provider's groups. Group sync does not change roles that were
 /// assigned or removed manually.
-extension Gateway {
+package struct GroupRoles: Sendable {
+    private let commands: CommandClient
+    private let roles: RoleDirectory
+
+    package init(_ gateway: Gateway) {
+        commands = gateway.commands
+        roles = RoleDirectory(gateway)
+    }
+
     /// The lifetime of a privileged role from an OIDC provider. The provider reports groups only at
     /// login, which a user who was removed from the group could otherwise avoid.
     private static let groupRoleLifetimeMilliseconds: UInt64 = 24 * 3_600 * 1_000
 
     func everHadRole(_ user: UserID) async throws -> Bool {
-        let row = try await reading.latestAccess().roleRow(of: user)
+        let row = try await commands.reading.latestAccess().roleRow(of: user)
         return row.roleGeneration > 0
     }
 
@@ -24,13 +32,13 @@ extension Gateway {
     /// accounts that it controls.
     func recordIdentityMove(from earlier: UserID, to user: UserID) async throws {
         guard earlier != user, try await everHadRole(earlier) else { return }
-        try await retryingOnConflict {
-            let next = try await holder(user)
+        try await commands.retryingOnConflict {
+            let next = try await roles.holder(user)
             var row = next.row
-            try row.add(provisioner: earlier, at: time)
+            try row.add(provisioner: earlier, at: commands.time)
             // The earlier account's provisioners can no longer approve for this account either.
             row.hasRemovedApprover = true
-            try await updateRoleMetadata(SetRole(next, to: row))
+            try await roles.updateRoleMetadata(SetRole(next, to: row))
         }
     }
 
@@ -38,7 +46,7 @@ extension Gateway {
     func provisioners(of row: RoleRow, include role: Role) -> Bool {
         !row.hasFullProvisionerList
             && row.provisioners.allSatisfy {
-                ($0.serviceTokenRole ?? self.role(of: $0)).includes(role)
+                ($0.serviceTokenRole ?? roles.role(of: $0)).includes(role)
             }
     }
 
@@ -50,8 +58,8 @@ extension Gateway {
         giving name: String?,
         to user: UserID
     ) async throws {
-        try await retryingOnConflict {
-            let holder = try await holder(user)
+        try await commands.retryingOnConflict {
+            let holder = try await roles.holder(user)
             var row = holder.row
             let isFree = holder.role == .user && (row.role == nil || !row.provider.isEmpty)
             guard isFree || row.provider == provider else { return }
@@ -59,12 +67,13 @@ extension Gateway {
             // A provisioner who set the account's password or linked it would otherwise gain the
             // higher role too.
             if !holder.role.includes(role), !provisioners(of: row, include: role) { role = .user }
-            if !holder.role.includes(role) { row.provisionedAt = time }
+            if !holder.role.includes(role) { row.provisionedAt = commands.time }
             let lapses = role.isPrivileged && provider != ExternalIdentity.directory
             row.role = role
             row.provider = provider
             row.expiresAt =
-                lapses ? time.adding(milliseconds: Self.groupRoleLifetimeMilliseconds) : .zero
+                lapses
+                ? commands.time.adding(milliseconds: Self.groupRoleLifetimeMilliseconds) : .zero
             let change = SetRole(holder, to: row)
             if role != holder.role {
                 let event = AuditEvent(
@@ -73,10 +82,10 @@ extension Gateway {
                     details: [AuditDetail("provider", provider)]
                 )
                 _ = try await AuditScope.recording(event) {
-                    try await self.perform(.setRole(change), in: .control)
+                    try await commands.perform(.setRole(change), in: .control)
                 }
             } else if lapses {
-                try await updateRoleMetadata(change)
+                try await roles.updateRoleMetadata(change)
             }
         }
     }
@@ -86,13 +95,13 @@ extension AccountAdministration {
     /// Queries the LDAP groups of all users whose role comes from LDAP, and updates their roles.
     package func syncLDAPGroups() async throws {
         guard let directory = accounts.ldap else { return }
-        let holders = try await gateway.holders { $0 != .user }
+        let holders = try await RoleDirectory(gateway).holders { $0 != .user }
         for holder in holders where holder.row.provider == ExternalIdentity.directory {
             // `ldapMembers` reports an unreadable account, which must not stop the sync.
             guard let factors = try? await find(holder.userID.raw).factors() else { continue }
             let known = factors.identities.filter(\.isLDAP)
             let role = try await directory.role(of: known.map(\.subject))
-            try await gateway.syncGroupRole(
+            try await GroupRoles(gateway).syncGroupRole(
                 ExternalIdentity.directory,
                 giving: role,
                 to: holder.userID

@@ -1,5 +1,6 @@
 import AuditLog
 import Commands
+import DataRemoval
 import GatewayCore
 package import Homeserver
 package import MatrixModel
@@ -58,7 +59,7 @@ extension RoleAdministration {
         if case .command(let text, _, _) = purpose, text.utf8.count > 16 << 10 {
             throw MatrixError.tooLarge("The arguments of the command are too long.")
         }
-        let new = gateway.newApprovalID()
+        let new = Erasures(gateway).newApprovalID()
         let pending = try await approval(advance(.request, new, subject, purpose))
         if pending.id == new { try await notifyApprovers(of: pending) }
         return pending
@@ -82,7 +83,7 @@ extension RoleAdministration {
             $0.row.isApproved && $0.row.requester == actor && $0.row.subject == subject
                 && $0.row.purpose == purpose
         }
-        if let found { try await gateway.advanceUnaudited(.remove, found.id, subject) }
+        if let found { try await Erasures(gateway).advanceUnaudited(.remove, found.id, subject) }
         return found
     }
 
@@ -199,7 +200,7 @@ extension RoleAdministration {
                 reason: "The user did not complete the deactivation. Cancel the request."
             )
         }
-        let holder = try await gateway.holder(requester).afterReauthentication
+        let holder = try await RoleDirectory(gateway).holder(requester).afterReauthentication
         let decision = decide(.remoteCLI(holder), row.action, on: subject, giving: row.assignedRole)
         guard decision.outcome != .no else {
             throw PermissionDenied(
@@ -222,7 +223,10 @@ extension RoleAdministration {
         if let user = UserID(pending.row.subject.raw),
             let account = try await gateway.account(user), account.isDeactivated
         {
-            try await gateway.checkErasure(of: account, against: gateway.reading.legalHolds())
+            try await Erasures(gateway).checkErasure(
+                of: account,
+                against: gateway.reading.legalHolds()
+            )
         }
         try await execute(pending)
     }
@@ -241,7 +245,7 @@ extension RoleAdministration {
             subject: row.subject,
             details: [AuditDetail("approval", pending.id)]
         )
-        try await gateway.completing(pending.id, row.subject) {
+        try await Erasures(gateway).completing(pending.id, row.subject) {
             try await AuditScope.recording(event) {
                 if isRoom {
                     let room = RoomID(trusted: row.subject.raw)
@@ -282,14 +286,15 @@ extension RoleAdministration {
     }
 
     private func subject(of row: ApprovalRow) async throws -> RoleHolder? {
-        row.action.changesAccount ? try await gateway.holder(UserID(trusted: row.subject.raw)) : nil
+        row.action.changesAccount
+            ? try await RoleDirectory(gateway).holder(UserID(trusted: row.subject.raw)) : nil
     }
 
     /// Returns the users who decide about requests and could make this one, if necessary after
     /// logging in again.
     private func permittedHolders(to row: ApprovalRow) async throws -> [RoleHolder] {
         let subject = try await subject(of: row)
-        return try await gateway.holders { $0.isPrivileged }.filter {
+        return try await RoleDirectory(gateway).holders { $0.isPrivileged }.filter {
             let principal = Access.AccessPrincipal.remoteCLI($0.afterReauthentication)
             return decide(principal, .decideApprovals).outcome != .no
                 && decide(principal, row.action, on: subject, giving: row.assignedRole).outcome
@@ -309,7 +314,10 @@ extension RoleAdministration {
             return "the request is about your own account"
         }
         let view = try await gateway.reading.latestAccess()
-        let requester = try await ProvisioningChain(of: gateway.holder(user), rows: view.roleRow)
+        let requester = try await ProvisioningChain(
+            of: RoleDirectory(gateway).holder(user),
+            rows: view.roleRow
+        )
         let approver = try ProvisioningChain(of: holder, rows: view.roleRow)
         guard row.purpose == .selfErasure else {
             if let problem = independenceProblem(between: approver, and: requester, sole: sole) {
@@ -326,7 +334,9 @@ extension RoleAdministration {
         guard !requester.isIncomplete, !approver.isIncomplete, common.isSubset(of: sole) else {
             return "you or one of your provisioners may have access to this account"
         }
-        guard !common.isEmpty, try await !gateway.mayEraseItself(user) else { return nil }
+        guard !common.isEmpty, try await !RoleDirectory(gateway).mayEraseItself(user) else {
+            return nil
+        }
         return "you or one of your provisioners granted access to this account, which was last "
             + "provisioned within 24 hours"
     }

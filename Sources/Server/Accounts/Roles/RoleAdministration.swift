@@ -29,7 +29,7 @@ package struct RoleAdministration: Sendable {
     ///
     /// - Parameter name: A localpart or a full user ID.
     package func holder(named name: String) async throws -> RoleHolder {
-        try await gateway.holder(AccountAdministration(accounts).userID(name))
+        try await RoleDirectory(gateway).holder(AccountAdministration(accounts).userID(name))
     }
 
     /// Checks an action against the permission table.
@@ -44,7 +44,7 @@ package struct RoleAdministration: Sendable {
         assigning role: Role? = nil
     ) async throws -> (holder: RoleHolder?, waits: Bool) {
         var actorHolder: RoleHolder?
-        if let actor { actorHolder = try await gateway.holder(actor) }
+        if let actor { actorHolder = try await RoleDirectory(gateway).holder(actor) }
         if let tokenRole {
             actorHolder = actorHolder?.limited(to: tokenRole)
             // The token could otherwise take over its creator's account, or erase it alone.
@@ -114,7 +114,7 @@ package struct RoleAdministration: Sendable {
             // Root vouches for an account by giving it a role, but not by demoting it. A provisioner
             // with a lower role, such as `support`, remains until root assigns the role again.
             if actorHolder == nil, role?.isPrivileged != false,
-                !isPromotion || gateway.provisioners(of: row, include: role ?? .user)
+                !isPromotion || GroupRoles(gateway).provisioners(of: row, include: role ?? .user)
             {
                 row.provisioners = []
                 row.hasRemovedApprover = false
@@ -122,7 +122,8 @@ package struct RoleAdministration: Sendable {
             if let actor, actor != subject.userID, isPromotion {
                 try row.add(provisioner: actor, at: gateway.time)
             }
-            var others = role == .owner ? [] : try await gateway.remainingOwners(of: subject)
+            var others =
+                role == .owner ? [] : try await RoleDirectory(gateway).remainingOwners(of: subject)
             if let actorHolder { others.append(actorHolder) }
             _ = try await gateway.perform(
                 .setRole(SetRole(subject, to: row, relyingOn: others)),
@@ -151,7 +152,7 @@ package struct RoleAdministration: Sendable {
         if !isNew { try await recordRemovalOfApprovers(byChanging: user) }
         var previous: RoleHolder?
         try await gateway.retryingOnConflict {
-            let subject = try await gateway.holder(user)
+            let subject = try await RoleDirectory(gateway).holder(user)
             guard !isNew || subject.restriction == .missing else { return }
             try await require(action, on: subject)
             var row = subject.row
@@ -160,7 +161,7 @@ package struct RoleAdministration: Sendable {
                 let token = UserID.serviceToken(of: tokenRole, createdBy: actor)
                 try row.add(provisioner: token, at: gateway.time)
             }
-            try await gateway.updateRoleMetadata(SetRole(subject, to: row))
+            try await RoleDirectory(gateway).updateRoleMetadata(SetRole(subject, to: row))
             previous = subject
         }
         do {
@@ -170,7 +171,7 @@ package struct RoleAdministration: Sendable {
             var row = previous.row
             row.revision += 1
             // This update is rejected if a concurrent command has written its own record since.
-            try? await gateway.updateRoleMetadata(SetRole(previous, to: row))
+            try? await RoleDirectory(gateway).updateRoleMetadata(SetRole(previous, to: row))
             throw error
         }
     }

@@ -1,3 +1,4 @@
+import Commands
 import Encryption
 package import GatewayCore
 import HTTPService
@@ -16,12 +17,21 @@ package enum ServiceTokenState: String, Sendable {
     case ended
 }
 
-/// Checks service tokens. See `Specs/Explanation/ServiceTokens.md`.
-extension Gateway {
+/// A verifier of service tokens. See `Specs/Explanation/ServiceTokens.md`.
+package struct ServiceTokenVerifier: Sendable {
+    private let commands: CommandClient
+    private let roles: RoleDirectory
+
+    package init(_ gateway: Gateway) {
+        commands = gateway.commands
+        roles = RoleDirectory(gateway)
+    }
+
     /// Returns the state of a token, including changes that were made on other nodes.
     package func state(of token: ServiceTokenRow) async throws -> ServiceTokenState {
-        let creator = try await holder(token.creator)
-        guard token.expiresAt > time, try await tokenBinding(of: creator) == token.binding else {
+        let creator = try await roles.holder(token.creator)
+        guard token.expiresAt > commands.time, try await tokenBinding(of: creator) == token.binding
+        else {
             return .ended
         }
         return creator.restriction == nil ? .active : .suspended
@@ -29,11 +39,12 @@ extension Gateway {
 
     /// Returns the state to which a new token is bound, or nil if the creator has no active account.
     fileprivate func tokenBinding(of creator: RoleHolder) async throws -> ServiceTokenRow.Binding? {
-        guard let account = try await account(creator.userID), !account.isDeactivated else {
+        guard let account = try await commands.account(creator.userID), !account.isDeactivated
+        else {
             return nil
         }
         return ServiceTokenRow.Binding(
-            timelineNumber: reading.settings.timelineNumber,
+            timelineNumber: commands.reading.settings.timelineNumber,
             roleGeneration: creator.row.roleGeneration,
             revocationCount: try account.factors().revocationCount
         )
@@ -44,14 +55,16 @@ extension Gateway {
         let (request, network) = (call.request, call.network)
         guard let text = request.bearerToken, AccessToken.partition(of: text, .service) != nil
         else {
-            try limit(.unknownToken, network)
+            try call.gateway.limit(.unknownToken, network)
             throw Self.invalidServiceToken
         }
-        let mac = AccessToken.mac(text, key: node.tokenKey)
+        let mac = AccessToken.mac(text, key: call.gateway.node.tokenKey)
         let id = ServiceTokenRow.id(ofMAC: mac)
         // A known token is not a guess, so guesses from the same network do not block it.
-        if try reading.localAccess().serviceToken(id) == nil { try limit(.unknownToken, network) }
-        guard let token = try await reading.latestAccess().serviceToken(id),
+        if try commands.reading.localAccess().serviceToken(id) == nil {
+            try call.gateway.limit(.unknownToken, network)
+        }
+        guard let token = try await commands.reading.latestAccess().serviceToken(id),
             Cipher.constantTimeEquals(token.mac, mac)
         else { throw Self.invalidServiceToken }
         switch try await state(of: token) {
@@ -60,7 +73,7 @@ extension Gateway {
             return CredentialHolder(
                 of: token,
                 actingAs: token.creator,
-                roles: [token.role, role(of: token.creator)],
+                roles: [token.role, roles.role(of: token.creator)],
                 at: .admin,
                 queue: "service tokens of \(token.creator)",
                 ratePrincipal: "service token \(id)",
@@ -95,9 +108,10 @@ extension RoleAdministration {
         for creator: UserID,
         lifetime: UInt64
     ) async throws -> (secret: String, row: ServiceTokenRow) {
-        let holder = try await gateway.holder(creator)
+        let holder = try await RoleDirectory(gateway).holder(creator)
         let decision = decide(.remoteCLI(holder), .manageTokens)
-        guard decision.outcome == .yes, let binding = try await gateway.tokenBinding(of: holder)
+        guard decision.outcome == .yes,
+            let binding = try await ServiceTokenVerifier(gateway).tokenBinding(of: holder)
         else { throw PermissionDenied(reason: decision.reason) }
         guard holder.role.includes(role) else {
             throw PermissionDenied(
@@ -137,7 +151,7 @@ extension RoleAdministration {
             throw MatrixError.noSuchServiceToken
         }
         if try await !Self.owns(require(.manageTokens).holder, token) {
-            try await require(.manageUsers, on: gateway.holder(token.creator))
+            try await require(.manageUsers, on: RoleDirectory(gateway).holder(token.creator))
         }
         try await set(ServiceTokenSet(id: id, row: nil))
     }

@@ -14,7 +14,7 @@ extension RoleAdministration {
     }
 
     private func localChain(of user: UserID) throws -> ProvisioningChain {
-        let holder = try gateway.localHolder(user)
+        let holder = try RoleDirectory(gateway).localHolder(user)
         return try ProvisioningChain(of: holder, rows: gateway.reading.localAccess().roleRow)
     }
 
@@ -54,7 +54,7 @@ extension RoleAdministration {
     /// lose an approver. Call this before changing the role or the credentials of an account.
     func recordRemovalOfApprovers(byChanging user: UserID) async throws {
         guard let actor, actor != user else { return }
-        let subject = try await gateway.holder(user)
+        let subject = try await RoleDirectory(gateway).holder(user)
         guard subject.role.isPrivileged || subject.row.roleGeneration > 0 else { return }
         let affected = try await latestAdministrators().filter {
             $0.holder.hasAccount && $0.holder.role.approves(.decideApprovals)
@@ -64,11 +64,11 @@ extension RoleAdministration {
             let chain = try localChain(of: controller)
             guard affected.contains(where: { !chain.isRelated(to: $0) }) else { continue }
             try await gateway.retryingOnConflict {
-                let holder = try await gateway.holder(controller)
+                let holder = try await RoleDirectory(gateway).holder(controller)
                 var row = holder.row
                 guard !row.hasRemovedApprover else { return }
                 row.hasRemovedApprover = true
-                try await gateway.updateRoleMetadata(SetRole(holder, to: row))
+                try await RoleDirectory(gateway).updateRoleMetadata(SetRole(holder, to: row))
             }
         }
     }

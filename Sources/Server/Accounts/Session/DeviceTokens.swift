@@ -28,7 +28,18 @@ package struct DeviceTokens: Sendable {
     }
 }
 
-extension Gateway {
+/// A service that creates the tokens of devices. Do not keep a value, because the keys can rotate.
+package struct TokenIssuer: Sendable {
+    private let node: GatewayNode
+    private let refreshTokens: RefreshTokens
+    private let lifetime: UInt64
+
+    package init(_ gateway: Gateway) {
+        node = gateway.node
+        refreshTokens = gateway.refreshTokens
+        lifetime = UInt64(gateway.settings.server.accessTokenSeconds * 1_000)
+    }
+
     /// Creates the tokens for a new login.
     ///
     /// - Parameter secret: 32 secret bytes that are unique to this login.
@@ -46,7 +57,6 @@ extension Gateway {
         refresh: UInt64,
         parent: UInt64 = 0
     ) -> DeviceTokens {
-        let lifetime = UInt64(settings.server.accessTokenSeconds * 1_000)
         func token(_ kind: AccessToken.Kind, endsAt: WallTime) -> String {
             refreshTokens.mint(
                 kind,
@@ -59,7 +69,7 @@ extension Gateway {
         }
         return DeviceTokens(
             mac: refreshTokens.mac(of: secret),
-            access: token(.expiring, endsAt: time.adding(milliseconds: lifetime)),
+            access: token(.expiring, endsAt: node.now().adding(milliseconds: lifetime)),
             refresh: .init(token: token(.refresh, endsAt: .zero), milliseconds: lifetime)
         )
     }

@@ -1,15 +1,15 @@
-package import GatewayCore
+import GatewayCore
 package import Homeserver
 import Identity
 import MatrixModel
 package import Queries
 
 /// Finds the credentials that were stored on a node before its keys were marked as compromised.
-extension Gateway {
+extension LoginRules {
     /// Returns whether a thief may have the secret of the authenticator app.
     package func isAuthenticatorExposed(_ factors: Factors) -> Bool {
         guard let stored = factors.authenticator?.secret else { return false }
-        return TOTP.parse(stored: stored).keyGeneration < node.rotatingKey.oldest.generation
+        return TOTP.parse(stored: stored).keyGeneration < rotatingKey.oldest.generation
     }
 
     /// Returns whether a thief may have the hash of the account's local password.
@@ -17,7 +17,7 @@ extension Gateway {
         guard try hasLocalPassword(account), let hash = try account.passwordHash() else {
             return false
         }
-        return PasswordHasher.keyGeneration(of: hash) < node.rotatingKey.oldest.generation
+        return PasswordHasher.keyGeneration(of: hash) < rotatingKey.oldest.generation
     }
 
     /// Returns whether a thief who guesses the password offline has all factors of the account.
@@ -32,7 +32,7 @@ extension AccountCall {
     /// Hashes the new password of an account. Throws if it equals the exposed one.
     package func hash(newPassword password: String, of account: AccountView) async throws -> String
     {
-        if try gateway.isPasswordExposed(of: account) {
+        if try LoginRules(gateway).isPasswordExposed(of: account) {
             let stored = try account.passwordHash()
             let result = try await accounts.passwords.check(password, against: stored, from: site)
             guard result == .incorrect else {

@@ -82,10 +82,10 @@ extension AccountCall {
         _ account: AccountView,
         _ factors: Factors
     ) throws(MatrixError) -> Bool {
-        guard !factors.requiresSecondFactor, !gateway.needsSecondFactor(account) else {
+        guard !factors.requiresSecondFactor, !LoginRules(gateway).needsSecondFactor(account) else {
             return false
         }
-        return try gateway.hasLocalPassword(account) || hasLDAPLogin(factors)
+        return try LoginRules(gateway).hasLocalPassword(account) || hasLDAPLogin(factors)
     }
 
     /// Starts a flow, or resumes the session that the client names.
@@ -240,7 +240,7 @@ package struct Challenge: Sendable {
     }
 }
 
-extension Gateway {
+extension LoginRules {
     /// Returns whether the configuration requires a second factor for an account.
     package func needsSecondFactor(_ account: AccountView) -> Bool {
         needsSecondFactor(userID: account.userID)
@@ -253,7 +253,7 @@ extension Gateway {
         guard settings.oauth != nil else { return false }
         return switch settings.secondFactorFor {
         case .noUsers: false
-        case .administrators: role(of: userID).isPrivileged
+        case .administrators: roles.role(of: userID).isPrivileged
         case .allUsers: true
         }
     }

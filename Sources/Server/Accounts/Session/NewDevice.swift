@@ -73,7 +73,7 @@ extension AccountCall {
     ) throws -> (tokens: DeviceTokens, command: AddDevice, needsNotice: Bool) {
         try base.admit(gateway.role(of: account.userID), of: account.userID)
         let secret = gateway.node.random(AccessToken.secretCount)
-        let tokens = gateway.tokens(for: device, of: account.userID, secret: secret)
+        let tokens = TokenIssuer(gateway).tokens(for: device, of: account.userID, secret: secret)
         var command = login(device, tokens, of: account.userID)
         let known = try account.deviceIDs()
         for id in known { command.lastSeen[id] = gateway.lastSeen[account.userID, id]?.time }

@@ -81,7 +81,7 @@ extension AccountCall {
         // An invalid hash would fail immediately. Pass nil instead, so that an account without a
         // local password takes as long as one that does not exist.
         let stored = try account.flatMap {
-            try gateway.hasLocalPassword($0) ? $0.passwordHash() : nil
+            try LoginRules(gateway).hasLocalPassword($0) ? $0.passwordHash() : nil
         }
         let result = try await accounts.passwords.check(password, against: stored, from: site)
         // No password matches a deactivated account, because deactivation removed its credentials.
@@ -97,7 +97,7 @@ extension AccountCall {
     /// Hashes a password again with the current parameters.
     private func rehash(of password: String, _ account: AccountView) async throws {
         // A new hash would hide the exposure.
-        guard try !gateway.isPasswordExposed(of: account) else { return }
+        guard try !LoginRules(gateway).isPasswordExposed(of: account) else { return }
         let change = ChangePassword(
             userID: account.userID,
             passwordHash: try await accounts.passwords.hash(password, from: site),

@@ -47,7 +47,7 @@ extension AccountService {
             account.passwordVersion == known.passwordVersion,
             try account.cliLogins().contains(AccessToken.mac(token, key: gateway.node.tokenKey))
         else { return nil }
-        let holder = try await gateway.holder(known.userID)
+        let holder = try await RoleDirectory(gateway).holder(known.userID)
         return holder.row.roleGeneration == known.tenure ? holder : nil
     }
 }

@@ -68,7 +68,7 @@ extension AccountService {
             latestUsed: owner.refreshGeneration,
             nonce: try reader.u32()
         )
-        return gateway.tokens(
+        return TokenIssuer(gateway).tokens(
             token.secret,
             in: token.partition,
             refresh: next,

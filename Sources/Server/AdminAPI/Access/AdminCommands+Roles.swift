@@ -87,7 +87,7 @@ extension AdminCommands {
                 )
             }
             if rule.action == .eraseUsers, !found.waits, let remoteUser = request.remoteUser {
-                let mayErase = try await gateway.mayEraseItself(remoteUser)
+                let mayErase = try await RoleDirectory(gateway).mayEraseItself(remoteUser)
                 found.waits = gateway.settings.approvals.selfServiceErasure || !mayErase
             }
             return CommandAuthorization(
@@ -116,7 +116,9 @@ extension AdminCommands {
     }
 
     func listRoles() throws(AdminFailure) -> RoleListResponse {
-        let holders = try waiting { [gateway] in try await gateway.holders { $0 != .user } }
+        let holders = try waiting { [gateway] in
+            try await RoleDirectory(gateway).holders { $0 != .user }
+        }
         return RoleListResponse(roles: holders.map(Self.response))
     }
 

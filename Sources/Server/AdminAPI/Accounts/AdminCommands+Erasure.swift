@@ -1,4 +1,5 @@
 import AdminProtocol
+import DataRemoval
 import Dispatch
 import GatewayCore
 import MultiRaft

@@ -213,7 +213,8 @@ extension AdminCommands {
         }
         let ssoUser = try waiting { [accounts] () -> String? in
             let account = try await accounts.find(name)
-            return try accounts.gateway.mayResetPassword(of: account) ? nil : account.userID.raw
+            return try LoginRules(accounts.gateway).mayResetPassword(of: account)
+                ? nil : account.userID.raw
         }
         if let ssoUser { return AccountRecoveryResponse(userID: ssoUser) }
         let password = generatedPassword()
@@ -256,7 +257,9 @@ extension AdminCommands {
         let paging = try Paging(search: request.search, after: request.after, limit: request.limit)
         return try waiting { [gateway] in
             func matches(_ account: AccountView) throws -> Bool {
-                if request.exposed == true, try !gateway.isExposed(account) { return false }
+                if request.exposed == true, try !LoginRules(gateway).isExposed(account) {
+                    return false
+                }
                 guard request.withoutMFA else { return true }
                 return try !account.isDeactivated && !account.isServerNoticesUser
                     && !account.factors().requiresSecondFactor

@@ -29,7 +29,9 @@ extension AdminCommands {
     /// The evidence omits the cause, because a cause can name rooms and hosts.
     private func checkIntegrations() throws -> AlertObservation {
         var found = AlertObservation(of: [.integrationFailing])
-        for integration in try waiting({ [gateway] in try await gateway.describeIntegrations() }) {
+        for integration in try waiting({ [gateway] in
+            try await IntegrationHealth(gateway).describeIntegrations()
+        }) {
             let name = integration.name
             if integration.health == "unknown" {
                 found.skip(.integrationFailing, name)

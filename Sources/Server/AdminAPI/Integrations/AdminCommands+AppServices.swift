@@ -33,7 +33,7 @@ extension AdminCommands {
         }
         let owner = caller.integrationOwner
         try waiting { [gateway] in
-            let added = try await gateway.addAppService(
+            let added = try await BotAccounts(gateway).addAppService(
                 registration,
                 name: request.name,
                 owner: owner
@@ -46,7 +46,7 @@ extension AdminCommands {
             guard let latecomer else { return }
             let removal = AuditEvent("integration.remove", subject: ByteString(request.name))
             try await AuditScope.recording(removal) {
-                try await gateway.removeIntegration(added.id)
+                try await BotAccounts(gateway).removeIntegration(added.id)
             }
             throw Self.conflict(with: latecomer.raw)
         }
@@ -58,16 +58,16 @@ extension AdminCommands {
     ) throws(AdminFailure) -> IntegrationStateResponse {
         let registration = try AppServiceRegistration(text: request.registration)
         return try waiting { [gateway] in
-            let service = try await gateway.appService(named: request.name)
-            try await gateway.rotateTokens(of: service, to: registration)
+            let service = try await IntegrationStore(gateway).appService(named: request.name)
+            try await BotAccounts(gateway).rotateTokens(of: service, to: registration)
             return IntegrationStateResponse(name: request.name, state: service.state)
         }
     }
 
     func pingAppService(_ request: NameRequest) throws(AdminFailure) -> AppServicePingResponse {
         try waiting { [gateway] in
-            let service = try await gateway.appService(named: request.name)
-            let duration = try await gateway.ping(service)
+            let service = try await IntegrationStore(gateway).appService(named: request.name)
+            let duration = try await gateway.appServices.ping(service)
             return AppServicePingResponse(name: request.name, durationMs: Int64(duration))
         }
     }
@@ -86,8 +86,8 @@ extension AdminCommands {
         name: String
     ) throws(AdminFailure) -> AppServiceResponse {
         try waiting { [gateway] in
-            let existing = try await gateway.latestIntegrations()
-            try gateway.requireIntegrations()
+            let existing = try await IntegrationStore(gateway).latestIntegrations()
+            try IntegrationStore(gateway).requireIntegrations()
             if let error = SetIntegration.rejection(ofAdding: name, to: existing.map(\.row)) {
                 throw error
             }
@@ -116,7 +116,7 @@ extension AdminCommands {
     }
 }
 
-extension Gateway {
+extension IntegrationStore {
     fileprivate func appService(named name: String) async throws -> Integration {
         let service = try await latestIntegration(named: name)
         guard service.appService != nil else {

@@ -18,9 +18,9 @@ extension AdminCommands {
         }
         let settings = AssistantSettings(url: url, model: model).changed(by: request)
         return try waiting { [gateway] in
-            let integration = try await gateway.addIntegration(
+            let integration = try await BotAccounts(gateway).addIntegration(
                 .assistant,
-                id: gateway.newIntegrationID(),
+                id: BotAccounts(gateway).newIntegrationID(),
                 name: request.name,
                 displayName: request.name,
                 owner: caller.integrationOwner,
@@ -36,16 +36,20 @@ extension AdminCommands {
             throw .badArgument("The URL of an assistant cannot be changed. Add another assistant.")
         }
         return try waiting { [gateway] in
-            let integration = try await gateway.latestIntegration(named: request.name)
+            let integration = try await IntegrationStore(gateway).latestIntegration(
+                named: request.name
+            )
             guard integration.row.kind == .assistant else {
                 throw MatrixError.invalidParam(
                     "The integration \(request.name) is not an assistant."
                 )
             }
-            try await gateway.updateIntegration(integration.id) { _, settings in
+            try await IntegrationStore(gateway).updateIntegration(integration.id) { _, settings in
                 settings = try AssistantSettings(settings).changed(by: request).json()
             }
-            return try AssistantResponse(await gateway.latestIntegration(named: request.name))
+            return try AssistantResponse(
+                await IntegrationStore(gateway).latestIntegration(named: request.name)
+            )
         }
     }
 }

@@ -1,6 +1,7 @@
 import Accounts
 import AdminDefinitions
 import AdminProtocol
+import Agents
 import GatewayCore
 import Homeserver
 import Integrations
@@ -16,8 +17,8 @@ import Queries
 extension AdminCommands {
     func listIntegrations() throws(AdminFailure) -> IntegrationListResponse {
         try waiting { [gateway] in
-            let described = try await gateway.describeIntegrations()
-            let grants = try? await gateway.allAgentGrants()
+            let described = try await IntegrationHealth(gateway).describeIntegrations()
+            let grants = try? await AgentGrantStore(gateway).allAgentGrants()
             return IntegrationListResponse(
                 agentsStopped: gateway.integrations.areAgentsStopped,
                 integrations: described,
@@ -28,7 +29,9 @@ extension AdminCommands {
 
     func showIntegration(_ request: NameRequest) throws(AdminFailure) -> IntegrationResponse {
         try waiting { [gateway] in
-            await gateway.describe(try await gateway.latestIntegration(named: request.name))
+            await IntegrationHealth(gateway).describe(
+                try await IntegrationStore(gateway).latestIntegration(named: request.name)
+            )
         }
     }
 
@@ -37,10 +40,14 @@ extension AdminCommands {
         _ isPaused: Bool
     ) throws(AdminFailure) -> IntegrationStateResponse {
         try waiting { [gateway] in
-            let id = try await gateway.latestIntegration(named: request.name).id
-            try await gateway.updateIntegration(id) { row, _ in row.isPaused = isPaused }
+            let id = try await IntegrationStore(gateway).latestIntegration(named: request.name).id
+            try await IntegrationStore(gateway).updateIntegration(id) { row, _ in
+                row.isPaused = isPaused
+            }
             let state =
-                isPaused ? "paused" : try await gateway.latestIntegration(named: request.name).state
+                isPaused
+                ? "paused"
+                : try await IntegrationStore(gateway).latestIntegration(named: request.name).state
             return IntegrationStateResponse(name: request.name, state: state)
         }
     }
@@ -50,20 +57,24 @@ extension AdminCommands {
         _ step: RepairDelivery.Step
     ) throws(AdminFailure) -> IntegrationResponse {
         try waiting { [gateway] in
-            let integration = try await gateway.latestIntegration(named: request.name)
+            let integration = try await IntegrationStore(gateway).latestIntegration(
+                named: request.name
+            )
             let repair = RepairDelivery(userID: integration.row.account, step: step)
             _ = try await gateway.perform(
                 .repairDelivery(repair),
                 in: gateway.node.map.partition(of: repair.userID)
             )
-            return await gateway.describe(integration)
+            return await IntegrationHealth(gateway).describe(integration)
         }
     }
 
     func removeIntegration(_ request: NameRequest) throws(AdminFailure) -> IntegrationStateResponse
     {
         try waiting { [gateway] in
-            try await gateway.removeIntegration(gateway.latestIntegration(named: request.name).id)
+            try await BotAccounts(gateway).removeIntegration(
+                IntegrationStore(gateway).latestIntegration(named: request.name).id
+            )
         }
         return IntegrationStateResponse(name: request.name, state: "removed")
     }
@@ -76,7 +87,7 @@ extension AdminCommands {
                     "The user has no such grant. Run `warbler integration list` to see all grants."
                 )
             }
-            try await gateway.revokeAgentGrant(id, of: user)
+            try await AgentGrantStore(gateway).revokeAgentGrant(id, of: user)
         }
         return IDResponse(id: request.id, state: "revoked")
     }
@@ -103,7 +114,7 @@ extension AdminCommands {
                     + "`warbler agent revoke USER ID`."
             )
         }
-        try waiting { [gateway] in try await gateway.setAgentsStopped(isStopped) }
+        try waiting { [gateway] in try await IntegrationStore(gateway).setAgentsStopped(isStopped) }
         return AgentsResponse(agentsStopped: isStopped)
     }
 }

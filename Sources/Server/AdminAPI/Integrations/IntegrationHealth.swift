@@ -41,10 +41,19 @@ extension DeliveryStatus.FailedEvent {
     }
 }
 
-extension Gateway {
+/// A service that describes integrations and the state of their deliveries.
+struct IntegrationHealth: Sendable {
+    private let reading: ReadService
+    private let store: IntegrationStore
+
+    init(_ gateway: Gateway) {
+        reading = gateway.reading
+        store = IntegrationStore(gateway)
+    }
+
     /// Describes all integrations, in the order of their names.
     func describeIntegrations() async throws -> [IntegrationResponse] {
-        let all = try await latestIntegrations()
+        let all = try await store.latestIntegrations()
         // Concurrent reads wait only once for a partition that is unavailable.
         return await withTaskGroup(of: IntegrationResponse.self) { group in
             for integration in all { group.addTask { await self.describe(integration) } }
@@ -69,7 +78,7 @@ extension Gateway {
         )
         do {
             if row.kind != .incomingWebhook {
-                let status = try await deliveryStatus(of: integration)
+                let status = try await reading.deliveryStatus(of: integration)
                 response.backlog = Int64(status.backlog)
                 response.failingSince = status.failingSince.map { Int64($0.milliseconds) }
                 response.failure = status.failure

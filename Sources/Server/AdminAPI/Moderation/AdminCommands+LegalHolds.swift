@@ -3,6 +3,7 @@ import AdminProtocol
 import AuditLog
 import Blobs
 import Commands
+import DataRemoval
 import Encryption
 import GatewayCore
 import Homeserver
@@ -29,7 +30,7 @@ extension AdminCommands {
     func placeHold(_ request: RoomRequest) throws(AdminFailure) -> LegalHoldResponse {
         let roomID = try request.room()
         let hold = try waiting { [gateway] in
-            try await gateway.placeLegalHold(on: roomID)
+            try await LegalHolds(gateway.commands).placeLegalHold(on: roomID)
             return try await gateway.reading.latest([roomID]).legalHold(on: roomID)
         }
         return Self.response(roomID, hold)
@@ -43,9 +44,12 @@ extension AdminCommands {
         let isRemote = caller.remoteUser != nil
         try waiting { [gateway] in
             if request.withReplacements {
-                try await gateway.liftLegalHolds(inheritedFrom: roomID, withGrace: isRemote)
+                try await LegalHolds(gateway.commands).liftLegalHolds(
+                    inheritedFrom: roomID,
+                    withGrace: isRemote
+                )
             }
-            try await gateway.liftLegalHold(on: roomID, withGrace: isRemote)
+            try await LegalHolds(gateway.commands).liftLegalHold(on: roomID, withGrace: isRemote)
         }
         return Self.response(roomID, nil)
     }
@@ -77,9 +81,13 @@ extension AdminCommands {
         let expiry = gateway.time.adding(milliseconds: Self.ticketMilliseconds)
         let end = "\(StreamPosition.after(index).raw)"
         let scope = try waiting { [gateway, user = caller.remoteUser] () -> String in
-            guard let user, try await gateway.recordsCredentials() else { return end }
+            guard let user, try await IssuedCredentials(gateway.commands).recordsCredentials()
+            else { return end }
             let export = "\(end)~\(hexadecimal(gateway.node.random(16)))"
-            try await gateway.recordIssue(of: tickets.hash(of: export, by: user), until: expiry)
+            try await IssuedCredentials(gateway.commands).recordIssue(
+                of: tickets.hash(of: export, by: user),
+                until: expiry
+            )
             return export
         }
         return HoldExportResponse(ticket: tickets.ticket(for: scope, until: expiry))
@@ -101,7 +109,9 @@ extension AdminCommands {
         let export = parts.suffix(2).joined(separator: "~")
         if let user = caller.remoteUser {
             let hash = tickets.hash(of: export, by: user)
-            let isIssued = try waiting { [gateway] in try await gateway.hasIssued(hash) }
+            let isIssued = try waiting { [gateway] in
+                try await IssuedCredentials(gateway.commands).hasIssued(hash)
+            }
             guard isIssued else { throw refusal }
         }
         if let id = MediaID(parts.first ?? "") {

@@ -72,7 +72,7 @@ package final class RemoteAdminAPI: Sendable {
                 call.accounts.deviceGrant.holder(of: $0, now: call.time)
             }
             guard login == nil else { return try await call.holderOfCLILogin() }
-            return try await call.gateway.holderOfServiceToken(in: call.base)
+            return try await ServiceTokenVerifier(call.gateway).holderOfServiceToken(in: call.base)
         } handle: { [self] in
             try respond(to: $0, $1)
         }

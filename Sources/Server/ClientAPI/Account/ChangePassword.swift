@@ -18,7 +18,7 @@ extension Endpoint {
         options: .whileSuspended,
         work: .account { call in
             let body = try call.body()
-            guard try call.gateway.maySetOwnPassword(await call.ownAccount()) else {
+            guard try LoginRules(call.gateway).maySetOwnPassword(await call.ownAccount()) else {
                 throw MatrixError.passwordManagedByProvider
             }
             let password = try body.text("new_password")

@@ -118,7 +118,7 @@ extension AccountCall {
         let action: AccessAction = isLock && !isOn ? .supportUsers : .manageUsers
         let (account, event) = try await target(of: actor, action, name, false)
         try await AuditScope.recording(event) { [gateway] in
-            try await gateway.lock(account.userID, for: reason, isOn)
+            try await RoleDirectory(gateway).lock(account.userID, for: reason, isOn)
         }
         return try await gateway.account(account.userID) ?? account
     }
@@ -167,7 +167,7 @@ extension AccountCall {
                 throw MatrixError.invalidParam("The user ID does not belong to this server.")
             }
             let account = try await base.account(user)
-            let subject = try await gateway.holder(user)
+            let subject = try await RoleDirectory(gateway).holder(user)
             let isOwnRead = user == actor.userID && action == .readUsers
             guard allowsRoles || isOwnRead || !subject.role.isPrivileged else {
                 throw PermissionDenied(

@@ -108,7 +108,7 @@ extension AccountCall {
         id: CommandID
     ) async throws -> Reply {
         func tokens(_ device: NewDevice) -> DeviceTokens {
-            gateway.tokens(
+            TokenIssuer(gateway).tokens(
                 for: device,
                 of: user,
                 secret: accounts.interactive.secret(
@@ -125,7 +125,8 @@ extension AccountCall {
         )
         // A user who needs a second factor must first enrol on the login page.
         let isLoginInhibited =
-            registration.isLoginInhibited == true || gateway.needsSecondFactor(userID: user)
+            registration.isLoginInhibited == true
+            || LoginRules(gateway).needsSecondFactor(userID: user)
         let command = Command(
             id: id,
             resultLifetime: InteractiveSessions.lifetime,

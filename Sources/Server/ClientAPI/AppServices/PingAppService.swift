@@ -19,7 +19,7 @@ extension Endpoint {
             throw MatrixError.forbidden("Only an application service can ping itself")
         }
         let id = try call.optionalBody().text("transaction_id").map { ByteString($0) }
-        let duration = try await call.gateway.ping(service, transactionID: id)
+        let duration = try await call.gateway.appServices.ping(service, transactionID: id)
         return Reply { $0.member("duration_ms", duration) }
     }
 }

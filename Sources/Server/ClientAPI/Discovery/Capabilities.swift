@@ -10,7 +10,7 @@ extension Endpoint {
     { call in
         var maySetPassword = true
         if call.settings.ldap != nil || !call.settings.openIDProviders.isEmpty {
-            maySetPassword = try call.gateway.maySetOwnPassword(await call.ownAccount())
+            maySetPassword = try LoginRules(call.gateway).maySetOwnPassword(await call.ownAccount())
         }
         return Reply([
             "capabilities": [

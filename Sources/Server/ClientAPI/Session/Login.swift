@@ -82,7 +82,7 @@ extension Endpoint {
         guard let user = call.localUser(name), let account = try await call.gateway.account(user),
             !account.isDeactivated,
             try account.factors().appPasswords.contains(where: {
-                $0.mac == mac && call.gateway.allows($0, of: user)
+                $0.mac == mac && LoginRules(call.gateway).allows($0, of: user)
             })
         else { throw MatrixError.wrongPassword }
         let (tokens, command, isNewDevice) = try call.login(device, to: account)

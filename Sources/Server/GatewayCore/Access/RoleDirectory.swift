@@ -6,8 +6,21 @@ import Primitives
 import Providers
 import Queries
 
-/// Looks up users' roles, updates role metadata and ensures that the server keeps an owner.
-extension Gateway {
+/// A service that looks up users' roles, updates role metadata and ensures that the server keeps an
+/// owner.
+package struct RoleDirectory: Sendable {
+    private let commands: CommandClient
+    private let roles: RoleCache
+    private let hasLDAP: Bool
+    private let openIDProviders: [String]
+
+    package init(_ gateway: Gateway) {
+        commands = gateway.commands
+        roles = gateway.roles
+        hasLDAP = gateway.settings.ldap != nil
+        openIDProviders = gateway.settings.openIDProviders.map(\.id)
+    }
+
     /// Returns a user's role from this node's in-memory cache, which is cheap enough for every
     /// request.
     package func role(of userID: UserID) -> Role { roles.role(of: userID) }
@@ -16,13 +29,17 @@ extension Gateway {
     package func holder(_ user: UserID) async throws -> RoleHolder {
         // The role row must be read before the account, because `keepingAnOwner` relies on that
         // order.
-        let row = try await reading.latestAccess().roleRow(of: user)
-        return holder(user, row, try await account(user))
+        let row = try await commands.reading.latestAccess().roleRow(of: user)
+        return holder(user, row, try await commands.account(user))
     }
 
     /// Like `holder`, but reads the local replicas, which may be out of date.
     package func localHolder(_ user: UserID) throws -> RoleHolder {
-        try holder(user, reading.localAccess().roleRow(of: user), reading.localView().account(user))
+        try holder(
+            user,
+            commands.reading.localAccess().roleRow(of: user),
+            commands.reading.localView().account(user)
+        )
     }
 
     private func holder(_ user: UserID, _ row: RoleRow, _ account: AccountView?) -> RoleHolder {
@@ -46,16 +63,16 @@ extension Gateway {
 
     private func hasLapsed(_ row: RoleRow) -> Bool {
         guard row.role?.isPrivileged == true, !row.provider.isEmpty else { return false }
-        guard row.provider != ExternalIdentity.directory else { return settings.ldap == nil }
-        let isConfigured = settings.openIDProviders.contains { $0.id == row.provider }
-        return !isConfigured || row.expiresAt <= time
+        guard row.provider != ExternalIdentity.directory else { return !hasLDAP }
+        let isConfigured = openIDProviders.contains(row.provider)
+        return !isConfigured || row.expiresAt <= commands.time
     }
 
     /// Returns the users whose role matches `isWanted` and whose account exists and is not
     /// deactivated.
     package func holders(where isWanted: @Sendable (Role) -> Bool) async throws -> [RoleHolder] {
-        _ = try await reading.latestAccess()
-        _ = try await reading.latestOfShared()
+        _ = try await commands.reading.latestAccess()
+        _ = try await commands.reading.latestOfShared()
         var found: [RoleHolder] = []
         for user in roles.users(where: isWanted) { found.append(try await holder(user)) }
         return found.filter {
@@ -63,14 +80,11 @@ extension Gateway {
         }
     }
 
-    /// The owners, according to the in-memory cache.
-    package var owners: [UserID] { roles.users { $0 == .owner } }
-
     /// Updates a role row without changing the role. Such an update is not written to the audit
     /// log.
     package func updateRoleMetadata(_ change: SetRole) async throws {
         _ = try await AuditScope.recording(nil) {
-            try await self.perform(.setRole(change), in: .control)
+            try await commands.perform(.setRole(change), in: .control)
         }
     }
 
@@ -79,9 +93,9 @@ extension Gateway {
     /// An administrator who gained access to an account through the remote CLI could otherwise
     /// erase it as its user, bypassing two-person approval and the waiting period.
     package func mayEraseItself(_ user: UserID) async throws -> Bool {
-        let row = try await reading.latestAccess().roleRow(of: user)
+        let row = try await commands.reading.latestAccess().roleRow(of: user)
         return row.provisioners.isEmpty
-            || row.provisionedAt.adding(milliseconds: ApprovalRow.waitMilliseconds) <= time
+            || row.provisionedAt.adding(milliseconds: ApprovalRow.waitMilliseconds) <= commands.time
     }
 
     // MARK: The last owner
@@ -96,7 +110,8 @@ extension Gateway {
     package func remainingOwners(of holder: RoleHolder) async throws -> [RoleHolder] {
         guard holder.role == .owner else { return [] }
         let otherOwner = try await holders { $0 == .owner }.first {
-            $0.userID != holder.userID && $0.restriction == nil && $0.row.departingUntil <= time
+            $0.userID != holder.userID && $0.restriction == nil
+                && $0.row.departingUntil <= commands.time
         }
         if let otherOwner { return [otherOwner] }
         guard holder.restriction == .deactivated else { throw MatrixError.lastOwner }
@@ -106,7 +121,10 @@ extension Gateway {
     package func lock(_ user: UserID, for reason: AccountLocks, _ isLocked: Bool) async throws {
         func operation() async throws {
             let lock = LockAccount(userID: user, for: reason, isLocked: isLocked)
-            _ = try await perform(.lockAccount(lock), in: node.map.partition(of: user))
+            _ = try await commands.perform(
+                .lockAccount(lock),
+                in: commands.node.map.partition(of: user)
+            )
         }
         if isLocked {
             try await keepingAnOwner(without: user, operation)
@@ -127,11 +145,11 @@ extension Gateway {
         _ operation: () async throws -> Void
     ) async throws {
         var announced: RoleHolder?
-        try await retryingOnConflict {
+        try await commands.retryingOnConflict {
             let leavingOwner = try await holder(user)
             guard leavingOwner.role == .owner else { return }
             var row = leavingOwner.row
-            row.departingUntil = time.adding(milliseconds: Self.leavingMilliseconds)
+            row.departingUntil = commands.time.adding(milliseconds: Self.leavingMilliseconds)
             try await updateRoleMetadata(
                 SetRole(leavingOwner, to: row, relyingOn: remainingOwners(of: leavingOwner))
             )
@@ -145,6 +163,14 @@ extension Gateway {
         // request's operation may be in flight.
         try? await updateRoleMetadata(SetRole(announced, to: row))
     }
+}
+
+extension Gateway {
+    /// Returns a user's role from the in-memory cache. See `RoleDirectory` for current data.
+    package func role(of userID: UserID) -> Role { roles.role(of: userID) }
+
+    /// The owners, according to the in-memory cache.
+    package var owners: [UserID] { roles.users { $0 == .owner } }
 }
 
 extension MatrixError {

@@ -5,16 +5,18 @@ package import Primitives
 import Queries
 import Synchronization
 
-/// Sends the server's requests to application services.
+/// An HTTP client for the server's requests to application services.
 ///
 /// - SeeAlso: <https://spec.matrix.org/v1.15/application-service-api/#homeserver---application-service-api>
-extension Gateway {
+package final class AppServiceClient: Sendable {
+    private let client = Mutex<EgressClient?>(nil)
+
     /// The timeout of a request for which a client waits.
     private static let queryMilliseconds = 10_000
 
     /// Sets the client for requests to application services. Until then, these requests fail.
-    package func connectAppServices(through client: EgressClient) {
-        appServiceClient.withLock { $0 = client }
+    package func connect(through client: EgressClient) {
+        self.client.withLock { $0 = client }
     }
 
     /// Sends a request with the service's `hs_token`. It must be safe to repeat.
@@ -26,7 +28,7 @@ extension Gateway {
         _ path: String,
         timeoutMilliseconds: Int
     ) async throws(EgressFailure) -> EgressResponse {
-        guard let client = appServiceClient.withLock({ $0 }) else { throw .stopped }
+        guard let client = self.client.withLock({ $0 }) else { throw .stopped }
         var base = Substring(service.url ?? "")
         while base.last == "/" { base.removeLast() }
         guard let url = EgressURL("\(base)/_matrix/app/v1\(path)") else {
@@ -80,9 +82,13 @@ extension Gateway {
 
     /// Sends a GET request to an active service. Returns nil unless it responds with JSON and
     /// status 200.
-    fileprivate func query(_ integration: Integration, _ path: String) async -> JSONValue? {
+    fileprivate func query(
+        _ integration: Integration,
+        _ path: String,
+        ifActiveIn store: IntegrationStore
+    ) async -> JSONValue? {
         guard let service = integration.appService,
-            (try? await confirmedIntegration(integration.id))?.isActive == true,
+            (try? await store.confirmedIntegration(integration.id))?.isActive == true,
             let response = try? await call(
                 service,
                 .get,
@@ -109,9 +115,12 @@ extension Call {
 
     /// Sends GET requests concurrently. Returns the response to each, or nil for a failure.
     package func query(_ requests: [(service: Integration, path: String)]) async -> [JSONValue?] {
-        await withTaskGroup(of: (Int, JSONValue?).self) { [gateway] group in
+        await withTaskGroup(of: (Int, JSONValue?).self) { group in
+            let (client, store) = (gateway.appServices, IntegrationStore(gateway))
             for (index, request) in requests.enumerated() {
-                group.addTask { (index, await gateway.query(request.service, request.path)) }
+                group.addTask {
+                    (index, await client.query(request.service, request.path, ifActiveIn: store))
+                }
             }
             var responses = [JSONValue?](repeating: .none, count: requests.count)
             for await (index, response) in group { responses[index] = response }

@@ -43,10 +43,12 @@ extension Gateway {
     /// credential is its current one.
     @discardableResult
     func activeAppService(_ credential: AppServiceCredential) async throws -> Integration {
-        var found = try await confirmedIntegration(credential.id)
+        var found = try await IntegrationStore(self).confirmedIntegration(credential.id)
         if let local = found, AppServiceCredential(of: local) != credential {
             // Another node may have just rotated the token.
-            found = try await latestIntegrations().first { $0.id == credential.id }
+            found = try await IntegrationStore(self).latestIntegrations().first {
+                $0.id == credential.id
+            }
         }
         guard let service = found, AppServiceCredential(of: service) == credential else {
             throw MatrixError.unknownToken()

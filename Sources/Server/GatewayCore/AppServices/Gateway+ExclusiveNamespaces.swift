@@ -24,7 +24,8 @@ extension Gateway {
         otherThan id: IntegrationID?
     ) async throws(MatrixError) -> [AppServiceRegistration] {
         do {
-            return try await latestIntegrations().filter { $0.id != id }.compactMap(\.appService)
+            return try await IntegrationStore(self).latestIntegrations().filter { $0.id != id }
+                .compactMap(\.appService)
         } catch {
             throw matrixError(of: error, "integrations")
         }

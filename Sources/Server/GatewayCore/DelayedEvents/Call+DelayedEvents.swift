@@ -67,7 +67,7 @@ extension Call {
     /// Returns the caller's session as the parent of delay IDs, and stores its hash once. Returns
     /// nil at feature level 1.
     private func recordedParent() async throws -> DelayID.Parent? {
-        guard try await gateway.recordsCredentials() else { return nil }
+        guard try await IssuedCredentials(gateway.commands).recordsCredentials() else { return nil }
         guard let mac = authenticated?.mac, let source = mac.source else {
             throw MatrixError.unknownToken()
         }
@@ -81,7 +81,7 @@ extension Call {
             secret: Array(secret.prefix(DelayID.Parent.secretCount))
         )
         let hash = parent.hash(of: user, sessionMAC: mac.bytes)
-        try await gateway.recordIssue(of: hash, until: .distantFuture)
+        try await IssuedCredentials(gateway.commands).recordIssue(of: hash, until: .distantFuture)
         return parent
     }
 
@@ -148,7 +148,10 @@ extension Call {
         guard isPending, let account = try view.account(id.userID) else { return nil }
         if let parent = delayID.parent {
             guard let mac = try gateway.activeSessionMAC(on: parent.deviceID, of: account),
-                try gateway.contains(parent.hash(of: id.userID, sessionMAC: mac), in: view)
+                try IssuedCredentials(gateway.commands).contains(
+                    parent.hash(of: id.userID, sessionMAC: mac),
+                    in: view
+                )
             else { return nil }
         } else if event?.needsParent == true {
             return nil

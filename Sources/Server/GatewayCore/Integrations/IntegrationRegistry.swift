@@ -32,7 +32,7 @@ package struct Integration: Sendable {
 
 /// An in-memory copy of the integrations in this node's state store.
 ///
-/// The copy of a node that is cut off is out of date. Call `Gateway.confirmedIntegration` before
+/// The copy of a node that is cut off is out of date. Call `IntegrationStore.confirmedIntegration` before
 /// acting on behalf of an integration.
 package final class IntegrationRegistry: Sendable {
     package static let settingsBytesMax = 128 << 10

@@ -1,3 +1,4 @@
+import Commands
 import Identity
 package import MatrixModel
 package import Primitives
@@ -74,6 +75,6 @@ extension Call {
 extension Gateway {
     /// Returns the current state of an account, or nil if it does not exist.
     package func account(_ user: UserID) async throws -> AccountView? {
-        try await reading.latest([user]).account(user)
+        try await commands.account(user)
     }
 }

@@ -7,10 +7,20 @@ package import MatrixModel
 package import Primitives
 import Queries
 
-/// Adds and removes integrations together with their bot accounts.
-extension Gateway {
+/// A service that adds and removes integrations together with their bot accounts.
+package struct BotAccounts: Sendable {
+    private let commands: CommandClient
+    private let store: IntegrationStore
+    private let gateway: Gateway
+
+    package init(_ gateway: Gateway) {
+        commands = gateway.commands
+        store = IntegrationStore(gateway)
+        self.gateway = gateway
+    }
+
     package func newIntegrationID() -> IntegrationID {
-        IntegrationID(random: node.random(IntegrationID.randomCount))
+        IntegrationID(random: gateway.node.random(IntegrationID.randomCount))
     }
 
     /// Adds an integration and creates its bot account, whose localpart is `name` or the sender of
@@ -29,18 +39,19 @@ extension Gateway {
         appService: AppServiceRegistration? = nil
     ) async throws -> Integration {
         // All checks precede the creation of the account, because a user ID cannot be used again.
-        let view = try await reading.latestIntegrations()
-        try requireIntegrations()
+        let view = try await commands.reading.latestIntegrations()
+        try store.requireIntegrations()
         if let error = SetIntegration.rejection(ofAdding: name, to: try view.rows()) { throw error }
         let localpart = appService?.senderLocalpart ?? name
-        guard let bot = UserID(new: localpart, on: ServerName(trusted: settings.serverName)) else {
+        guard let bot = UserID(new: localpart, on: ServerName(trusted: gateway.settings.serverName))
+        else {
             throw MatrixError.invalidParam(
                 "\(localpart) is not a valid user name. Choose another name."
             )
         }
-        guard displayName?.utf8.count ?? 0 <= settings.limits.displayNameBytes else {
+        guard displayName?.utf8.count ?? 0 <= gateway.settings.limits.displayNameBytes else {
             throw MatrixError.invalidParam(
-                "A display name must not be longer than \(settings.limits.displayNameBytes) bytes."
+                "A display name must not be longer than \(gateway.settings.limits.displayNameBytes) bytes."
             )
         }
         let row = IntegrationRow(
@@ -49,13 +60,13 @@ extension Gateway {
             name: name,
             owner: owner,
             account: bot,
-            createdAt: time,
+            createdAt: commands.time,
             tokenMAC: tokenMAC,
-            encryptedSettings: try integrations.encrypt(integrationSettings, of: id),
+            encryptedSettings: try gateway.integrations.encrypt(integrationSettings, of: id),
             start: view.logEnds
         )
         do {
-            try await checkNotReserved(bot)
+            try await gateway.checkNotReserved(bot)
             let creation: Command.Action =
                 appService == nil
                 ? .createBotAccount(CreateBotAccount(userID: bot, displayName: displayName))
@@ -68,7 +79,10 @@ extension Gateway {
                     + "Choose another name."
             )
         }
-        _ = try await perform(.setIntegration(SetIntegration(IntegrationSet(row))), in: .control)
+        _ = try await commands.perform(
+            .setIntegration(SetIntegration(IntegrationSet(row))),
+            in: .control
+        )
         let isStopped = try kind.isAgent && view.areAgentsStopped()
         return Integration(
             row: row,
@@ -121,8 +135,8 @@ extension Gateway {
                     + "random values."
             )
         }
-        let epoch = hexadecimal(node.random(AppServiceCredential.epochCount))
-        try await updateIntegration(service.id) { row, settings in
+        let epoch = hexadecimal(gateway.node.random(AppServiceCredential.epochCount))
+        try await store.updateIntegration(service.id) { row, settings in
             row.tokenMAC = tokenMAC
             settings = registration.json
             settings[AppServiceCredential.epochSetting] = .string(epoch)
@@ -134,13 +148,13 @@ extension Gateway {
         of registration: AppServiceRegistration,
         replacing replaced: IntegrationID? = nil
     ) async throws -> [UInt8] {
-        guard (try? mac(of: registration.asToken)) == nil else {
+        guard (try? gateway.mac(of: registration.asToken)) == nil else {
             throw MatrixError.invalidParam(
                 "The as_token has the form of an access token. Generate a random token."
             )
         }
-        let tokenMAC = AccessToken.mac(registration.asToken, key: node.tokenKey)
-        for other in try await latestIntegrations().filter({ $0.id != replaced })
+        let tokenMAC = AccessToken.mac(registration.asToken, key: gateway.node.tokenKey)
+        for other in try await store.latestIntegrations().filter({ $0.id != replaced })
         where other.appService?.id == registration.id || other.row.tokenMAC == tokenMAC {
             throw MatrixError.invalidParam(
                 "The application service \(other.row.name) has the same id or as_token. Remove "
@@ -153,20 +167,20 @@ extension Gateway {
     /// Removes an integration and deactivates its bot account. The deactivation makes the bot leave
     /// all rooms, and deletes the delivery cursor.
     package func removeIntegration(_ id: IntegrationID) async throws {
-        guard let bot = try await confirmedIntegration(id)?.row.account else {
+        guard let bot = try await store.confirmedIntegration(id)?.row.account else {
             throw MatrixError.noSuchIntegration
         }
         // The row is deleted after the account, so that an interrupted removal can be repeated.
         let deactivation = DeactivateAccount(userID: bot, erase: false)
         try await performAsSeparateAction(.deactivateAccount(deactivation), for: bot)
         let removal = SetIntegration(IntegrationSet(removing: id))
-        _ = try await perform(.setIntegration(removal), in: .control)
+        _ = try await commands.perform(.setIntegration(removal), in: .control)
     }
 
     /// Performs a command for a bot account under the command's own audit entry.
     private func performAsSeparateAction(_ action: Command.Action, for bot: UserID) async throws {
         _ = try await AuditScope.recording(nil) {
-            try await self.perform(action, in: self.node.map.partition(of: bot))
+            try await commands.perform(action, in: commands.node.map.partition(of: bot))
         }
     }
 }

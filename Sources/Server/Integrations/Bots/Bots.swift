@@ -8,9 +8,17 @@ import MatrixRules
 package import Primitives
 import Queries
 
-/// Joins rooms and sends messages as the bot of an integration. The rooms apply the same
-/// authorization rules as for any other user.
-extension Gateway {
+/// A service that joins rooms and sends messages as the bot of an integration. The rooms apply the
+/// same authorization rules as for any other user.
+package struct Bots: Sendable {
+    private let commands: CommandClient
+    private let store: IntegrationStore
+
+    package init(_ gateway: Gateway) {
+        commands = gateway.commands
+        store = IntegrationStore(gateway)
+    }
+
     /// Joins a room that is public or to which the bot is invited. The operation is idempotent.
     ///
     /// A bot that a member has removed needs an invitation even to a public room.
@@ -36,7 +44,10 @@ extension Gateway {
         )
         do {
             _ = try await AuditScope.recording(nil) {
-                try await self.perform(.sendEvent(join), in: self.node.map.partition(of: roomID))
+                try await commands.perform(
+                    .sendEvent(join),
+                    in: commands.node.map.partition(of: roomID)
+                )
             }
             return true
         } catch let error as MatrixError where error.code == .forbidden {
@@ -68,21 +79,28 @@ extension Gateway {
             throw MatrixError.roomIsEncrypted
         }
         // This check comes last, because the read barrier above can take seconds.
-        guard let current = try await confirmedIntegration(integration.id) else {
+        guard let current = try await store.confirmedIntegration(integration.id) else {
             throw MatrixError.noSuchIntegration
         }
         guard current.isActive else { throw MatrixError.integrationInactive }
         let command = Command(
-            id: id ?? node.mintCommandID(),
+            id: id ?? commands.node.mintCommandID(),
             resultLifetime: id == nil ? Command.generatedIDLifetime : Command.clientLifetime,
             action: .sendEvent(
                 SendEvent(roomID: roomID, sender: bot.userID, senderKeyID: bot.keyID, draft: draft)
             )
         )
-        let result = try await perform(command, in: node.map.partition(of: roomID))
+        let result = try await commands.perform(
+            command,
+            in: commands.node.map.partition(of: roomID)
+        )
         guard case .event(let eventID) = result else { throw MatrixError.internalError }
         let kind = AuditDetail("kind", integration.row.kind.name)
-        count(AuditEvent("integration.send", details: [kind]), of: bot.userID, from: nil)
+        commands.count(
+            AuditEvent("integration.send", details: [kind]),
+            of: bot.userID,
+            network: nil
+        )
         return eventID
     }
 
@@ -110,9 +128,9 @@ extension Gateway {
         let userID = integration.row.account
         let view: ReadView
         do {
-            view = try await reading.latest([ByteString(userID), ByteString(roomID)])
+            view = try await commands.reading.latest([ByteString(userID), ByteString(roomID)])
         } catch {
-            throw matrixError(of: error, "integrations")
+            throw commands.matrixError(of: error, "integrations")
         }
         return (try view.enabledBot(userID), try view.room(roomID))
     }

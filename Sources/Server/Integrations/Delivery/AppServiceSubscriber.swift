@@ -43,7 +43,7 @@ package struct AppServiceSubscriber: Subscriber {
         writer.endObject()
         let response: EgressResponse
         do throws(EgressFailure) {
-            response = try await gateway.call(
+            response = try await gateway.appServices.call(
                 service,
                 .put(writer.finish(), type: "application/json"),
                 // A bridge that is removed and added again still remembers its earlier IDs.

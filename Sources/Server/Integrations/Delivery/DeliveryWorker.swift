@@ -229,7 +229,9 @@ struct DeliveryWorker {
 
     /// Loads the current settings, and returns whether the integration is still active.
     private mutating func confirmIntegration() async throws -> Bool {
-        guard let confirmed = try await gateway.confirmedIntegration(integration.id) else {
+        guard
+            let confirmed = try await IntegrationStore(gateway).confirmedIntegration(integration.id)
+        else {
             return false
         }
         integration = confirmed
@@ -289,7 +291,9 @@ struct DeliveryWorker {
         else { return false }
         let event = auditEvent("integration.pause", reason: "continuous failure")
         try await AuditScope.recording(event) { [gateway, id = integration.id] in
-            try await gateway.updateIntegration(id) { row, _ in row.isPaused = true }
+            try await IntegrationStore(gateway).updateIntegration(id) { row, _ in
+                row.isPaused = true
+            }
         }
         context.logger.log(
             .error,

@@ -3,6 +3,7 @@ import AdminProtocol
 package import AuditLog
 import Commands
 package import Configuration
+import DataRemoval
 import Encryption
 package import GatewayCore
 package import Homeserver
@@ -181,7 +182,7 @@ package final class AuditService: @unchecked Sendable {
         try AuditScope.recording(AuditEvent("audit.expire")) {
             // Audit entries are evidence too, so they do not expire while any room is held.
             try gateway.waiting { [gateway] in
-                try await gateway.destroyKeys(expired) { $0.holds.isEmpty }
+                try await LegalHolds(gateway.commands).destroyKeys(expired) { $0.holds.isEmpty }
             }
         }
     }

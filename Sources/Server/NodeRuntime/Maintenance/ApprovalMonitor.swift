@@ -1,4 +1,5 @@
 package import Accounts
+import DataRemoval
 import GatewayCore
 import Homeserver
 package import Logging

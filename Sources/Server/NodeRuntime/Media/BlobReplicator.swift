@@ -1,6 +1,7 @@
 package import AdminDefinitions
 package import Blobs
 package import Configuration
+import DataRemoval
 import Dispatch
 package import Encryption
 package import GatewayCore
@@ -12,10 +13,10 @@ package import Media
 import MultiRaft
 import Observability
 import Partitions
+package import Platform
 package import Primitives
 import Projections
 import Synchronization
-package import Platform
 
 /// A service that ensures that this node has exactly the uploaded files that the state store
 /// references.
@@ -330,7 +331,9 @@ package final class BlobReplicator: @unchecked Sendable {
         var cutoff: WallTime?
         run.attempt {
             guard keepDays > 0, try !node.view().reader(.control).isExpiryPaused() else { return }
-            roomAvatars = try gateway.waiting { try await gateway.roomAvatars() }
+            roomAvatars = try gateway.waiting {
+                try await MediaRemoval(gateway.commands).roomAvatars()
+            }
             cutoff = try node.view().reader(.audit).retentionCutoff(
                 days: keepDays,
                 now: gateway.time
@@ -340,7 +343,7 @@ package final class BlobReplicator: @unchecked Sendable {
             guard !isStopped.load(ordering: .relaxed) else { return }
             run.attempt {
                 try gateway.waiting { [cutoff, roomAvatars] in
-                    try await gateway.removeExpiredMedia(
+                    try await MediaRemoval(gateway.commands).removeExpiredMedia(
                         in: partition,
                         before: cutoff,
                         sparing: roomAvatars

@@ -1,4 +1,5 @@
 import Accounts
+import Agents
 import AuditLog
 import Commands
 import GatewayCore
@@ -16,7 +17,8 @@ extension AccountCall {
         for redirect: RedirectAddress
     ) async throws {
         // Each change writes all of the user's grants to the log again.
-        let stored = try await gateway.account(user.userID).map(gateway.agentGrants) ?? []
+        let stored =
+            try await gateway.account(user.userID).map(AgentGrantStore(gateway).agentGrants) ?? []
         let bytes = (stored + [grant]).reduce(0) { $0 + 256 + 64 * $1.rooms.count }
         try gateway.limit(.bytesPerDay, ByteString(user.userID), cost: Double(bytes))
         let event = AuditEvent(
@@ -32,7 +34,10 @@ extension AccountCall {
             ]
         )
         try await AuditScope.recording(event) { [gateway] in
-            try await gateway.addAgentGrant(grant, passwordVersion: user.passwordVersion)
+            try await AgentGrantStore(gateway).addAgentGrant(
+                grant,
+                passwordVersion: user.passwordVersion
+            )
         }
     }
 
@@ -42,7 +47,7 @@ extension AccountCall {
             throw OAuthError(.invalidTarget, "The code was issued for another resource")
         }
         let id = AgentGrantID(random: code.id)
-        guard let grant = try await gateway.agentGrant(id, of: code.user.userID),
+        guard let grant = try await AgentGrantStore(gateway).agentGrant(id, of: code.user.userID),
             try await spend(ExpiringName(code.id, until: code.expiresAt), confirmedBy: code.user)
         else {
             throw OAuthError(
@@ -50,7 +55,7 @@ extension AccountCall {
                 "The code has already been used, or its grant has ended"
             )
         }
-        let token = try await gateway.agentToken(for: grant)
+        let token = try await AgentGrantStore(gateway).agentToken(for: grant)
         let seconds = (Int64(grant.expiresAt.milliseconds) - Int64(time.milliseconds)) / 1_000
         return HTTPResponse(oauth: [
             "access_token": .string(token), "token_type": "Bearer",
@@ -62,7 +67,7 @@ extension AccountCall {
     /// Ends a grant in the name of its user. Does nothing if the grant has already ended.
     func revokeGrant(_ id: AgentGrantID, of userID: UserID) async throws {
         guard let account = try await gateway.account(userID),
-            try gateway.agentGrants(of: account).contains(where: { $0.id == id })
+            try AgentGrantStore(gateway).agentGrants(of: account).contains(where: { $0.id == id })
         else { return }
         let event = AuditEvent(
             "agent.revoke",
@@ -72,7 +77,7 @@ extension AccountCall {
         )
         do {
             try await AuditScope.recording(event) { [gateway] in
-                try await gateway.revokeAgentGrant(id, of: userID)
+                try await AgentGrantStore(gateway).revokeAgentGrant(id, of: userID)
             }
         } catch let error as MatrixError where error.code == .notFound {
             // Another request has revoked the grant in the meantime.

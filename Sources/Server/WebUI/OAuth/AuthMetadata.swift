@@ -1,4 +1,5 @@
 import Accounts
+import Agents
 import GatewayCore
 import HTTPService
 import Identity

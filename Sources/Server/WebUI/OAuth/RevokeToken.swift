@@ -1,4 +1,5 @@
 import Accounts
+import Agents
 import GatewayCore
 import HTTPService
 import Homeserver
@@ -21,7 +22,7 @@ extension Endpoint {
             let text = try OAuthFields(call.request.formItems).requiredValue("token")
             try await call.closeCLILogin(text)
             let gateway = call.gateway
-            if let (id, userID) = try await gateway.parseAgentToken(text) {
+            if let (id, userID) = try await AgentGrantStore(gateway).parseAgentToken(text) {
                 try await call.revokeGrant(id, of: userID)
             }
             let known =

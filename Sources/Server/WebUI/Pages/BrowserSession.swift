@@ -70,7 +70,7 @@ extension AccountCall {
         let browser = browser
         guard let secret = browser.secret, let user = browser.claimedUser else { return nil }
         let hash = user.credentialHash(.browserSession, in: BrowserSession.digest(secret))
-        return try await gateway.hasIssued(hash) ? user : nil
+        return try await IssuedCredentials(gateway.commands).hasIssued(hash) ? user : nil
     }
 
     /// Returns the cookies for a finished login.
@@ -177,7 +177,7 @@ extension AccountCall {
         let start = min(authenticatedUser.authenticatedAt, time)
         let end = start.adding(milliseconds: BrowserSession.loginLifetime)
         let hash = authenticatedUser.credentialHash(.browserSession, in: browser)
-        try await gateway.recordIssue(of: hash, until: end)
+        try await IssuedCredentials(gateway.commands).recordIssue(of: hash, until: end)
         let sealed = authenticatedUser.sealed(
             in: browser,
             until: end,

@@ -93,7 +93,7 @@ extension AccountCall {
             reportLogin(.wrongToken, of: approval.userID)
             throw pending
         }
-        let holder = try await gateway.holder(approval.userID)
+        let holder = try await RoleDirectory(gateway).holder(approval.userID)
         try admit(holder.role, at: .admin)
         guard holder.role.isPrivileged, holder.restriction == nil else {
             throw OAuthError(
@@ -129,12 +129,15 @@ extension AccountCall {
         to code: String,
         for approval: DeviceCodeApproval
     ) async throws -> String {
-        guard try await gateway.recordsCredentials() else {
+        guard try await IssuedCredentials(gateway.commands).recordsCredentials() else {
             return accounts.deviceGrant.confirmationCode(to: code, by: approval.userID)
         }
         let text = Base32.encode(gateway.node.random(5))
         let hash = CredentialHash(.cliConfirmation, of: approval.userID, "\(code) \(text)".utf8)
-        try await gateway.recordIssue(of: hash, until: approval.expiresAt)
+        try await IssuedCredentials(gateway.commands).recordIssue(
+            of: hash,
+            until: approval.expiresAt
+        )
         return text
     }
 
@@ -143,11 +146,11 @@ extension AccountCall {
         to code: String,
         by user: UserID
     ) async throws -> Bool {
-        guard try await gateway.recordsCredentials() else {
+        guard try await IssuedCredentials(gateway.commands).recordsCredentials() else {
             return Call.isEqual(text, accounts.deviceGrant.confirmationCode(to: code, by: user))
         }
         let hash = CredentialHash(.cliConfirmation, of: user, "\(code) \(text)".utf8)
-        return try await gateway.hasIssued(hash)
+        return try await IssuedCredentials(gateway.commands).hasIssued(hash)
     }
 
     /// Ends a remote CLI login. Does nothing for another kind of token or for one that is already

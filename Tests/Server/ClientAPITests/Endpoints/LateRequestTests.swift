@@ -29,7 +29,11 @@ struct LateRequestTests {
                 try await Task.sleep(for: .milliseconds(10))
             } while gateway.requestsInFlight == 0
             try await Task.sleep(for: .milliseconds(300))
-            try await gateway.lock(UserID(trusted: user.id), for: .byAdministrator, true)
+            try await RoleDirectory(gateway).lock(
+                UserID(trusted: user.id),
+                for: .byAdministrator,
+                true
+            )
         }
         return try await status.value
     }
@@ -44,7 +48,11 @@ struct LateRequestTests {
                 try await alice.ask(method, path, #"{"topic":"after"}"#)
             }
             #expect(status == 401)
-            try await server.gateway.lock(UserID(trusted: alice.id), for: .byAdministrator, false)
+            try await RoleDirectory(server.gateway).lock(
+                UserID(trusted: alice.id),
+                for: .byAdministrator,
+                false
+            )
             #expect(try await alice.ask("GET", path).json["topic"] == "before")
         }
     }

@@ -278,8 +278,8 @@ struct MediaTests {
                 #"{"url":"mxc://\#(roomAvatar)"}"#
             )
             try await alice.post("/rooms/\(room)/leave")
-            let avatars = try await server.gateway.roomAvatars()
-            try await server.gateway.removeExpiredMedia(
+            let avatars = try await MediaRemoval(server.gateway.commands).roomAvatars()
+            try await MediaRemoval(server.gateway.commands).removeExpiredMedia(
                 in: server.node.map.partition(of: alice.id),
                 before: .distantFuture,
                 sparing: avatars

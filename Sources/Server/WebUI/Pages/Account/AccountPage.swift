@@ -1,4 +1,5 @@
 import Accounts
+import Agents
 import Configuration
 import Encryption
 import GatewayCore
@@ -251,7 +252,7 @@ extension AccountCall {
             // organisation.
             guard !identity.isLDAP else { throw PageError.stale }
             guard owner.factors.identities.contains(identity) else { throw PageError.stale }
-            guard !gateway.enforcesSSO(for: [identity]) else {
+            guard !LoginRules(gateway).enforcesSSO(for: [identity]) else {
                 throw MatrixError.forbidden(
                     language.t(
                         "Your account uses single sign-on. You cannot set a password here or remove the link."
@@ -352,7 +353,7 @@ extension AccountCall {
         _ owner: AccountOwner,
         _ language: PageLanguage
     ) async throws -> HTTPResponse {
-        guard gateway.allowsAppPasswords(of: owner.account.userID) else {
+        guard LoginRules(gateway).allowsAppPasswords(of: owner.account.userID) else {
             throw MatrixError.forbidden(
                 language.t("Your administrator has disabled app passwords for your account.")
             )
@@ -392,7 +393,7 @@ extension AccountCall {
         _ owner: AccountOwner,
         _ language: PageLanguage
     ) async throws -> HTTPResponse {
-        guard try gateway.maySetOwnPassword(owner.account) else {
+        guard try LoginRules(gateway).maySetOwnPassword(owner.account) else {
             throw MatrixError.forbidden(
                 language.t(
                     "Your account uses single sign-on. You cannot set a password here or remove the link."
@@ -461,7 +462,7 @@ extension AccountCall {
             for: .account(.everything)
         )
         login.user = owner.authenticatedUser
-        let grants = try gateway.agentGrants(of: owner.account)
+        let grants = try AgentGrantStore(gateway).agentGrants(of: owner.account)
         let view = gateway.reading.localView()
         let labels = Set(grants.flatMap(\.rooms)).map {
             RoomLabel($0, for: owner.account.userID, in: view)
@@ -488,9 +489,9 @@ extension AccountCall {
             erasureNeedsApproval: settings.approvals.selfServiceErasure,
             language: language,
             server: settings.serverName,
-            maySetPassword: try gateway.maySetOwnPassword(owner.account),
+            maySetPassword: try LoginRules(gateway).maySetOwnPassword(owner.account),
             passwordCharactersMin: settings.passwords.charactersMin,
-            allowsAppPasswords: gateway.allowsAppPasswords(of: owner.account.userID),
+            allowsAppPasswords: LoginRules(gateway).allowsAppPasswords(of: owner.account.userID),
             hasPasskeys: relyingParty != nil,
             consoleURL: gateway.role(of: owner.account.userID).isPrivileged
                 ? settings.publicBaseURL.map { $0 + "/console" } : nil

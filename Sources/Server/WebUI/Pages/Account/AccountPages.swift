@@ -1,4 +1,5 @@
 import Accounts
+import Agents
 import Encryption
 import GatewayCore
 import HTTPService

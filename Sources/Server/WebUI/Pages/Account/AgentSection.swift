@@ -1,3 +1,4 @@
+import Agents
 import GatewayCore
 import Homeserver
 import Localization

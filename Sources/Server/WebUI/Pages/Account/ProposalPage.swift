@@ -1,4 +1,5 @@
 import Accounts
+import Agents
 import GatewayCore
 import HTTPService
 import Homeserver
@@ -34,9 +35,12 @@ extension AccountCall {
             let decision = fields["decision"], decision == "approve" || decision == "reject"
         else { throw PageError.stale }
         var problem: MatrixError?
-        if let proposal = try await accounts.proposal(id, of: owner.authenticatedUser.userID) {
+        if let proposal = try await Proposals(gateway).proposal(
+            id,
+            of: owner.authenticatedUser.userID
+        ) {
             do {
-                try await accounts.decide(
+                try await Proposals(gateway).decide(
                     proposal,
                     isApproved: decision == "approve",
                     from: request.remoteAddress
@@ -55,7 +59,7 @@ extension AccountCall {
         problem: MatrixError?
     ) async throws -> HTTPResponse {
         let userID = owner.authenticatedUser.userID
-        guard let proposal = try await accounts.proposal(id, of: userID) else {
+        guard let proposal = try await Proposals(gateway).proposal(id, of: userID) else {
             return language.unavailableProposalPage()
         }
         // A double click fails to decide again, although the user got the intended result.

@@ -44,7 +44,7 @@ extension AccountCall {
     /// Starts a console session and returns its cookie. The session is stored with the user's
     /// remote CLI logins, so that locking the account ends it permanently.
     func beginConsoleSession(of user: AuthenticatedUser) async throws -> HTTPHeader {
-        let holder = try await gateway.holder(user.userID)
+        let holder = try await RoleDirectory(gateway).holder(user.userID)
         let end = min(user.authenticatedAt, time).adding(milliseconds: DeviceGrant.loginLifetime)
         // Each authentication can start only one session.
         let open = OpenCLILogin(
@@ -64,7 +64,7 @@ extension AccountCall {
             nonce: gateway.node.random(Cipher.nonceCount)
         )
         let hash = CredentialHash(.consoleSession, of: user.userID, sealed.utf8)
-        try await gateway.recordIssue(of: hash, until: end)
+        try await IssuedCredentials(gateway.commands).recordIssue(of: hash, until: end)
         return setCookie("console", sealed)
     }
 
@@ -91,7 +91,7 @@ extension AccountCall {
             try account.cliLogins().contains(Self.loginName(of: user)),
             try !account.spentNames().contains(user.sessionName.name)
         else { return nil }
-        let holder = try await gateway.holder(user.userID)
+        let holder = try await RoleDirectory(gateway).holder(user.userID)
         let login = AuthenticatedUser.open(
             sealed,
             in: binding(of: holder),
@@ -100,7 +100,7 @@ extension AccountCall {
         )
         guard login?.userID == user.userID, login?.authenticatedAt == user.authenticatedAt,
             holder.role.isPrivileged, holder.restriction == nil,
-            try await gateway.hasIssued(
+            try await IssuedCredentials(gateway.commands).hasIssued(
                 CredentialHash(.consoleSession, of: user.userID, sealed.utf8)
             )
         else { return nil }

@@ -74,7 +74,9 @@ extension AccountCall {
     fileprivate func link(_ text: String) async throws -> AccountLink {
         let links = accounts.oauth.links
         guard let link = AccountLink.open(text, by: links, now: time),
-            try await gateway.hasIssued(CredentialHash(.accountLink, of: link.userID, text.utf8))
+            try await IssuedCredentials(gateway.commands).hasIssued(
+                CredentialHash(.accountLink, of: link.userID, text.utf8)
+            )
         else {
             throw PageError.linkExpired
         }
@@ -89,21 +91,21 @@ extension AccountCall {
         case .recovery:
             guard let account, !account.isDeactivated,
                 account.passwordVersion == link.passwordVersion,
-                try gateway.mayResetPassword(of: account)
+                try LoginRules(gateway).mayResetPassword(of: account)
             else { throw PageError.linkExpired }
         }
         if let creator = link.creator {
-            var holder = try await gateway.holder(creator).afterReauthentication
+            var holder = try await RoleDirectory(gateway).holder(creator).afterReauthentication
             if let id = link.serviceToken {
                 guard let token = try await gateway.reading.latestAccess().serviceToken(id),
-                    try await gateway.state(of: token) != .ended
+                    try await ServiceTokenVerifier(gateway).state(of: token) != .ended
                 else { throw PageError.linkExpired }
                 holder = holder.limited(to: token.role)
             }
             let decision = try await Access.decide(
                 .remoteCLI(holder),
                 link.kind == .invitation ? .manageUsers : .supportUsers,
-                on: gateway.holder(link.userID),
+                on: RoleDirectory(gateway).holder(link.userID),
                 giving: link.isAdministrator ? .owner : nil
             )
             guard decision.outcome == .yes,

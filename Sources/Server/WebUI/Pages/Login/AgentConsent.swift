@@ -1,4 +1,5 @@
 import Accounts
+import Agents
 import GatewayCore
 import HTTPService
 import Homeserver
@@ -26,7 +27,7 @@ extension AccountCall {
         }
         guard isForMCP else { throw OAuthError(.invalidTarget, "resource must be \(mcp.resource)") }
         do throws(MatrixError) {
-            try gateway.requireIntegrations()
+            try IntegrationStore(gateway).requireIntegrations()
         } catch {
             throw OAuthError(.invalidScope, error.message)
         }
@@ -106,7 +107,8 @@ extension AccountCall {
                 )
             )
         }
-        guard try gateway.agentGrants(of: account).count < AgentGrantsRow.grantsMax else {
+        guard try AgentGrantStore(gateway).agentGrants(of: account).count < AgentGrantsRow.grantsMax
+        else {
             return try await refusal(
                 language.t("Too many agents are connected. Disconnect one in My account.")
             )
@@ -129,7 +131,9 @@ extension AccountCall {
         let joined = try await gateway.account(userID)?.roomsJoined() ?? []
         let view = try await gateway.reading.latest(joined)
         // The answers in a private room with an assistant can quote all of the user's rooms.
-        let excluded = gateway.noticeRoomIDs(of: userID) + gateway.assistantRoomIDs(of: userID)
+        let excluded =
+            ServerNotices(gateway).noticeRoomIDs(of: userID)
+            + ServerNotices(gateway).assistantRoomIDs(of: userID)
         let rooms = try joined.filter {
             try !excluded.contains($0) && view.room($0)?.isEncrypted() == false
         }

@@ -39,7 +39,7 @@ extension AccountCall {
                 by: accounts.oauth.codes,
                 nonce: gateway.node.random(Cipher.nonceCount)
             )
-            try await gateway.recordIssue(
+            try await IssuedCredentials(gateway.commands).recordIssue(
                 of: CredentialHash(.authorizationCode, of: authenticatedUser.userID, text.utf8),
                 until: code.expiresAt
             )

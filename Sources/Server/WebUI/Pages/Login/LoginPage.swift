@@ -111,7 +111,7 @@ extension AccountCall {
         else { throw PageError.stale }
         try admit(nil, at: login.listener)
         guard let user = login.user else { return login }
-        let isAuthentic = try await gateway.hasIssued(
+        let isAuthentic = try await IssuedCredentials(gateway.commands).hasIssued(
             user.credentialHash(.loginForm, in: login.browser),
             user.credentialHash(.browserSession, in: login.browser)
         )
@@ -123,7 +123,10 @@ extension AccountCall {
     /// an authentication that was set in this way or that belongs to the browser's session.
     func authenticate(_ login: inout PageLogin, as user: AuthenticatedUser) async throws {
         let hash = user.credentialHash(.loginForm, in: login.browser)
-        try await gateway.recordIssue(of: hash, until: user.sessionName.expiresAt)
+        try await IssuedCredentials(gateway.commands).recordIssue(
+            of: hash,
+            until: user.sessionName.expiresAt
+        )
         login.user = user
     }
 
@@ -202,7 +205,7 @@ extension AccountCall {
                 form.secondFactor(
                     factors,
                     acceptsAuthenticator: acceptsAuthenticator(of: account, factors),
-                    isAuthenticatorExposed: gateway.isAuthenticatorExposed(factors),
+                    isAuthenticatorExposed: LoginRules(gateway).isAuthenticatorExposed(factors),
                     passkey: passkeyForm(of: factors, for: login),
                     problem: problem
                 )

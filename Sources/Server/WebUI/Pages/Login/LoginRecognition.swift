@@ -45,7 +45,8 @@ extension AccountCall {
         }
         let factors = try account.factors()
         if factors.recoveryCodes.contains(accounts.oauth.generatedSecrets.mac(code)) { return true }
-        guard !gateway.isAuthenticatorExposed(factors), let authenticator = factors.authenticator,
+        guard !LoginRules(gateway).isAuthenticatorExposed(factors),
+            let authenticator = factors.authenticator,
             let step = TOTP.step(
                 of: code,
                 TOTP.parse(stored: authenticator.secret).secret,

@@ -45,7 +45,8 @@ extension AccountCall {
         if factors.requiresSecondFactor { return .secondFactor(account, factors) }
         // The remote CLI and the console always require a second factor, regardless of the setting
         // for Matrix clients.
-        return isAdminLogin || gateway.needsSecondFactor(account) ? .setUp(account) : .consent
+        return isAdminLogin || LoginRules(gateway).needsSecondFactor(account)
+            ? .setUp(account) : .consent
     }
 
     /// Returns whether an authentication is recent enough for `purpose`. A confirmation also

@@ -67,7 +67,9 @@ extension AccountCall {
     /// for an administrative role. Refusing it everywhere would lock out all users who have lost
     /// their recovery codes.
     func acceptsAuthenticator(of account: AccountView, _ factors: Factors) -> Bool {
-        guard gateway.isAuthenticatorExposed(factors) else { return factors.authenticator != nil }
+        guard LoginRules(gateway).isAuthenticatorExposed(factors) else {
+            return factors.authenticator != nil
+        }
         return account.networks.contains(network) && !gateway.role(of: account.userID).isPrivileged
     }
 

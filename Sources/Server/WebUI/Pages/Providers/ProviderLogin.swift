@@ -153,7 +153,7 @@ extension AccountCall {
                 creatingFor: provider.createsAccounts ? identifiedUser : nil
             )
             try await accounts.confirm(identity, of: account.userID, as: identifiedUser)
-            try await gateway.syncGroupRole(
+            try await GroupRoles(gateway).syncGroupRole(
                 provider.id,
                 giving: identifiedUser.role,
                 to: account.userID
