@@ -164,6 +164,7 @@ let package = Package(
         pure("Core/AuditLog", ["Encryption", "MatrixModel"]),
         pure("Core/Homeserver", ["AuditLog", "MatrixRules", "Projections"]),
         pure("Core/Alerting", ["Homeserver"]),
+        pure("Core/ClusterReports", ["Homeserver"]),
         pure("Core/Detectors", ["Homeserver"]),
 
         // MARK: Store
@@ -380,6 +381,11 @@ let package = Package(
         tests("NodeRuntimeTests", at: "Server/NodeRuntimeTests", ["NodeRuntime"]),
         tests("ObservabilityTests", at: "System/ObservabilityTests", ["Observability"]),
         tests("PartitionsTests", at: "Cluster/PartitionsTests", ["MultiRaft", "TestLiterals"]),
+        tests(
+            "PeerCatalogueTests",
+            at: "Server/PeerCatalogueTests",
+            ["Partitions", "TestLiterals"]
+        ),
         tests(
             "PeerLinksTests",
             at: "Cluster/PeerLinksTests",
