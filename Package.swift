@@ -210,6 +210,7 @@ let package = Package(
         library("Server/CSandbox", linking: ["seccomp"]),
         library("Server/CZlib", linking: ["z"]),
         effectful("Server/Egress", ["Configuration", "NIOCore", "NIOHTTP1", "NIOPosix", "NIOSSL"]),
+        effectful("Server/Media", ["Blobs", "CSandbox", "MatrixModel", "Platform"]),
         effectful(
             "Server/Identity",
             ["CFido", "Encryption", "MatrixModel", "Platform", "UnicodeText"]
@@ -224,7 +225,6 @@ let package = Package(
         effectful("Server/Providers", ["CLDAP", "Egress", "Encryption", "MatrixModel"]),
         effectful("Server/Doctor", ["AdminDefinitions", "NIOSSL"]),
         effectful("Server/AuditTrail", ["AdminDefinitions", "KeyFiles"]),
-        effectful("Server/Media", ["Blobs", "CSandbox", "Partitions", "Platform"]),
         effectful("Server/LogFiles", ["MultiRaft", "RocksKeyValue"]),
         effectful("Server/Queries", ["Configuration", "MultiRaft", "Sync", "UnicodeText"]),
         effectful("Server/Commands", ["Queries"]),
@@ -237,6 +237,10 @@ let package = Package(
             ]
         ),
         effectful("Server/PushDelivery", ["Egress", "Queries"]),
+        effectful(
+            "Server/PeerCatalogue",
+            ["Alerting", "Backups", "ClusterReports", "Detectors", "Media"]
+        ),
         effectful("Server/URLPreviews", ["Egress", "Media", "Queries"]),
         effectful(
             "Server/GatewayCore",
@@ -252,7 +256,10 @@ let package = Package(
         effectful("Server/Assistant", ["Agents", "Integrations"]),
         effectful(
             "Server/NodeRuntime",
-            ["Accounts", "AuditTrail", "Backups", "LogFiles", "PeerLinks", "URLPreviews"]
+            [
+                "Accounts", "AuditTrail", "Backups", "ClusterReports", "LogFiles", "PeerLinks",
+                "URLPreviews",
+            ]
         ),
         effectful("Server/BackupService", ["NodeRuntime"]),
         effectful("Server/AlertService", ["Alerting", "NodeRuntime"]),
@@ -264,7 +271,10 @@ let package = Package(
         effectful("Server/Console", ["AdminAPI", "WebUI"]),
         program(
             "Server/WarblerServer",
-            ["ArgumentParser", "ClientAPI", "Console", "DetectionService", "MCP", "PushDelivery"],
+            [
+                "ArgumentParser", "ClientAPI", "Console", "DetectionService", "MCP",
+                "PeerCatalogue", "PushDelivery",
+            ],
             named: "warblerd"
         ),
 
@@ -289,7 +299,7 @@ let package = Package(
             "FuzzTargets",
             at: "Fuzz/Targets",
             [
-                "Backups", "HTTPService", "Identity", "NIOEmbedded", "PeerLinks", "Providers",
+                "HTTPService", "Identity", "NIOEmbedded", "PeerCatalogue", "PeerLinks", "Providers",
                 "Sync",
             ],
             optimized: true
@@ -384,7 +394,7 @@ let package = Package(
         tests(
             "PeerCatalogueTests",
             at: "Server/PeerCatalogueTests",
-            ["Partitions", "TestLiterals"]
+            ["PeerCatalogue", "PeerLinks", "ReleasedKinds", "TestLiterals"]
         ),
         tests(
             "PeerLinksTests",

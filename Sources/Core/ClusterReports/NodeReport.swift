@@ -4,6 +4,11 @@ package import Primitives
 /// The state of a node that heartbeats do not carry. Each node sends it to all peers every two seconds.
 package struct NodeReport: PeerPayload {
     package static var kind: UInt8 { 29 }
+    package static var level: FeatureLevel { .first }
+    package var lane: PeerLane { .requests }
+    /// A report is stored under the ID of the node that sent it.
+    package func mayComeFrom(_ node: NodeID) -> Bool { true }
+
     /// The largest number of round-trip times in a report.
     private static let peersMax = 1_024
     private static let versionBytesMax = 128

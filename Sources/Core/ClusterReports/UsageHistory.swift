@@ -41,6 +41,11 @@ package struct NodeUsage: Hashable, Sendable {
 /// sends it to each peer that connects, which fills the gap of the peer's downtime.
 package struct UsageHistory: PeerPayload {
     package static var kind: UInt8 { 30 }
+    package static var level: FeatureLevel { .first }
+    package var lane: PeerLane { .requests }
+    /// Every node records the usage of the whole cluster.
+    package func mayComeFrom(_ node: NodeID) -> Bool { true }
+
     package static let bucketCount = 288
     package static let bucketMilliseconds: UInt64 = 300_000
 

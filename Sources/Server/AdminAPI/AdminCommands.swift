@@ -21,7 +21,7 @@ package struct AdminCommands: Sendable {
     let files: NodeFiles
     let configuration: Configuration
     let rotation: KeyRotation
-    let cluster: ClusterLinks
+    let view: ClusterView
     let health: Health
     let nodeStatus: NodeStatusReporter
     let keyRings: ClusterKeyRingService
@@ -38,7 +38,7 @@ package struct AdminCommands: Sendable {
         files: NodeFiles,
         configuration: Configuration,
         rotation: KeyRotation,
-        cluster: ClusterLinks,
+        view: ClusterView,
         health: Health,
         nodeStatus: NodeStatusReporter,
         keyRings: ClusterKeyRingService,
@@ -53,7 +53,7 @@ package struct AdminCommands: Sendable {
         self.files = files
         self.configuration = configuration
         self.rotation = rotation
-        self.cluster = cluster
+        self.view = view
         self.health = health
         self.nodeStatus = nodeStatus
         self.keyRings = keyRings

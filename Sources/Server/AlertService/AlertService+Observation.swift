@@ -1,4 +1,5 @@
 import Alerting
+import ClusterReports
 import GatewayCore
 import Homeserver
 import MultiRaft

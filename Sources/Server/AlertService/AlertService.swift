@@ -68,11 +68,9 @@ package final class AlertService: Sendable {
         {
             engine.withLock { $0.merge(ledger) }
         }
-        view.links.onAlerts.withLock {
-            $0 = { [self] gossip, node in
-                guard let report = try? AlertReport(versioned: gossip.report[...]) else { return }
-                engine.withLock { $0.receive(report, from: node, now: .now) }
-            }
+        view.links.handle(AlertGossip.self) { [self] gossip, node in
+            guard let report = try? AlertReport(versioned: gossip.report[...]) else { return }
+            engine.withLock { $0.receive(report, from: node, now: .now) }
         }
         let seal = view.links.seal
         // This job comes first so that it stops last.
@@ -140,7 +138,7 @@ package final class AlertService: Sendable {
 
     private func broadcast(_ view: ClusterView) {
         let gossip = AlertGossip(engine.withLock { $0.report(now: .now) }.withVersion())
-        view.links.send(view.links.reachable.map { ($0.node, .alerts(gossip)) })
+        view.links.broadcast(gossip)
     }
 
     private func job(for check: SlowCheck) -> Job {

@@ -5,6 +5,11 @@ package import Primitives
 /// errors, which shows that a node is shipping.
 package struct BackupErrors: PeerPayload {
     package static var kind: UInt8 { 15 }
+    package static var level: FeatureLevel { .first }
+    package var lane: PeerLane { .requests }
+    /// The errors are displayed with the node that sent them.
+    package func mayComeFrom(_ node: NodeID) -> Bool { true }
+
     private static let targetsMax = 1_024
 
     /// The error message for each backup target.

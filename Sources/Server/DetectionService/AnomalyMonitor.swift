@@ -94,12 +94,8 @@ package final class AnomalyMonitor: @unchecked Sendable {
                 )
                 recorder.record(login)
             }
-            cluster.onActivity.withLock { [reports] handler in
-                handler = { report in
-                    reports.withLock {
-                        if $0.count < Self.reportsMax { $0.append(report.activity) }
-                    }
-                }
+            cluster.handle(PeerActivity.self) { [reports] report, _ in
+                reports.withLock { if $0.count < Self.reportsMax { $0.append(report.activity) } }
             }
             gateway.reading.whenDeactivated { [deactivated] user in
                 deactivated.withLock { _ = $0.insert(user) }
@@ -129,8 +125,9 @@ package final class AnomalyMonitor: @unchecked Sendable {
     private func detect(at now: WallTime, isLeader: Bool) -> [Detection] {
         let own = gateway.activity.take()
         if !own.isEmpty {
-            let peers = cluster.reachable.filter(\.isUp)
-            cluster.send(peers.map { ($0.node, .activity(PeerActivity(own))) })
+            for peer in cluster.reachable where peer.isUp {
+                cluster.send(PeerActivity(own), to: peer.node)
+            }
         }
         let learned = detectors.advance(to: now)
         if isLeader { unsaved.merge(learned.mapValues { $0.withVersion() }) { $1 } }

@@ -1,9 +1,8 @@
 package import Blobs
 import Dispatch
 package import Encryption
-package import Partitions
-package import Primitives
 import Platform
+package import Primitives
 
 /// The protocol that copies new blobs to other nodes and fetches missing blobs from them
 /// (`Specs/Reference/Formats/Blob.md`). Messages may be lost, so stalled transfers are retried.

@@ -1,7 +1,6 @@
-package import Partitions
+import Platform
 package import Primitives
 import Synchronization
-import Platform
 
 /// A protocol that queries nodes for the number of uploaded files that they store.
 ///

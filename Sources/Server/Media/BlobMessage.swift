@@ -5,6 +5,10 @@ package import Primitives
 /// under the same name, and a node that lacks the file requests it in chunks.
 package struct BlobMessage: PeerPayload {
     package static var kind: UInt8 { 13 }
+    package static var level: FeatureLevel { .first }
+    package var lane: PeerLane { .blobs }
+    /// The recipient verifies a file against its hash.
+    package func mayComeFrom(_ node: NodeID) -> Bool { true }
 
     /// The kinds of replication message.
     package enum Content: Hashable, Sendable {
@@ -30,7 +34,7 @@ package struct BlobMessage: PeerPayload {
         self.content = content
     }
 
-    var bytesMax: Int {
+    package var reservedBytes: Int {
         if case .chunk(_, _, let bytes) = content { return bytes.count + 80 }
         return 64
     }

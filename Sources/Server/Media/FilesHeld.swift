@@ -4,6 +4,10 @@ package import Primitives
 /// holds. Nodes exchange it before one of them is removed.
 package struct FilesHeld: PeerPayload {
     package static var kind: UInt8 { 14 }
+    package static var level: FeatureLevel { .first }
+    package var lane: PeerLane { .requests }
+    /// A node counts only its own files.
+    package func mayComeFrom(_ node: NodeID) -> Bool { true }
 
     /// The file counts in a response.
     package struct Count: Hashable, Sendable {

@@ -22,11 +22,8 @@ import Queries
 
 /// Creates the components of a running node, and registers their metrics.
 extension Service {
-    func makeReplicator(
-        _ node: RocksNode,
-        _ cluster: ClusterLinks,
-        _ disk: DiskReserve
-    ) throws -> BlobReplicator {
+    func makeReplicator(_ view: ClusterView, _ disk: DiskReserve) throws -> BlobReplicator {
+        let (node, cluster) = (view.node, view.links)
         let mediaDirectory: BlobDirectory
         let thumbnailDirectory: BlobDirectory
         do {
@@ -38,7 +35,7 @@ extension Service {
             mediaDirectory,
             others: { cluster.reachable.filter(\.isUp).map(\.node) },
             hasSpace: { disk.level != .critical },
-            send: { cluster.send([($1, .blob($0))]) }
+            send: { cluster.send($0, to: $1) }
         )
         let thumbnails = Thumbnailer(
             in: thumbnailDirectory,
@@ -61,9 +58,11 @@ extension Service {
             count: { [weak replicator] done in
                 if let replicator { replicator.count(done) } else { done(nil) }
             },
-            send: { cluster.send([($1, .filesHeld($0))]) }
+            send: { cluster.send($0, to: $1) }
         )
-        cluster.use(exchange, inventory)
+        cluster.handle(BlobMessage.self) { exchange.take($0, from: $1) }
+        cluster.handle(FilesHeld.self) { inventory.take($0, from: $1) }
+        view.inventory.withLock { $0 = inventory }
         self.replicator.withLock { $0 = replicator }
         return replicator
     }

@@ -3,6 +3,7 @@ import AdminAPI
 import AdminProtocol
 import Assistant
 import BackupService
+import Backups
 import ChangeFeeds
 import ClientAPI
 import Configuration
@@ -31,8 +32,7 @@ extension Service {
     struct Core: Sendable {
         let files: NodeFiles
         let feed: ChangeFeed
-        let cluster: ClusterLinks
-        let node: RocksNode
+        let view: ClusterView
         let keyRings: ClusterKeyRingService
         let disk: DiskReserve
         let replicator: BlobReplicator
@@ -45,7 +45,8 @@ extension Service {
         let monitorJobs: [Job]
         let alertJobs: [Job]
 
-        var view: ClusterView { ClusterView(node: node, links: cluster) }
+        var node: RocksNode { view.node }
+        var cluster: ClusterLinks { view.links }
     }
 
     private typealias Backups = (
@@ -65,7 +66,7 @@ extension Service {
         let audit = AuditService(node, gateway, core.files, configuration, maintenance, logger)
         let directory = ProviderSync(.ldap, core.accounts, configuration, maintenance, logger)
         let revalidation = ProviderSync(.oidc, core.accounts, configuration, maintenance, logger)
-        cluster.recorder.withLock { $0 = gateway }
+        core.view.admission.recorder.withLock { $0 = gateway }
         let commands = try makeCommands(core, frontend, backups, audit, directory)
         let pushing = makePushService(node, core.feed, gateway, maintenance)
         let index = SearchIndexService(
@@ -84,7 +85,7 @@ extension Service {
 
         var services = ServiceList(jobs)
         addCore(core, frontend, to: &services)
-        services.add(start: commands.startUpgradeCoordinator, stop: cluster.upgrades.stop)
+        services.add(start: commands.startUpgradeCoordinator, stop: core.view.upgrades.stop)
         services.add(stop: egress.stop)
         services.add(start: { [pushing.job] }, stop: pushing.stop)
         services.add(start: { core.replicator.start(gateway) })
@@ -93,7 +94,7 @@ extension Service {
         services.add(stop: backups.drills.stop)
         services.add(start: backups.shipper.start, stop: backups.shipper.stop)
         services.add(start: audit.start)
-        services.add(jobs: [cluster.auditMonitor.job(node, cluster, logger)])
+        services.add(jobs: [core.view.auditMonitor.job(node, cluster, logger)])
         services.add(jobs: [ApprovalMonitor(core.accounts, maintenance, logger).job])
         services.add(jobs: [ExpiryService(node, gateway, configuration.testing, logger).job])
         services.add(jobs: index.jobs)
@@ -122,7 +123,7 @@ extension Service {
         services.add(running: core.monitorJobs)
         services.add(start: core.maintenance.start)
         services.add(start: { [metrics] in
-            core.cluster.reports.start(
+            core.view.reports.start(
                 core.view,
                 core.gateway,
                 core.maintenance,
@@ -193,12 +194,10 @@ extension Service {
             partitions: { maintenance.partitions },
             drills: drills,
             settings: configuration.testing,
-            broadcast: { report in
-                cluster.send(cluster.reachable.map { ($0.node, .backupErrors(report)) })
-            },
+            broadcast: { cluster.broadcast($0) },
             logger: logger
         )
-        cluster.onBackupErrors { shipper.receive($0, from: $1) }
+        cluster.handle(BackupErrors.self) { shipper.receive($0, from: $1) }
         BackupMetrics(source: source, shipper: shipper).register(with: metrics)
         keysErased.withLock { $0 = { shipper.noteErasure() } }
         return (source, drills, shipper)
@@ -231,7 +230,7 @@ extension Service {
             files: core.files,
             configuration: configuration,
             rotation: core.rotation,
-            cluster: core.cluster,
+            view: core.view,
             health: health,
             nodeStatus: NodeStatusReporter(
                 configuration: configuration,

@@ -21,10 +21,11 @@ import MultiRaft
 import NodeRuntime
 import Observability
 import Partitions
+import PeerCatalogue
+import Platform
 import Primitives
 import Projections
 import RocksKeyValue
-import Platform
 import URLPreviews
 
 /// A running node. It starts the HTTP server and the admin socket first, so that they respond from
@@ -201,21 +202,34 @@ final class Service: Sendable {
             batchScope: HTTPServer.batchingResponses
         )
         let feed = ChangeFeed { batch in pool.submit(all: batch) }
-        let cluster = try ClusterLinks(files, configuration, logger)
-        let conflicts = SeedConflictMonitor(cluster, health, logger)?.start() ?? []
+        let cluster = try ClusterLinks(
+            files,
+            configuration,
+            logger,
+            services: PeerCatalogue.services
+        )
+        let reports = try NodeReports(cluster, files.keyRings, configuration, logger)
+        let admission = NodeAdmission(cluster, SplitBrainMonitor(), configuration)
+        let conflicts = SeedConflictMonitor(admission, health, logger)?.start() ?? []
         jobs.start(conflicts)
         let node = makeNode(files, feed, cluster)
         // The node may need wrap keys from its peers before it can decrypt its keys and serve.
         let keyRings = makeKeyRings(node, files, cluster)
         keyRings.thread.start()
-        try cluster.connect(node)
-        let view = ClusterView(node: node, links: cluster)
+        let view = ClusterView(
+            node: node,
+            admission: admission,
+            reports: reports,
+            upgrades: UpgradeCoordinator(configuration, logger),
+            auditMonitor: AuditDivergenceMonitor(cluster)
+        )
+        try cluster.connect(node, joins: admission)
         let monitors = startMonitors(view, files)
         let alertJobs = alerts.start(view, health)
         jobs.start(monitors + alertJobs)
-        try startNode(node, files, feed, cluster)
+        try startNode(view, files, feed)
         let disk = DiskReserve(configuration)
-        let replicator = try makeReplicator(node, cluster, disk)
+        let replicator = try makeReplicator(view, disk)
         let gateway = makeGateway(node, feed, pool)
         let accounts = AccountService(gateway)
         let client = ClientServices(accounts, media: replicator.library, previewer: previewer)
@@ -235,8 +249,7 @@ final class Service: Sendable {
         return Core(
             files: files,
             feed: feed,
-            cluster: cluster,
-            node: node,
+            view: view,
             keyRings: keyRings,
             disk: disk,
             replicator: replicator,
@@ -307,15 +320,11 @@ final class Service: Sendable {
         health.follow(faults: { node.faults })
         let limit = TokenFreshnessLimits(configuration).multiRegionLostMilliseconds
         let monitor = QuorumMonitor(node, health, logger, authStalenessMillisecondsMax: limit)
-        return view.links.splitBrain.start(view.links, health, logger) + [monitor.job]
+        return view.splitBrain.start(view.links, health, logger) + [monitor.job]
     }
 
-    private func startNode(
-        _ node: RocksNode,
-        _ files: NodeFiles,
-        _ feed: ChangeFeed,
-        _ cluster: ClusterLinks
-    ) throws {
+    private func startNode(_ view: ClusterView, _ files: NodeFiles, _ feed: ChangeFeed) throws {
+        let node = view.node
         let isSeeded = SeededDirectory.isSeeded(files.directory)
         let findings: [LogFinding]
         do {
@@ -323,7 +332,7 @@ final class Service: Sendable {
                 watermark: files.watermark.found,
                 willBegin: {
                     try files.watermark.begin($0)
-                    cluster.auditMonitor.noteStart(files.watermark.current)
+                    view.auditMonitor.noteStart(files.watermark.current)
                 },
                 progress: { [logger] text in
                     logger.log(.info, "starting", [.status: LogValue(text)])
@@ -334,7 +343,7 @@ final class Service: Sendable {
         if isSeeded { SeededDirectory.finish(in: files.directory) }
         warnOfTime(node.clock)
         // The node may have stopped before it saved the member list.
-        cluster.membersMayHaveChanged()
+        view.links.membersMayHaveChanged()
         for partition in node.map.groups {
             feed.publish([], partition: partition, applied: node.applied(partition))
         }

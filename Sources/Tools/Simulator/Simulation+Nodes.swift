@@ -281,7 +281,7 @@ extension Simulation {
             return
         }
         guard let process = nodes[number].process else { return }
-        let message = try PeerMessage(bytes[...])
+        let message = try PeerMessage(bytes[...], services: [])
         if case .support(.request(let request)) = message {
             let known = nodes[number].receivedFloors[request.from] ?? .zero
             nodes[number].receivedFloors[request.from] = max(known, request.floor)

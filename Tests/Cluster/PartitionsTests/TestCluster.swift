@@ -162,7 +162,8 @@ struct TestCluster {
                 continue
             }
             if random.next() % 100 < network.duplicated { inFlight.append((to, bytes)) }
-            guard let input = SchedulerInput.peer(try PeerMessage(bytes[...])) else { continue }
+            let message = try PeerMessage(bytes[...], services: [])
+            guard let input = SchedulerInput.peer(message) else { continue }
             members[Int(to.raw) - 1].inputs.append(input)
         }
     }

@@ -1,6 +1,7 @@
 import Homeserver
 import NIOCore
 import Partitions
+import PeerCatalogue
 import PeerLinks
 
 /// Checks the decoders of everything that one node sends to another.
@@ -23,8 +24,11 @@ enum PeerTarget {
     }
 
     private static func checkMessage(_ body: [UInt8]) throws {
-        guard let message = try? PeerMessage(body[...]) else { return }
-        try requireEqual(try PeerMessage(message.encoded[...]), message, "Message round trip")
+        guard let message = try? PeerMessage(body[...], services: PeerCatalogue.services) else {
+            return
+        }
+        let decoded = try PeerMessage(message.encoded[...], services: PeerCatalogue.services)
+        try requireEqual(decoded, message, "Message round trip")
     }
 
     /// A node decodes these frames before it has authenticated the sender.

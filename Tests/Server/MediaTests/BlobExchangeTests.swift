@@ -2,12 +2,10 @@ import Blobs
 import Dispatch
 import Encryption
 import Foundation
-import Partitions
+import Media
 import Primitives
 import Synchronization
 import Testing
-
-import Media
 
 /// Tests of replicating and fetching uploaded files between nodes.
 @Suite("Blob exchange between nodes", .timeLimit(.minutes(2)))

@@ -1,9 +1,8 @@
 import Media
-import Partitions
+import Platform
 import Primitives
 import Synchronization
 import Testing
-import Platform
 
 /// Tests of `BlobInventory`, which queries nodes for the number of uploaded files that they lack.
 @Suite("The blob inventory", .timeLimit(.minutes(5)))

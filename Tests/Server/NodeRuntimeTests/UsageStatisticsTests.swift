@@ -1,6 +1,6 @@
+import ClusterReports
 import MatrixModel
 import NodeRuntime
-import Partitions
 import Primitives
 import Testing
 

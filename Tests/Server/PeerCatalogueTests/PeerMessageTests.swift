@@ -1,10 +1,18 @@
+import Alerting
+import Backups
+import ClusterReports
+import Detectors
 import Encryption
+import Foundation
 import Homeserver
 import MatrixModel
+import Media
 import Partitions
+import PeerCatalogue
 import Primitives
 import Projections
 import Raft
+import ReleasedKinds
 import TestLiterals
 import Testing
 
@@ -50,7 +58,7 @@ struct PeerMessageTests {
             "0301" + "0007" + "0000000000000005" + "01000000000000000903" + "03776879"
         ),
         (
-            .settings(SharedSettings(["limits.b": "2 MiB", "limits.a": "1"])),
+            service(SharedSettings(["limits.b": "2 MiB", "limits.a": "1"])),
             "0601" + "02" + "086c696d6974732e61" + "0131" + "086c696d6974732e62" + "0532204d6942"
         ),
         (
@@ -179,24 +187,24 @@ struct PeerMessageTests {
             ),
             "0c01" + "0007" + "01" + "0509000101"
         ),
-        (.blob(BlobMessage(blob, .offered)), "0d01" + blobHex + "01"),
-        (.blob(BlobMessage(blob, .stored)), "0d01" + blobHex + "02"),
+        (service(BlobMessage(blob, .offered)), "0d01" + blobHex + "01"),
+        (service(BlobMessage(blob, .stored)), "0d01" + blobHex + "02"),
         (
-            .blob(BlobMessage(blob, .chunkRequest(offset: 300, count: 5))),
+            service(BlobMessage(blob, .chunkRequest(offset: 300, count: 5))),
             "0d01" + blobHex + "03ac0205"
         ),
         (
-            .blob(BlobMessage(blob, .chunk(offset: 300, total: 302, bytes: [1, 2]))),
+            service(BlobMessage(blob, .chunk(offset: 300, total: 302, bytes: [1, 2]))),
             "0d01" + blobHex + "04ac02ae02020102"
         ),
-        (.blob(BlobMessage(blob, .missing)), "0d01" + blobHex + "05"),
-        (.blob(BlobMessage(blob, .abandoned)), "0d01" + blobHex + "06"),
+        (service(BlobMessage(blob, .missing)), "0d01" + blobHex + "05"),
+        (service(BlobMessage(blob, .abandoned)), "0d01" + blobHex + "06"),
         (transfer(.request), transferHex + "01"),
         (transfer(.bytes([1, 2])), transferHex + "02" + "020102"),
         (transfer(.missing), transferHex + "03"),
-        (.filesHeld(FilesHeld(7)), "0e01" + "0000000000000007" + "00"),
+        (service(FilesHeld(7)), "0e01" + "0000000000000007" + "00"),
         (
-            .filesHeld(FilesHeld(7, .init(referenced: 300, missing: 5))),
+            service(FilesHeld(7, .init(referenced: 300, missing: 5))),
             "0e01" + "0000000000000007" + "01" + "ac02" + "05"
         ),
         (
@@ -218,30 +226,30 @@ struct PeerMessageTests {
             "1a01000000020000000803000100000000000000020300000400000000000000020502"
                 + "000600000000000000020701\(blobHex)09"
         ),
-        (.alerts(AlertGossip([7, 8])), "1f01020708"),
+        (service(AlertGossip([7, 8])), "1f01020708"),
         (
-            .activity(activity),
+            service(activity),
             "2101" + "01000000000700000000000000000000ffff0a01020301"
                 + "010440613a74014400000000000000000000ffff0a010203010203ac02"
                 + "010440613a74016300"
         ),
         (.shippedEnds(ShippedEnds([PartitionID(3): LogIndex(300)])), "1b01010003ac02"),
         (
-            .nodeReport(nodeReport),
+            service(nodeReport),
             "1d01" + "03312e32" + "01ac02" + "05060207" + "fffffffffffffffe" + "010000000200000009"
                 + "0000000a0000000b" + "010000000c" + "00" + "01030203" + "02" + "0000000d"
         ),
         (
-            .usageHistory(usageHistory),
+            service(usageHistory),
             "1e01" + String(repeating: "00", count: 20) + "00000001000000020000000300000004"
                 + "00050006" + String(repeating: "00", count: 20 * 286)
         ),
         (
-            .backupErrors(BackupErrors(["/b": "full", "/a": "away"])),
+            service(BackupErrors(["/b": "full", "/a": "away"])),
             "0f01" + "02" + "022f61" + "0461776179" + "022f62" + "0466756c6c"
         ),
         (
-            .auditDigest(
+            service(
                 AuditDigestReport(
                     index: LogIndex(300),
                     root: .zero,
@@ -252,6 +260,19 @@ struct PeerMessageTests {
             "1301ac02\(String(repeating: "00", count: 32))050209"
         ),
     ]
+
+    private static func service(_ payload: some PeerPayload) -> PeerMessage {
+        .service(ServiceMessage(payload))
+    }
+
+    private static func decode(_ bytes: ArraySlice<UInt8>) throws(DecodeError) -> PeerMessage {
+        try PeerMessage(bytes, services: PeerCatalogue.services)
+    }
+
+    /// The type of each golden message, by name.
+    private static var types: [String: any PeerPayload.Type] {
+        Dictionary(golden.map { type(of: $0.0.payload) }.map { ("\($0)", $0) }) { $1 }
+    }
 
     private static var nodeReport: NodeReport {
         var report = NodeReport(
@@ -348,17 +369,44 @@ struct PeerMessageTests {
     @Test("Every peer message matches its golden bytes", arguments: golden)
     func bytes(message: PeerMessage, golden: String) throws {
         #expect(hexadecimal(message.encoded) == golden)
-        #expect(try PeerMessage(message.encoded[...]) == message)
+        #expect(try Self.decode(message.encoded[...]) == message)
+    }
+
+    @Test("Every type of peer message in the sources has golden bytes")
+    func complete() throws {
+        let sources = URL(filePath: #filePath + "/../../../../Sources").standardized.path
+        var declared: Set<String> = []
+        for path in try FileManager.default.subpathsOfDirectory(atPath: sources)
+        where path.hasSuffix(".swift") {
+            let text = try String(contentsOfFile: sources + "/" + path, encoding: .utf8)
+            guard text.contains("PeerPayload") else { continue }
+            let conformance = /(?:struct|enum|extension) (\w+): (?:\w+, )*PeerPayload\b/
+            declared.formUnion(text.matches(of: conformance).map { String($0.1) })
+        }
+        #expect(declared == Set(Self.types.keys))
+    }
+
+    @Test("No two types of peer message have the same kind number")
+    func distinctKinds() {
+        for (kind, types) in Dictionary(grouping: Self.types, by: { $0.value.kind }) {
+            #expect(types.count == 1, "kind \(kind) is used by \(types.map { $0.key })")
+        }
+    }
+
+    @Test("Exactly the kinds of release 0.9.0 claim the first feature level")
+    func levels() {
+        let kinds = Self.types.values.filter { $0.level == .first }.map { $0.kind }
+        #expect(Set(kinds) == FirstRelease.peerMessages)
     }
 
     @Test("Unknown kinds, unknown versions, trailing bytes and oversized messages are rejected")
     func refused() throws {
-        #expect(throws: DecodeError.unknownKind(0xFF)) { try PeerMessage([0xFF, 1, 0]) }
-        #expect(throws: DecodeError.unknownVersion(9)) { try PeerMessage([2, 9, 0]) }
+        #expect(throws: DecodeError.unknownKind(0xFF)) { try Self.decode([0xFF, 1, 0]) }
+        #expect(throws: DecodeError.unknownVersion(9)) { try Self.decode([2, 9, 0]) }
         let last = Self.golden[2].0.encoded
-        #expect(throws: DecodeError.trailingBytes(1)) { try PeerMessage((last + [0])[...]) }
+        #expect(throws: DecodeError.trailingBytes(1)) { try Self.decode((last + [0])[...]) }
         let flood = [UInt8](repeating: 1, count: PeerMessage.bytesMax + 1)
-        #expect(throws: DecodeError.self) { try PeerMessage(flood[...]) }
+        #expect(throws: DecodeError.self) { try Self.decode(flood[...]) }
     }
 
     @Test("Mutated messages are either rejected or survive a round trip")
@@ -374,9 +422,9 @@ struct PeerMessageTests {
             if random.next() % 4 == 0 {
                 bytes.removeLast(Int(random.next() % UInt64(bytes.count)))
             }
-            guard let message = try? PeerMessage(bytes[...]) else { continue }
+            guard let message = try? Self.decode(bytes[...]) else { continue }
             read += 1
-            #expect(try PeerMessage(message.encoded[...]) == message)
+            #expect(try Self.decode(message.encoded[...]) == message)
         }
         #expect(read > 1_000, "the test changes too much")
     }

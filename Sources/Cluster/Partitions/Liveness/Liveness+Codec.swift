@@ -6,6 +6,10 @@ package import Primitives
 /// The wire encoding of the liveness messages: support requests, support responses and heartbeats.
 extension SupportRequest: PeerPayload {
     package static var kind: UInt8 { 16 }
+    package static var level: FeatureLevel { .first }
+    package var lane: PeerLane { .liveness }
+    package func mayComeFrom(_ node: NodeID) -> Bool { from == node }
+
     /// Version 1 did not include the boot time.
     package static var version: UInt8 { 2 }
 
@@ -34,6 +38,9 @@ extension SupportRequest: PeerPayload {
 
 extension SupportResponse: PeerPayload {
     package static var kind: UInt8 { 17 }
+    package static var level: FeatureLevel { .first }
+    package var lane: PeerLane { .liveness }
+    package func mayComeFrom(_ node: NodeID) -> Bool { from == node }
 
     package func encode(into writer: inout ByteWriter) {
         writer.u32(from.raw)
@@ -56,6 +63,11 @@ extension SupportResponse: PeerPayload {
 
 extension CoalescedHeartbeat: PeerPayload {
     package static var kind: UInt8 { 18 }
+    package static var level: FeatureLevel { .first }
+    package var lane: PeerLane { .liveness }
+    package var reservedBytes: Int { 32 + 32 * replicas.count }
+    package func mayComeFrom(_ node: NodeID) -> Bool { from == node }
+
     /// Version 3 did not include `hasFiles`.
     package static var version: UInt8 { 4 }
 

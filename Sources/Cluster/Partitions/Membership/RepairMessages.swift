@@ -5,6 +5,10 @@ package import Raft
 /// A request for copies of log entries that are corrupt on the sender.
 package struct RepairRequest: PeerPayload {
     package static var kind: UInt8 { 11 }
+    package static var level: FeatureLevel { .first }
+    package var lane: PeerLane { .requests }
+    package func mayComeFrom(_ node: NodeID) -> Bool { from == node }
+
     /// A value of `last` that requests all entries, including possibly uncommitted ones. It is used
     /// when no node remains that could know the commit index.
     package static let end = LogIndex(.max - 1)
@@ -43,6 +47,10 @@ package struct RepairRequest: PeerPayload {
 /// chain.
 package struct RepairResponse: PeerPayload {
     package static var kind: UInt8 { 12 }
+    package static var level: FeatureLevel { .first }
+    package var lane: PeerLane { .requests }
+    /// The recipient verifies the entries before it uses them.
+    package func mayComeFrom(_ node: NodeID) -> Bool { true }
 
     package var partition: PartitionID
     /// The entries, with consecutive indexes. An empty list means that they were trimmed and no

@@ -21,14 +21,6 @@ package enum PeerMessage: Hashable, Sendable {
     indirect case presence(PeerPresence)
     /// Usage of a cluster-wide rate limit.
     case spent(SpentLimit)
-    /// The activity of the sender's clients, for anomaly detection.
-    indirect case activity(PeerActivity)
-    /// The sender's version, disk space and usage, handled by the server.
-    indirect case nodeReport(NodeReport)
-    /// The usage of the cluster as the sender has recorded it, handled by the server.
-    case usageHistory(UsageHistory)
-    /// The sender's settings, for `warbler cluster status` and `warbler cluster settings`.
-    case settings(SharedSettings)
     /// Key ring synchronisation between two members of the key partition. It may contain keys
     /// (`KeyRingSyncMessage`).
     indirect case keyRingSync(KeyRingSyncMessage)
@@ -40,22 +32,73 @@ package enum PeerMessage: Hashable, Sendable {
     /// A request from a node whose log entries are corrupt.
     case repairRequest(RepairRequest)
     case repairResponse(RepairResponse)
-    /// Replication of an uploaded file, handled by the server.
-    case blob(BlobMessage)
     /// A request for part of a Raft snapshot, or its response.
     indirect case snapshotTransfer(SnapshotTransferMessage)
-    /// A count of uploaded files, handled by the server.
-    case filesHeld(FilesHeld)
     /// The sender's progress with Raft snapshots.
     indirect case snapshotReport(SnapshotReport)
     /// The log entries that the backup targets still need.
     case shippedEnds(ShippedEnds)
-    /// Backup errors, for `warbler backup status`.
-    case backupErrors(BackupErrors)
-    /// The sender's state of the built-in alerts, handled by the server.
-    case alerts(AlertGossip)
-    /// A digest that the server compares with its own audit log.
-    indirect case auditDigest(AuditDigestReport)
+    /// A message between two instances of a service, which the node itself does not handle.
+    indirect case service(ServiceMessage)
+
+    /// The content of the message, which declares the rules for its delivery.
+    ///
+    /// The value may be allocated on the heap, so the members below avoid it for Raft messages.
+    package var payload: any PeerPayload {
+        switch self {
+        case .raft(let partition, let message): RaftEnvelope(partition, message)
+        case .support(.request(let payload)): payload
+        case .support(.response(let payload)): payload
+        case .request(let payload): payload
+        case .outcome(let payload): payload
+        case .heartbeat(let payload): payload
+        case .typing(let payload): payload
+        case .presence(let payload): payload
+        case .spent(let payload): payload
+        case .keyRingSync(let payload): payload
+        case .keyDestruction(let payload): payload
+        case .addReplicas(let payload): payload
+        case .repairRequest(let payload): payload
+        case .repairResponse(let payload): payload
+        case .snapshotTransfer(let payload): payload
+        case .snapshotReport(let payload): payload
+        case .shippedEnds(let payload): payload
+        case .service(let message): message.payload
+        }
+    }
+
+    /// The lowest feature level at which the message may be sent.
+    package var requiredLevel: FeatureLevel {
+        guard case .raft = self else { return payload.requiredLevel }
+        return RaftEnvelope.level
+    }
+
+    /// The connection that carries the message.
+    package var lane: PeerLane {
+        guard case .raft(let partition, let message) = self else { return payload.lane }
+        return RaftEnvelope(partition, message).lane
+    }
+
+    /// Returns whether the message may come from the authenticated `node`.
+    package func mayComeFrom(_ node: NodeID) -> Bool {
+        guard case .raft(let partition, let message) = self else {
+            return payload.mayComeFrom(node)
+        }
+        return RaftEnvelope(partition, message).mayComeFrom(node)
+    }
+}
+
+/// A service's message of any type.
+package struct ServiceMessage: Hashable, Sendable {
+    package let payload: any PeerPayload
+
+    package init(_ payload: any PeerPayload) { self.payload = payload }
+
+    package static func == (left: Self, right: Self) -> Bool {
+        AnyHashable(left.payload) == AnyHashable(right.payload)
+    }
+
+    package func hash(into hasher: inout Hasher) { payload.hash(into: &hasher) }
 }
 
 extension SchedulerOutput {
@@ -83,14 +126,9 @@ extension SchedulerInput {
         case .support: nil
         case .heartbeat(let heartbeat): .heartbeat(heartbeat)
         case .typing(let typing): .remoteTyping(typing)
-        case .presence, .spent, .settings, .keyRingSync, .keyDestruction, .blob, .filesHeld,
-            .backupErrors, .auditDigest:
-            nil
+        case .presence, .spent, .keyRingSync, .keyDestruction, .snapshotTransfer, .service: nil
         case .snapshotReport(let report): .snapshotReport(report)
         case .shippedEnds(let ends): .shipped(ends, isLocal: false)
-        case .alerts: nil
-        case .snapshotTransfer, .activity: nil
-        case .nodeReport, .usageHistory: nil
         case .addReplicas(let addReplicas): .addReplicas(addReplicas)
         case .repairRequest(let wanted): .repairRequest(wanted)
         case .repairResponse(let copies): .repairResponse(copies)

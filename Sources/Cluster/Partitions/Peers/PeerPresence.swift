@@ -10,6 +10,11 @@ package import Primitives
 /// Times are elapsed milliseconds, because the clocks of two nodes never agree.
 package struct PeerPresence: PeerPayload {
     package static var kind: UInt8 { 7 }
+    package static var level: FeatureLevel { .first }
+    package var lane: PeerLane { .requests }
+    package var reservedBytes: Int { 32 + 64 * users.count }
+    package func mayComeFrom(_ node: NodeID) -> Bool { from == node }
+
     /// The maximum number of users in one message. More users are split across messages.
     package static let usersMax = 1_000
     package static let nodesMax = 64

@@ -4,6 +4,10 @@ package import Primitives
 /// still need. Every node keeps those entries, because any node may have to ship them.
 package struct ShippedEnds: PeerPayload {
     package static var kind: UInt8 { 27 }
+    package static var level: FeatureLevel { .first }
+    package var lane: PeerLane { .requests }
+    /// Any node may ship the backups.
+    package func mayComeFrom(_ node: NodeID) -> Bool { true }
 
     /// For each partition, the last index that no target needs. A missing partition counts as 0.
     package var ends: [PartitionID: LogIndex]

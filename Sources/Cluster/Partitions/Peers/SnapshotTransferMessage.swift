@@ -5,6 +5,10 @@ package import Primitives
 /// can respond.
 package struct SnapshotTransferMessage: PeerPayload {
     package static var kind: UInt8 { 28 }
+    package static var level: FeatureLevel { .first }
+    package var lane: PeerLane { .blobs }
+    package func mayComeFrom(_ node: NodeID) -> Bool { from == node }
+
     /// The number of the part that is the snapshot's description. Chunk `n` is part `n + 1`.
     package static let descriptionPart = 0
 
@@ -41,7 +45,7 @@ package struct SnapshotTransferMessage: PeerPayload {
         self.content = content
     }
 
-    var bytesMax: Int {
+    package var reservedBytes: Int {
         if case .bytes(let bytes) = content { return bytes.count + 80 }
         return 80
     }

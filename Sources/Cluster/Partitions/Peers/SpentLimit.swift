@@ -4,6 +4,10 @@ package import Primitives
 /// in its own memory, so a lost message makes one node slightly more permissive.
 package struct SpentLimit: PeerPayload {
     package static var kind: UInt8 { 5 }
+    package static var level: FeatureLevel { .first }
+    package var lane: PeerLane { .requests }
+    /// Any node may report rate limit usage.
+    package func mayComeFrom(_ node: NodeID) -> Bool { true }
 
     /// The name of the limit, as the gateways use it.
     package var limit: ByteString

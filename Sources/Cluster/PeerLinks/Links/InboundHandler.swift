@@ -183,7 +183,7 @@ final class InboundHandler: ChannelInboundHandler {
         guard frame.kind == .message else { throw .malformed("expected a message frame") }
         let message: PeerMessage
         do {
-            message = try PeerMessage(frame.body[...])
+            message = try PeerMessage(frame.body[...], services: context.settings.serviceMessages)
         } catch {
             // This release may not know the message's kind or version, so the message is treated as
             // lost.

@@ -2,6 +2,8 @@ package import Primitives
 
 /// The limits and timeouts of peer connections.
 package struct LinkSettings: Sendable {
+    /// The types of the messages that services exchange. Messages of unknown kinds are dropped.
+    package var serviceMessages: [any PeerPayload.Type] = []
     /// The send queue limit for one peer across all lanes. It must exceed the 64 MiB of appends in
     /// flight (`NodeBounds.inflightBytes`), or catching up would drop many messages.
     package var waitingBytesMax = 96 << 20

@@ -35,7 +35,7 @@ extension AdminCommands {
             fromNodesWithinSeconds: Int64(snapshot + settings.truncationWaitSeconds),
             fromTargetsWithinSeconds: Int64(snapshot) + Int64((window.removalTime + 999) / 1_000)
         )
-        if ClusterView(node: node, links: cluster).snapshotsPaused {
+        if view.snapshotsPaused {
             removal.delayedUntil = "the upgrade is finalized or rolled back"
         }
         return removal

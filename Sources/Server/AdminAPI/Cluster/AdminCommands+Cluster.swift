@@ -21,8 +21,6 @@ extension AdminCommands {
     private static var drainSeconds: UInt64 { 60 }
     private static var transferSeconds: UInt64 { 20 }
 
-    private var view: ClusterView { ClusterView(node: node, links: cluster) }
-
     private func change(_ node: NodeID, _ change: ChangeNode.Change) throws(AdminFailure) {
         _ = try submit(.changeNode(ChangeNode(node, change)), to: .control)
     }
@@ -62,12 +60,12 @@ extension AdminCommands {
     /// turning a single node into a cluster.
     private func listen(_ request: NodeAddRequest) throws(AdminFailure) -> NamedPeer {
         let given = try givenAddress(request)
-        if given == nil, let own = cluster.own, try isAddressPublished(own) { return own }
-        let known = given?.host ?? cluster.own?.peer.address?.host
+        if given == nil, let own = view.links.own, try isAddressPublished(own) { return own }
+        let known = given?.host ?? view.links.own?.peer.address?.host
         let host = if let known { known } else { try onlyAddress() }
         let this: NamedPeer
         do {
-            this = try cluster.open(name: machineName, host: host, port: given?.port)
+            this = try view.links.open(name: machineName, host: host, port: given?.port)
         } catch {
             let failure = StartFailure(error)
             throw AdminFailure(failure.code, failure.message)

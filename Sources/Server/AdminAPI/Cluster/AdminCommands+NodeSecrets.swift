@@ -63,6 +63,6 @@ extension AdminCommands {
     }
 
     func joinCredentials() throws(AdminFailure) -> JoinCredentials {
-        try waiting { [node] in try await ClusterLinks.joinCredentials(of: node) }
+        try waiting { [node] in try await NodeAdmission.joinCredentials(of: node) }
     }
 }

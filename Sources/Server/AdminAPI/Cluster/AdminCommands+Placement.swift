@@ -19,7 +19,7 @@ extension AdminCommands {
                 "Cannot set the placement policy. \(error.message)"
             )
         }
-        return try ClusterView(node: node, links: cluster).placement()
+        return try view.placement()
     }
 
     /// Refuses to remove a running node that the survival goal needs. A node that is down

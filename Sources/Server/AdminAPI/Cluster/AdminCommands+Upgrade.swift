@@ -7,14 +7,14 @@ package import Platform
 extension AdminCommands {
     /// Starts automatic finalization, which needs the backup status.
     package func startUpgradeCoordinator() -> [Job] {
-        cluster.upgrades.start(ClusterView(node: node, links: cluster), gateway) {
+        view.upgrades.start(view, gateway) {
             (try? backupStatus())?.targets.contains(where: \.healthy) ?? false
         }
     }
 
     func finalize(_ request: FinalizeRequest) throws(AdminFailure) -> FinalizeResponse {
         do {
-            return try cluster.upgrades.finalize(requiresBackup: request.withoutBackup != true)
+            return try view.upgrades.finalize(requiresBackup: request.withoutBackup != true)
         } catch { throw error as? AdminFailure ?? failure(for: error) }
     }
 }

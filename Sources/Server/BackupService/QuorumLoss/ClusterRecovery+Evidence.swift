@@ -22,7 +22,7 @@ extension ClusterRecovery {
     /// The leader of the control partition writes the backup, so a manifest is compared with this
     /// node's copy of that partition. A region that lost its own voters long ago causes no alarm.
     func evidenceOfRunningNodes(_ survivor: QuorumLossRecoverySource) throws -> String? {
-        if let alarm = view.links.splitBrain.alarm { return alarm }
+        if let alarm = view.splitBrain.alarm { return alarm }
         if let voter = try voterBehindBrokenLink() {
             return "This node cannot reach the voter with the ID \(voter), but another node can. "
                 + "The voter is running behind a network partition, and a recovery would create a "

@@ -2,15 +2,15 @@ package import Backups
 package import Configuration
 import Dispatch
 import Homeserver
+import Keyspace
 package import Logging
 import MultiRaft
 import Observability
 package import Partitions
+package import Platform
 package import Primitives
 import Projections
-import Keyspace
 import Synchronization
-package import Platform
 
 /// A service that ships the log to every backup target while this node leads the control partition.
 /// Writes never wait for it, and no target waits for another.

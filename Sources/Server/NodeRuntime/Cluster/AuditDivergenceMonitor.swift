@@ -1,4 +1,5 @@
 import AdminDefinitions
+import ClusterReports
 package import Logging
 package import MessageLog
 import MultiRaft
@@ -60,7 +61,12 @@ package final class AuditDivergenceMonitor: Sendable {
 
     var result: DivergenceResult { last.withLock { $0 } }
 
-    func receive(_ report: AuditDigestReport, from node: NodeID) {
+    /// Starts to receive the digests of other nodes.
+    package init(_ links: ClusterLinks) {
+        links.handle(AuditDigestReport.self) { [self] in receive($0, from: $1) }
+    }
+
+    private func receive(_ report: AuditDigestReport, from node: NodeID) {
         guard let before = received.withLock({ $0.updateValue(report, forKey: node) }),
             before.start != report.start
         else { return }
@@ -95,7 +101,7 @@ package final class AuditDivergenceMonitor: Sendable {
     ) throws {
         guard let own = try work.scanner.step(node, since: work.start) else { return }
         let others = links.reachable.map(\.node)
-        links.send(others.map { ($0, .auditDigest(own)) })
+        links.broadcast(own)
         var reports = received.withLock { $0 }.filter { others.contains($0.key) }
         for (other, newest) in reports {
             for report in [work.waiting[other] ?? newest, newest] {
@@ -136,7 +142,7 @@ package final class AuditDivergenceMonitor: Sendable {
 extension ClusterView {
     /// Returns the result of comparing the audit logs, or nil if there is no result yet.
     func auditVerification(_ nodes: [KnownNode]) -> ClusterStatusResponse.AuditVerification? {
-        let result = links.auditMonitor.result
+        let result = auditMonitor.result
         let diverged = nodes.contains { result.findings[$0.id] != nil }
         guard diverged || result.matchingCount > 0 else { return nil }
         return ClusterStatusResponse.AuditVerification(
@@ -149,7 +155,7 @@ extension ClusterView {
     /// Returns the audit log status for `warbler cluster status`, with advice if there is a
     /// divergence.
     func auditLogStatus(_ nodes: [KnownNode]) -> (text: String, advice: String?) {
-        let result = links.auditMonitor.result
+        let result = auditMonitor.result
         let found = nodes.compactMap { node in result.findings[node.id].map { (node.name, $0) } }
         guard let (name, first) = found.first else {
             let text = "identical on \(result.matchingCount) of \(nodes.count) nodes"

@@ -1,5 +1,6 @@
 import AuditLog
 import Backups
+import ClusterReports
 import Encryption
 import Homeserver
 import Keyspace

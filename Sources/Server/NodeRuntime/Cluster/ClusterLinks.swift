@@ -1,21 +1,32 @@
+import ClusterReports
 package import Configuration
 import Dispatch
 import Encryption
-package import GatewayCore
 import Glibc
 import Homeserver
 package import KeyFiles
 import Keyspace
 package import Logging
 import MatrixModel
-package import Media
 package import MultiRaft
 import Observability
 package import Partitions
 package import PeerLinks
+import Platform
 package import Primitives
 import Synchronization
-import Platform
+
+/// The receiver of the join requests that arrive on the cluster port. It is called on an event loop.
+package protocol JoinHandler: Sendable {
+    /// Decides on a join request. It may reply from any thread.
+    func admit(
+        _ request: JoinRequest,
+        _ machine: PeerKey,
+        _ reply: @escaping @Sendable (JoinReply) -> Void
+    )
+    /// Records that a join request was rejected.
+    func recordRefusedJoin(from host: String, reason: String)
+}
 
 /// A node's connections to the other nodes of the cluster, and its list of those nodes.
 ///
@@ -25,10 +36,8 @@ package final class ClusterLinks: Sendable {
         var file: PeersFile?
         var links: PeerLinks?
         var node: RocksNode?
-        var blobs: BlobExchange?
-        var inventory: BlobInventory?
-        /// The handler for backup status reports.
-        var backups: (@Sendable (BackupErrors, _ from: NodeID) -> Void)?
+        var joins: (any JoinHandler)?
+        var connectionHandlers: [@Sendable (NodeID) -> Void] = []
         /// The node that was sent the confirmation that this node's keys are destroyed.
         var destructionAckRecipient: NodeID?
         /// Nodes that cannot be reached.
@@ -65,10 +74,6 @@ package final class ClusterLinks: Sendable {
     static let defaultPort = Configuration.Cluster.defaultPort
 
     package let survivors = QuorumLossRecoveryClient()
-    package let auditMonitor = AuditDivergenceMonitor()
-    package let splitBrain = SplitBrainMonitor()
-    package let reports: NodeReports
-    package let upgrades: UpgradeCoordinator
     let directory: String
     package let seal: DirectorySeal
     package var auditSpool: AuditSpool { AuditSpool(seal) }
@@ -83,31 +88,29 @@ package final class ClusterLinks: Sendable {
     /// The queue that serialises updates of the member list.
     let queue = DispatchQueue(label: "wbl-cluster")
     private let publisher: NodeDescriptionPublisher
-    /// The gateway that records joins in the audit log. It is nil until the node serves requests.
-    package let recorder = Shared<Gateway?>(nil)
-    /// The handler for the activity that other nodes report to anomaly detection.
-    package let onActivity = Shared<(@Sendable (PeerActivity) -> Void)?>(nil)
-    /// The handler for the alert state of other nodes.
-    package let onAlerts = Shared<(@Sendable (AlertGossip, _ from: NodeID) -> Void)?>(nil)
-    /// The current list of seeds, or nil if nodes join with tokens.
-    let seeds: Shared<SeedList?>
-    /// Whether `SeedConflictMonitor` has found a competing cluster.
-    let hasSeedConflict = Shared(false)
+    private let handlers: PeerHandlers
 
-    package init(_ files: NodeFiles, _ configuration: Configuration, _ logger: Logger) throws {
+    /// - Parameter services: The types of the messages that services exchange.
+    package init(
+        _ files: NodeFiles,
+        _ configuration: Configuration,
+        _ logger: Logger,
+        services: [any PeerPayload.Type]
+    ) throws {
         directory = files.directory
         seal = files.keyRings.seal
         serverName = configuration.server.name
         settings = SharedSettings(configuration)
         sharedNames = configuration.shared.keys.sorted().map { ByteString($0) }
-        reports = try NodeReports(files.keyRings, configuration, logger)
-        upgrades = UpgradeCoordinator(configuration, logger)
+        handlers = PeerHandlers(services)
         publisher = NodeDescriptionPublisher(configuration.cluster)
         clusterRing = files.clusterRing
         key = Self.key(of: files.nodeRing.ring)
         self.logger = logger
-        seeds = Shared(SeedList(configuration.cluster))
         state = Mutex(State(file: try PeersFile.read(files.keyRings.seal)))
+        handle(SharedSettings.self) { [weak self] settings, sender in
+            self?.state.withLock { $0.settings[sender] = settings }
+        }
     }
 
     /// Derives the node identity key, which never changes, even when the root key is rotated.
@@ -125,31 +128,29 @@ package final class ClusterLinks: Sendable {
 
     /// Connects a node that has been created but not started, because it may first need data from
     /// its peers.
-    package func connect(_ node: RocksNode) throws {
+    package func connect(_ node: RocksNode, joins: any JoinHandler) throws {
         let file = state.withLock { state in
             state.node = node
+            state.joins = joins
             return state.file
         }
         if let file { try listen(file) }
     }
 
-    /// Installs the handlers for peer messages about uploaded files. Earlier messages are dropped,
-    /// and peers send them again.
-    package func use(_ blobs: BlobExchange, _ inventory: BlobInventory) {
-        state.withLock { state in
-            state.blobs = blobs
-            state.inventory = inventory
-        }
+    /// Registers the only handler for a service's messages of one type. Earlier messages are lost.
+    ///
+    /// The handler runs on the event loop that also receives Raft messages, so it must not block.
+    package func handle<Payload: PeerPayload>(
+        _ type: Payload.Type,
+        _ handler: @escaping @Sendable (Payload, _ from: NodeID) -> Void
+    ) {
+        handlers.handle(type, handler)
     }
 
-    /// Installs the handler for status reports from the node that ships backups.
-    package func onBackupErrors(_ body: @escaping @Sendable (BackupErrors, _ from: NodeID) -> Void)
-    {
-        state.withLock { $0.backups = body }
+    /// Registers a handler that runs on an event loop whenever the requests lane to a peer connects.
+    package func onConnection(_ handler: @escaping @Sendable (NodeID) -> Void) {
+        state.withLock { $0.connectionHandlers.append(handler) }
     }
-
-    /// The blob inventory, or nil while this node is starting.
-    var inventory: BlobInventory? { state.withLock { $0.inventory } }
 
     package func stop() {
         queue.sync {
@@ -167,6 +168,20 @@ package final class ClusterLinks: Sendable {
             return state.links
         }
         if let links { try? blocking { await links.stop() } }
+    }
+
+    /// The other members, according to the peers file.
+    var members: [Peer] { state.withLock { $0.file?.others.map(\.peer) } ?? [] }
+
+    /// Sends a service's message to one node.
+    package func send(_ payload: some PeerPayload, to node: NodeID) {
+        send([(node, .service(ServiceMessage(payload)))])
+    }
+
+    /// Sends a service's message to all other members.
+    package func broadcast(_ payload: some PeerPayload) {
+        let message = PeerMessage.service(ServiceMessage(payload))
+        send(members.map { ($0.node, message) })
     }
 
     /// Sends messages to other nodes. Safe to call from any thread.
@@ -298,39 +313,28 @@ package final class ClusterLinks: Sendable {
         return this
     }
 
+    private var joins: (any JoinHandler)? { state.withLock { $0.joins } }
+
+    private func receive(_ message: PeerMessage, from sender: NodeID, isAlone: Bool) {
+        switch message {
+        case .raft: break
+        case .service(let message): return handlers.dispatch(message.payload, from: sender)
+        case .repairResponse(let copies): if survivors.receive(copies, from: sender) { return }
+        default: break
+        }
+        state.withLock { $0.node }?.receive(message, mayRunInline: isAlone)
+    }
+
     private func listen(_ file: PeersFile) throws {
+        var linkSettings = LinkSettings()
+        linkSettings.serviceMessages = handlers.types
         let links = try PeerLinks(
             of: file.own,
             in: ClusterID(bytes: clusterRing.ring.clusterID),
             key: key,
-            receive: { [weak self] message, sender, isAlone in
-                if case .settings(let settings) = message {
-                    self?.state.withLock { $0.settings[sender] = settings }
-                } else if case .repairResponse(let copies) = message,
-                    self?.survivors.receive(copies, from: sender) == true
-                {
-                    return
-                } else if case .blob(let message) = message {
-                    self?.state.withLock { $0.blobs }?.take(message, from: sender)
-                } else if case .filesHeld(let message) = message {
-                    self?.inventory?.take(message, from: sender)
-                } else if case .nodeReport(let report) = message {
-                    self?.reports.receive(report, from: sender)
-                } else if case .usageHistory(let history) = message {
-                    self?.reports.receive(history)
-                } else if case .auditDigest(let report) = message {
-                    self?.auditMonitor.receive(report, from: sender)
-                } else if case .alerts(let gossip) = message {
-                    self?.onAlerts.withLock { $0 }?(gossip, sender)
-                } else if case .activity(let report) = message {
-                    self?.onActivity.withLock { $0 }?(report)
-                } else if case .backupErrors(let message) = message {
-                    self?.state.withLock { $0.backups }?(message, sender)
-                } else {
-                    self?.state.withLock { $0.node }?.receive(message, mayRunInline: isAlone)
-                }
-            },
-            admit: { [weak self] in self?.admit($0, $1, $2) },
+            settings: linkSettings,
+            receive: { [weak self] in self?.receive($0, from: $1, isAlone: $2) },
+            admit: { [weak self] in self?.joins?.admit($0, $1, $2) },
             event: { [weak self] in self?.note($0) }
         )
         links.setPeers(file.nodes.map(\.peer))
@@ -354,7 +358,7 @@ package final class ClusterLinks: Sendable {
         }
         state.withLock { $0.links = links }
         // Peers that connected before `links` was stored have not received the settings.
-        send(file.others.map { ($0.peer.node, .settings(settings)) })
+        for other in file.others { send(settings, to: other.peer.node) }
         logger.log(
             .notice,
             "listening for peer connections",
@@ -510,7 +514,8 @@ package final class ClusterLinks: Sendable {
                 [.node: LogValue(peer), .reason: LogValue(failure.description)]
             )
         case .connected(let peer, .requests):
-            send([(peer, .settings(settings)), (peer, .usageHistory(reports.history))])
+            send(settings, to: peer)
+            for handler in state.withLock({ $0.connectionHandlers }) { handler(peer) }
         case .connected, .failed: break
         case .refused(let refusal, let caller):
             guard mayLogRejection() else { return }
@@ -519,7 +524,8 @@ package final class ClusterLinks: Sendable {
                 "rejected peer connection",
                 [.node: LogValue(caller), .reason: LogValue(refusal.inboundDescription)]
             )
-        case .joinRefused(let host, let reason): recordRefusedJoin(from: host, reason: reason)
+        case .joinRefused(let host, let reason):
+            joins?.recordRefusedJoin(from: host, reason: reason)
         case .dropped(let peer, let reason):
             guard mayLogRejection() else { return }
             logger.log(

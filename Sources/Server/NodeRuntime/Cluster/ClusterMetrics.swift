@@ -29,8 +29,8 @@ package struct ClusterMetrics: Sendable {
             samplesByPeer { $0.roundTripMilliseconds.map { Double($0) / 1_000 } }
         }
         metrics.family(.peerLagEntries) { samplesByPeer { $0.behind.map { Double($0) } } }
-        metrics.gauge(.auditDivergentNodes) { [cluster] in
-            Double(cluster.auditMonitor.result.findings.count)
+        metrics.gauge(.auditDivergentNodes) { [view] in
+            Double(view.auditMonitor.result.findings.count)
         }
         metrics.counter(.snapshotsInstalled) { [maintenance] in
             Double(maintenance.transferStatistics.installed)
@@ -42,7 +42,7 @@ package struct ClusterMetrics: Sendable {
             Double(maintenance.transferStatistics.bytesReceived)
         }
         metrics.gauge(.placementGoalMet) { [maintenance] in maintenance.isGoalMet ? 1 : 0 }
-        metrics.gauge(.splitBrain) { [cluster] in cluster.splitBrain.alarm == nil ? 0 : 1 }
+        metrics.gauge(.splitBrain) { [view] in view.splitBrain.alarm == nil ? 0 : 1 }
         family(.peerSentBytes, of: metrics) { (one: SendQueueCounters) in Double(one.sentBytes) }
         family(.peerSendQueueBytes, of: metrics) { (one: SendQueueCounters) in
             Double(one.waitingBytes)

@@ -29,7 +29,7 @@ extension ClusterView {
         _ cluster: ClusterStatus,
         isPermanent: Bool
     ) throws(AdminFailure) -> FilesBehind? {
-        guard let inventory = links.inventory else { return nil }
+        guard let inventory = inventory.withLock({ $0 }) else { return nil }
         let others = try nodes(cluster).filter { other in
             other.id != node && other.row?.state.isRemoved != true
         }
@@ -62,7 +62,7 @@ extension ClusterView {
     func filesMissing(_ cluster: ClusterStatus) -> [NodeID: UInt64] {
         // The numbers cannot be determined without a quorum in the partitions that list the files.
         guard cluster.awaited == 0, !cluster.withoutQuorum.contains(where: node.map.isShared),
-            let inventory = links.inventory
+            let inventory = inventory.withLock({ $0 })
         else {
             return [:]
         }

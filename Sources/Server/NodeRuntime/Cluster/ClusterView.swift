@@ -2,6 +2,7 @@ package import AdminDefinitions
 package import AdminProtocol
 package import Homeserver
 import Keyspace
+package import Media
 import MultiRaft
 package import Partitions
 import PeerLinks
@@ -11,12 +12,29 @@ package import Primitives
 /// the queries matter most when the cluster has no quorum.
 package struct ClusterView: Sendable {
     package let node: RocksNode
-    package let links: ClusterLinks
+    package let admission: NodeAdmission
+    package let reports: NodeReports
+    package let upgrades: UpgradeCoordinator
+    package let auditMonitor: AuditDivergenceMonitor
+    /// The blob inventory, or nil while this node is starting.
+    package let inventory = Shared<BlobInventory?>(nil)
 
-    package init(node: RocksNode, links: ClusterLinks) {
+    package init(
+        node: RocksNode,
+        admission: NodeAdmission,
+        reports: NodeReports,
+        upgrades: UpgradeCoordinator,
+        auditMonitor: AuditDivergenceMonitor
+    ) {
         self.node = node
-        self.links = links
+        self.admission = admission
+        self.reports = reports
+        self.upgrades = upgrades
+        self.auditMonitor = auditMonitor
     }
+
+    package var links: ClusterLinks { admission.links }
+    package var splitBrain: SplitBrainMonitor { admission.splitBrain }
 
     static var ticksPerSecond: UInt64 { 10 }
 
@@ -114,7 +132,7 @@ package struct ClusterView: Sendable {
             failureTolerance: clusterStatus.awaited > 0
                 ? "unknown" : .integer(Int64(max(0, clusterStatus.failuresLeft))),
             auditLog: auditLog.text,
-            nextStep: links.splitBrain.alarm ?? (lost > 0 ? next : auditLog.advice ?? next),
+            nextStep: splitBrain.alarm ?? (lost > 0 ? next : auditLog.advice ?? next),
             configDifferences: settings.differences.isEmpty
                 ? .string(
                     settings.unreported.isEmpty
@@ -122,7 +140,7 @@ package struct ClusterView: Sendable {
                         : "unknown: \(settings.unreported.joined(separator: ", ")) did not respond"
                 ) : .array(settings.differences.map { .string($0) }),
             placement: placement(clusterStatus),
-            upgrade: links.upgrades.describe(upgrade, isQuick: isQuick),
+            upgrade: upgrades.describe(upgrade, isQuick: isQuick),
             nodes: nodes.map { node in
                 let files = missing[node.id].map { AdminValue.integer(Int64($0)) } ?? "unknown"
                 return line(node, clusterStatus, filesMissing: isQuick ? .none : .some(files))

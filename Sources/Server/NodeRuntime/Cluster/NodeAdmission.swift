@@ -1,7 +1,8 @@
 import Commands
+package import Configuration
 import Dispatch
 package import Encryption
-import GatewayCore
+package import GatewayCore
 import Homeserver
 import KeyFiles
 import Keyspace
@@ -10,21 +11,42 @@ import MatrixModel
 import MultiRaft
 import Observability
 import Partitions
-import PeerLinks
+package import PeerLinks
 import Platform
 import Primitives
 import Synchronization
 
-extension ClusterLinks {
+/// The member's side of a join: it verifies join requests and adds the nodes to the cluster.
+package final class NodeAdmission: JoinHandler {
+    package let links: ClusterLinks
+    /// The monitor whose calls arrive as join requests.
+    package let splitBrain: SplitBrainMonitor
+    /// The gateway that records joins in the audit log. It is nil until the node serves requests.
+    package let recorder = Shared<Gateway?>(nil)
+    /// The current list of seeds, or nil if nodes join with tokens.
+    let seeds: Shared<SeedList?>
+    /// Whether `SeedConflictMonitor` has found a competing cluster.
+    let hasSeedConflict = Shared(false)
+
+    package init(
+        _ links: ClusterLinks,
+        _ splitBrain: SplitBrainMonitor,
+        _ configuration: Configuration
+    ) {
+        self.links = links
+        self.splitBrain = splitBrain
+        seeds = Shared(SeedList(configuration.cluster))
+    }
+
     /// Handles a join request. Called on an event loop.
-    func admit(
+    package func admit(
         _ request: JoinRequest,
         _ machine: PeerKey,
         _ reply: @escaping @Sendable (JoinReply) -> Void
     ) {
-        if let answer = splitBrain.answer(request, from: machine, self) { return reply(answer) }
+        if let answer = splitBrain.answer(request, from: machine, links) { return reply(answer) }
         if let seeds = seeds.withLock({ $0 }) { return admitSeed(request, machine, seeds, reply) }
-        guard let node = state.withLock({ $0.node }), recorder.withLock({ $0 != nil }) else {
+        guard let node = links.state.withLock({ $0.node }), recorder.withLock({ $0 != nil }) else {
             return reply(.retryLater("the node is still starting"))
         }
         Task { [self] in
@@ -36,7 +58,11 @@ extension ClusterLinks {
             // A caller without a valid token must not cause an outbound connection. The admission
             // command rejects it.
             guard tokens?.contains(where: { $0.token.hash == token }) == true,
-                let failure = await JoinClient.probe(at: request.address, of: machine, with: key)
+                let failure = await JoinClient.probe(
+                    at: request.address,
+                    of: machine,
+                    with: links.key
+                )
             else { return admit(token, machine, request, node, reply) }
             reply(
                 .rejected(
@@ -58,12 +84,12 @@ extension ClusterLinks {
     }
 
     /// Records a refused join request in the audit log and the diagnostic log, at a limited rate.
-    func recordRefusedJoin(from host: String, reason: String) {
+    package func recordRefusedJoin(from host: String, reason: String) {
         guard .rejected(reason) != SplitBrainMonitor.acknowledgement else { return }
         recorder.withLock { $0 }?
             .count(AuditEvent("cluster.join", .refused), of: nil, from: IPAddress(host))
-        guard mayLogRejection() else { return }
-        logger.log(
+        guard links.mayLogRejection() else { return }
+        links.logger.log(
             .warning,
             "rejected a join request",
             [.address: LogValue(host), .reason: LogValue(reason)]
@@ -92,7 +118,7 @@ extension ClusterLinks {
             switch outcome {
             case .completed(.text(let number), _):
                 node.readBarrier([.control]) { [self] barrierError in
-                    queue.async { [self] in
+                    links.queue.async { [self] in
                         reply(
                             barrierError == nil
                                 ? joinReply(number, node) : .retryLater("\(barrierError!)")
@@ -107,7 +133,7 @@ extension ClusterLinks {
     }
 
     private func joinReply(_ number: String, _ node: RocksNode) -> JoinReply {
-        guard let id = UInt32(number), let peers = try? Self.registeredPeers(of: node),
+        guard let id = UInt32(number), let peers = try? ClusterLinks.registeredPeers(of: node),
             let history = try? node.historyID(),
             let level = try? node.view().reader(.control).featureLevel()
         else {
@@ -116,22 +142,22 @@ extension ClusterLinks {
         // A joining node with no known peers would bootstrap a cluster of its own.
         let members = peers.filter { $0.peer.membership == .member }.map(\.peer)
         guard members.contains(where: { $0.node == NodeID(id) }),
-            members.contains(where: { $0.key == key.peerKey && $0.address != nil })
+            members.contains(where: { $0.key == links.key.peerKey && $0.address != nil })
         else {
             return .retryLater(
                 "the member list is incomplete; if this persists, run `warbler cluster add NAME` again"
             )
         }
-        logger.log(.notice, "node joined the cluster", [.node: LogValue(id)])
+        links.logger.log(.notice, "node joined the cluster", [.node: LogValue(id)])
         return .admitted(
             JoinAcceptance(
                 node: NodeID(id),
-                serverName: serverName,
+                serverName: links.serverName,
                 partitions: UInt16(node.map.count),
                 history: history,
                 level: level,
                 peers: peers,
-                keyRing: clusterRing.ring.handover
+                keyRing: links.clusterRing.ring.handover
             )
         )
     }

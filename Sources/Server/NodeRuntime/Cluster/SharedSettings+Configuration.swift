@@ -1,6 +1,6 @@
+import ClusterReports
 import Configuration
 import Homeserver
-import Partitions
 import Primitives
 
 /// Extracts the settings that a node sends to its peers from its configuration.

@@ -30,6 +30,8 @@ package final class SplitBrainMonitor: Sendable {
 
     private let state = Mutex(State())
 
+    package init() {}
+
     /// The description of the split brain and its remedy, or nil if there is none.
     package var alarm: String? {
         let now = MonotonicTime.now

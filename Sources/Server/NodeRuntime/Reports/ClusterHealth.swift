@@ -1,6 +1,7 @@
 package import AdminProtocol
+package import ClusterReports
 import Homeserver
-package import Partitions
+import Partitions
 package import Primitives
 
 /// The state of all nodes as one node knows it from heartbeats and reports.
@@ -41,7 +42,7 @@ extension ClusterView {
     /// Returns the state of all nodes. It needs no quorum and does not wait for peers.
     package func health() throws(AdminFailure) -> ClusterHealth {
         let status = try clusterStatus()
-        let (reports, findings) = (links.reports.latest, links.auditMonitor.result.findings)
+        let (reports, findings) = (self.reports.latest, auditMonitor.result.findings)
         let members = try nodes(status).filter { $0.row?.state != .removed }.map { node in
             let seen = status.nodes.first { $0.id == node.id }
             let (isOwn, isUp) = (node.id == status.own, status.isUp(node.id))

@@ -1,5 +1,6 @@
 package import AdminDefinitions
 package import AdminProtocol
+import ClusterReports
 package import Configuration
 import Homeserver
 import Partitions
@@ -10,7 +11,7 @@ import Synchronization
 extension ClusterView {
     /// Adds the values from a node's latest report to its line in the cluster status.
     func addReport(of node: NodeID, to line: inout NodeResponse) {
-        guard let report = links.reports.latest[node] else { return }
+        guard let report = reports.latest[node] else { return }
         line.version = report.version
         line.diskFreeBytes = Int64(clamping: report.diskFreeBytes)
         line.diskTotalBytes = Int64(clamping: report.diskTotalBytes)
@@ -25,13 +26,13 @@ extension ClusterView {
     /// The heartbeats alone do not show this. A node with a skewed clock or a stalled disk also
     /// claims a lack of space, so that it receives no leaderships.
     func isDiskLow(_ node: ClusterStatus.Node) -> Bool {
-        guard let report = links.reports.latest[node.id] else { return false }
+        guard let report = reports.latest[node.id] else { return false }
         return report.diskLevel != .enough
     }
 
     /// Returns the round-trip times between the given nodes, as each of them has reported.
     func latency(between nodes: [KnownNode]) -> [ClusterStatusResponse.Link] {
-        let reports = links.reports.latest
+        let reports = self.reports.latest
         return nodes.flatMap { from in
             nodes.compactMap { to -> ClusterStatusResponse.Link? in
                 guard let milliseconds = reports[from.id]?.roundTripMilliseconds[to.id] else {
@@ -44,7 +45,7 @@ extension ClusterView {
 
     /// Returns the usage of the cluster in the last 24 hours.
     package func history() -> HistoryResponse {
-        let buckets = links.reports.history.buckets(at: links.reports.time).map { bucket in
+        let buckets = reports.history.buckets(at: reports.time).map { bucket in
             let hasRequests = bucket.requests > 0
             return HistoryResponse.Bucket(
                 startsAt: Int64(bucket.number) * Int64(UsageHistory.bucketMilliseconds),

@@ -1,10 +1,11 @@
-import Configuration
+import ClusterReports
+package import Configuration
 package import GatewayCore
 package import HTTPService
 import Homeserver
 import Identity
-import KeyFiles
-import Logging
+package import KeyFiles
+package import Logging
 import MatrixModel
 package import Observability
 import Partitions
@@ -33,10 +34,21 @@ package final class NodeReports: Sendable {
     /// A handler that is called after each report has been stored.
     let onReport = Shared<(@Sendable () -> Void)?>(nil)
 
-    init(_ keyRings: NodeKeyRings, _ configuration: Configuration, _ logger: Logger) throws {
+    /// Loads the usage history, and starts to receive the reports of other nodes.
+    package init(
+        _ links: ClusterLinks,
+        _ keyRings: NodeKeyRings,
+        _ configuration: Configuration,
+        _ logger: Logger
+    ) throws {
         directory = keyRings.seal.directory
         upgrade = Mutex(try UpgradeReporter(keyRings, configuration, logger))
         usage = Mutex(UsageRecorder(directory: directory))
+        links.handle(NodeReport.self) { [self] in receive($0, from: $1) }
+        links.handle(UsageHistory.self) { [self] history, _ in
+            usage.withLock { $0.merge(history, at: time) }
+        }
+        links.onConnection { [self] in links.send(history, to: $0) }
     }
 
     /// The latest report of each node. The report of a node that is down remains.
@@ -51,7 +63,7 @@ package final class NodeReports: Sendable {
         return WallTime(milliseconds: UInt64(clamping: milliseconds))
     }
 
-    func receive(_ report: NodeReport, from node: NodeID) {
+    private func receive(_ report: NodeReport, from node: NodeID) {
         reports.withLock { $0[node] = report }
         usage.withLock { $0.record(report.usage, of: node, at: time) }
         if let level = report.upgrade.requestedLevel { levels.withLock { $0.received = level } }
@@ -60,8 +72,6 @@ package final class NodeReports: Sendable {
 
     /// Starts or stops asking all nodes, including this one, to record a feature level.
     func request(_ level: FeatureLevel?) { levels.withLock { $0.sent = level } }
-
-    func receive(_ history: UsageHistory) { usage.withLock { $0.merge(history, at: time) } }
 
     /// Creates this node's first report, and returns the jobs that send reports and save the
     /// history. Both do so once more when they stop.
@@ -98,7 +108,7 @@ package final class NodeReports: Sendable {
             }
             report.upgrade.requestedLevel = sent
             receive(report, from: gateway.node.number())
-            links.send(links.reachable.map { ($0.node, .nodeReport(report)) })
+            links.broadcast(report)
         }
         let save: @Sendable () throws -> Void = { [self] in
             try usage.withLock { $0 }.save(in: directory)

@@ -1,6 +1,6 @@
+package import ClusterReports
 import Glibc
 package import MatrixModel
-package import Partitions
 import Primitives
 
 extension NodeUsage {

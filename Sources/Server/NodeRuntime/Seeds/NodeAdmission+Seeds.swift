@@ -14,12 +14,9 @@ import Primitives
 import Synchronization
 
 /// The member's side of unattended bootstrap.
-extension ClusterLinks {
+extension NodeAdmission {
     /// The lifetime of the token that stands for a proof of the join secret, in milliseconds.
     private static var seedTokenLifetime: UInt64 { 60_000 }
-
-    /// The other members, according to the peers file.
-    var members: [Peer] { state.withLock { $0.file?.others.map(\.peer) } ?? [] }
 
     /// Handles a query or a join request in a cluster that has seeds. Called on an event loop.
     func admitSeed(
@@ -28,9 +25,12 @@ extension ClusterLinks {
         _ seeds: SeedList,
         _ reply: @escaping @Sendable (JoinReply) -> Void
     ) {
-        guard seeds.verify(.join, in: request, client: machine, server: key.peerKey) else {
-            let claim: SeedList.Claim = members.contains { $0.key == machine } ? .peer : .member
-            return reply(seeds.reply(claim, to: request, client: machine, server: key.peerKey))
+        guard seeds.verify(.join, in: request, client: machine, server: links.key.peerKey) else {
+            let claim: SeedList.Claim =
+                links.members.contains { $0.key == machine } ? .peer : .member
+            return reply(
+                seeds.reply(claim, to: request, client: machine, server: links.key.peerKey)
+            )
         }
         let address = request.address
         guard seeds.addresses.contains(address), address != seeds.own else {
@@ -43,11 +43,11 @@ extension ClusterLinks {
         }
         let name = seeds.name(of: address)
         Task { [self] in
-            guard let node = state.withLock({ $0.node }), let status = node.cluster(),
+            guard let node = links.state.withLock({ $0.node }), let status = node.cluster(),
                 status.withoutQuorum.isEmpty
             else { return reply(.retryLater("the cluster has no quorum")) }
             // The probe also shows that the previous holder of the address no longer has it.
-            if let failure = await JoinClient.probe(at: address, of: machine, with: key) {
+            if let failure = await JoinClient.probe(at: address, of: machine, with: links.key) {
                 return reply(.retryLater("\(seeds.own) cannot connect to \(address): \(failure)"))
             }
             let hash = Cipher.sha256(request.secret)

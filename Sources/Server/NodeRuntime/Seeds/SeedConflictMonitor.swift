@@ -10,16 +10,17 @@ import Synchronization
 /// their data, or if a removed node returns with an old volume. A node is not ready and admits no
 /// other node unless its own cluster has more running seeds than all other clusters together.
 package final class SeedConflictMonitor: Sendable {
-    private let links: ClusterLinks
+    private let admission: NodeAdmission
+    private var links: ClusterLinks { admission.links }
     private let health: Health
     private let logger: Logger
     /// The seeds that were last logged as belonging to another cluster.
     private let reported = Mutex<[PeerAddress]>([])
 
     /// Creates the check, or returns nil if no seeds are configured. It also runs without a quorum.
-    package init?(_ links: ClusterLinks, _ health: Health, _ logger: Logger) {
-        guard links.seeds.withLock({ $0 }) != nil else { return nil }
-        self.links = links
+    package init?(_ admission: NodeAdmission, _ health: Health, _ logger: Logger) {
+        guard admission.seeds.withLock({ $0 }) != nil else { return nil }
+        self.admission = admission
         self.health = health
         self.logger = logger
     }
@@ -34,7 +35,7 @@ package final class SeedConflictMonitor: Sendable {
     }
 
     private func check() {
-        guard let seeds = links.seeds.withLock({ $0 }) else { return }
+        guard let seeds = admission.seeds.withLock({ $0 }) else { return }
         let members = links.members
         let up = links.reachable.filter(\.isUp).map(\.node)
         let connected = members.filter { up.contains($0.node) }.map(\.address)
@@ -50,7 +51,7 @@ package final class SeedConflictMonitor: Sendable {
             + foreign.map(\.description).joined(separator: ", ")
             + ". Stop the nodes whose data is obsolete, and empty their data directories."
         let isOutnumbered = foreign.count > up.count
-        links.hasSeedConflict.withLock { $0 = isOutnumbered }
+        admission.hasSeedConflict.withLock { $0 = isOutnumbered }
         if isOutnumbered {
             health.add(.seedConflict, hint: problem)
         } else {

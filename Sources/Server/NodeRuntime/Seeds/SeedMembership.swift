@@ -14,7 +14,7 @@ import Synchronization
 /// A background task that keeps the cluster's members in agreement with `cluster.seeds`.
 ///
 /// It publishes this node's address, reports when the node is no longer joining, and retires members
-/// that are neither listed nor running. `ClusterLinks.admitSeed` adds members.
+/// that are neither listed nor running. `NodeAdmission.admitSeed` adds members.
 package final class SeedMembership: Sendable {
     /// The interval at which the list and the secret are read again.
     private static let rereadSeconds: UInt64 = 5
@@ -40,7 +40,7 @@ package final class SeedMembership: Sendable {
         _ logger: Logger,
         reread: @escaping @Sendable () throws -> Configuration
     ) {
-        guard view.links.seeds.withLock({ $0 }) != nil else { return nil }
+        guard view.admission.seeds.withLock({ $0 }) != nil else { return nil }
         self.view = view
         self.media = media
         self.health = health
@@ -56,10 +56,12 @@ package final class SeedMembership: Sendable {
 
     private func tick() throws {
         let seconds = secondsRunning.add(1, ordering: .relaxed).newValue
-        if let seeds = view.links.seeds.withLock({ $0 }) { try reconcile(seeds, seconds) }
+        if let seeds = view.admission.seeds.withLock({ $0 }) { try reconcile(seeds, seconds) }
         guard seconds.isMultiple(of: Self.rereadSeconds) else { return }
         // The list takes effect at the next start if it was emptied.
-        if let seeds = try SeedList(reread().cluster) { view.links.seeds.withLock { $0 = seeds } }
+        if let seeds = try SeedList(reread().cluster) {
+            view.admission.seeds.withLock { $0 = seeds }
+        }
     }
 
     private func reconcile(_ seeds: SeedList, _ seconds: UInt64) throws {
@@ -72,7 +74,7 @@ package final class SeedMembership: Sendable {
         let rows = try view.node.view().reader(.control).nodes().filter { !$0.row.state.isRemoved }
         // A retired node that runs again before its removal takes back its name and address.
         guard let own = rows.first(where: { $0.id == status.own })?.row, seeds.contains(own),
-            own.description.name != ClusterLinks.retiredName(of: status.own)
+            own.description.name != NodeAdmission.retiredName(of: status.own)
         else {
             return try publishAddress(seeds)
         }
@@ -114,7 +116,8 @@ package final class SeedMembership: Sendable {
             // Draining first replaces the vote in one step. An immediate removal could leave a
             // single voter until the replacement has caught up.
             guard row.state == .draining else {
-                return try blocking { [links = view.links] in try await links.retire(id, row, seeds)
+                return try blocking { [admission = view.admission] in
+                    try await admission.retire(id, row, seeds)
                 }
             }
             guard votes(id) == 0 || seeds.addresses.count < 3,
@@ -122,8 +125,8 @@ package final class SeedMembership: Sendable {
                 try view.filesBehind(without: id, status, isPermanent: true) == nil
             else { continue }
             let event = AuditEvent("cluster.remove", subject: ByteString(row.description.name))
-            try blocking { [links = view.links] in
-                try await links.perform(.changeNode(ChangeNode(id, .remove)), as: event)
+            try blocking { [admission = view.admission] in
+                try await admission.perform(.changeNode(ChangeNode(id, .remove)), as: event)
             }
             return logger.log(.notice, "removed a node that is not a seed", [.node: LogValue(id)])
         }
@@ -141,8 +144,8 @@ package final class SeedMembership: Sendable {
             address: seeds.own.description,
             key: own.peer.key.bytes
         )
-        try blocking { [links = view.links] in
-            try await links.perform(.changeNode(ChangeNode(own.peer.node, .join(description))))
+        try blocking { [admission = view.admission] in
+            try await admission.perform(.changeNode(ChangeNode(own.peer.node, .join(description))))
         }
     }
 }

@@ -1,4 +1,5 @@
 import AdminProtocol
+import ClusterReports
 package import Homeserver
 import MultiRaft
 import Partitions
@@ -11,7 +12,7 @@ extension ClusterView {
     package var snapshotsPaused: Bool {
         // The report of a node that is down can predate the finalization.
         node.snapshotsPaused
-            || links.reports.latest.values.contains {
+            || reports.latest.values.contains {
                 $0.upgrade.snapshotsPaused && $0.upgrade.levels.upperBound > node.featureLevel
             }
     }

@@ -1,12 +1,13 @@
 package import AdminDefinitions
 import AdminProtocol
 import AuditLog
+import ClusterReports
 import Commands
-import Configuration
+package import Configuration
 import Dispatch
 package import GatewayCore
 import Homeserver
-import Logging
+package import Logging
 import MatrixModel
 import MultiRaft
 import Observability
@@ -41,7 +42,7 @@ package final class UpgradeCoordinator: Sendable {
     /// The lock that allows one finalization at a time on this node.
     private let turn = DispatchSemaphore(value: 1)
 
-    init(_ configuration: Configuration, _ logger: Logger) {
+    package init(_ configuration: Configuration, _ logger: Logger) {
         periodSeconds = UInt32(configuration.testing.autoFinalizeSeconds)
         self.logger = logger
     }
@@ -143,7 +144,7 @@ package final class UpgradeCoordinator: Sendable {
         turn.wait()
         defer { turn.signal() }
         let (view, gateway) = (services.view, services.gateway)
-        let (node, reports) = (view.node, view.links.reports)
+        let (node, reports) = (view.node, view.reports)
         try gateway.waiting { try await node.readBarrier([.control]) }
         // An earlier report may come from a node that has been rolled back since.
         let earlier = reports.latest
@@ -205,8 +206,8 @@ package final class UpgradeCoordinator: Sendable {
     ) throws -> UpgradeStatus {
         let deadline = DispatchTime.now() + .seconds(Self.reportWaitSeconds)
         let arrival = DispatchSemaphore(value: 0)
-        view.links.reports.onReport.withLock { $0 = { arrival.signal() } }
-        defer { view.links.reports.onReport.withLock { $0 = nil } }
+        view.reports.onReport.withLock { $0 = { arrival.signal() } }
+        defer { view.reports.onReport.withLock { $0 = nil } }
         while state.withLock({ $0.services != nil }) {
             let status = try view.upgradeStatus()
             if condition(status) || arrival.wait(timeout: deadline) == .timedOut { return status }

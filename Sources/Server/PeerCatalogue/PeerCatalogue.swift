@@ -1,0 +1,17 @@
+import Alerting
+import Backups
+import ClusterReports
+import Detectors
+import Media
+package import Primitives
+
+/// The peer messages that services exchange.
+///
+/// The transport decodes the listed types even before their services have started, and reports any
+/// other kind as unknown. The tests and the fuzz target use the same list.
+package enum PeerCatalogue {
+    package static let services: [any PeerPayload.Type] = [
+        AlertGossip.self, AuditDigestReport.self, BackupErrors.self, BlobMessage.self,
+        FilesHeld.self, NodeReport.self, PeerActivity.self, SharedSettings.self, UsageHistory.self,
+    ]
+}
