@@ -4,7 +4,7 @@ package import Primitives
 /// The state of a node that heartbeats do not carry. Each node sends it to all peers every two seconds.
 package struct NodeReport: PeerPayload {
     package static var kind: UInt8 { 29 }
-    package static var level: FeatureLevel { .first }
+    package static var introduced: FeatureLevel { .first }
     package var lane: PeerLane { .requests }
     /// A report is stored under the ID of the node that sent it.
     package func mayComeFrom(_ node: NodeID) -> Bool { true }

@@ -5,9 +5,9 @@ package protocol PeerPayload: Versioned {
     /// The permanent number that identifies the kind on the wire.
     static var kind: UInt8 { get }
     /// The feature level that introduced the kind. Below that level, the sender drops the message.
-    static var level: FeatureLevel { get }
-    /// The lowest feature level at which this message may be sent. It exceeds `level` only if the
-    /// message contains a value of a later format.
+    static var introduced: FeatureLevel { get }
+    /// The lowest feature level at which this message may be sent. It exceeds `introduced` only if
+    /// the message contains a value of a later format.
     var requiredLevel: FeatureLevel { get }
     /// The connection that carries the message.
     var lane: PeerLane { get }
@@ -19,7 +19,7 @@ package protocol PeerPayload: Versioned {
 }
 
 extension PeerPayload {
-    package var requiredLevel: FeatureLevel { Self.level }
+    package var requiredLevel: FeatureLevel { Self.introduced }
 
     package var reservedBytes: Int { 128 }
 

@@ -6,8 +6,6 @@
 package protocol Versioned: Sendable, Hashable {
     /// The version that `encode` writes and `init(from:)` reads.
     static var version: UInt8 { get }
-    /// The lowest feature level at which this value may be stored or sent.
-    var requiredLevel: FeatureLevel { get }
     func encode(into writer: inout ByteWriter)
     init(from reader: inout ByteReader) throws(DecodeError)
     /// Reads an older version: `1 ≤ version < Self.version`.
@@ -16,8 +14,6 @@ package protocol Versioned: Sendable, Hashable {
 
 extension Versioned {
     package static var version: UInt8 { 1 }
-
-    package var requiredLevel: FeatureLevel { .first }
 
     package init(from reader: inout ByteReader, version: UInt8) throws(DecodeError) {
         throw .unknownVersion(UInt64(version))

@@ -395,7 +395,7 @@ struct PeerMessageTests {
 
     @Test("Exactly the kinds of release 0.9.0 claim the first feature level")
     func levels() {
-        let kinds = Self.types.values.filter { $0.level == .first }.map { $0.kind }
+        let kinds = Self.types.values.filter { $0.introduced == .first }.map { $0.kind }
         #expect(Set(kinds) == FirstRelease.peerMessages)
     }
 

@@ -70,7 +70,7 @@ package enum PeerMessage: Hashable, Sendable {
     /// The lowest feature level at which the message may be sent.
     package var requiredLevel: FeatureLevel {
         guard case .raft = self else { return payload.requiredLevel }
-        return RaftEnvelope.level
+        return RaftEnvelope.introduced
     }
 
     /// The connection that carries the message.
