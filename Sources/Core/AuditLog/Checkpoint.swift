@@ -93,7 +93,7 @@ package struct CheckpointSigner: Sendable {
     package init(of server: String, seed: SecretKey) {
         let derived = Cipher.derive(from: seed, for: .auditCheckpoint)
         guard let secret = derived.withExposedBytes({ SigningKey(version: "1", seed: $0) }) else {
-            preconditionFailure("any 32 bytes are a key")
+            preconditionFailure("cannot create a signing key from the secret")
         }
         self.secret = secret
         key = CheckpointKey(name: "\(server)/audit", bytes: secret.publicKey)
@@ -105,13 +105,13 @@ package struct CheckpointSigner: Sendable {
             let signed = Checkpoint(
                 note: "\(body)\n\(key.signatureStart)\(Base64.padded(key.id + signature))\n"
             )
-        else { preconditionFailure("Ed25519 signs anything, and a server's name is one line") }
+        else { preconditionFailure("cannot sign or parse the new audit checkpoint") }
         return signed
     }
 
     package func sign(_ entryKeys: EntryKeyBundle) -> [UInt8] {
         guard let signature = try? secret.sign(entryKeys.signedBytes) else {
-            preconditionFailure("Ed25519 signs any message")
+            preconditionFailure("Ed25519 signing failed")
         }
         return signature
     }

@@ -48,7 +48,7 @@ package struct SealedPart: Hashable, Sendable {
         generation: Key?,
         salt: [UInt8]
     ) -> SealedPart {
-        precondition(salt.count == saltCount, "a part's salt has 16 bytes")
+        precondition(salt.count == saltCount, "the salt is not 16 bytes long")
         var json = JSONWriter()
         json.object { $0.members(details.prefix(detailsMax)) }
         var text = json.finish()

@@ -16,7 +16,7 @@ struct BoundedTable<Key: Hashable & Sendable, Value: Evictable>: Sendable {
     private(set) var entries: [Key: Value] = [:]
 
     init(capacity: Int) {
-        precondition(capacity >= 4, "eviction removes a quarter of the entries")
+        precondition(capacity >= 4, "the table's capacity is less than 4")
         self.capacity = capacity
     }
 

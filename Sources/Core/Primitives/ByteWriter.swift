@@ -36,7 +36,7 @@ package struct ByteWriter: Sendable {
     }
 
     package mutating func varint(_ value: Int) {
-        precondition(value >= 0, "varint holds no negative number")
+        precondition(value >= 0, "cannot encode a negative number as a varint")
         varint(UInt64(value))
     }
 

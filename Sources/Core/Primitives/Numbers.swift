@@ -9,7 +9,7 @@ package struct LogIndex: Hashable, Comparable, Sendable, CustomStringConvertible
     @inlinable package var next: LogIndex { LogIndex(raw + 1) }
     /// The index before this one. Must not be called on zero.
     @inlinable package var previous: LogIndex {
-        precondition(raw > 0, "no index before zero")
+        precondition(raw > 0, "log index 0 has no predecessor")
         return LogIndex(raw - 1)
     }
     @inlinable package static func < (a: LogIndex, b: LogIndex) -> Bool { a.raw < b.raw }
@@ -90,7 +90,7 @@ package struct ClusterID: Hashable, Sendable, CustomStringConvertible {
     }
     /// Creates the ID from 16 big-endian bytes.
     package init(bytes: [UInt8]) {
-        precondition(bytes.count == 16, "a cluster's ID has 16 bytes")
+        precondition(bytes.count == 16, "the cluster ID is not 16 bytes long")
         high = bytes[..<8].reduce(0) { $0 << 8 | UInt64($1) }
         low = bytes[8...].reduce(0) { $0 << 8 | UInt64($1) }
     }

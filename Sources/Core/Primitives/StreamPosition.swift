@@ -5,7 +5,7 @@ package struct StreamPosition: Hashable, Comparable, Sendable, CustomStringConve
     package let raw: UInt64
     package init(_ raw: UInt64) { self.raw = raw }
     package init(_ index: LogIndex, _ ordinal: Int) {
-        precondition(ordinal < Self.eventsPerEntryMax, "an entry holds at most 1,024 events")
+        precondition(ordinal < Self.eventsPerEntryMax, "the log entry has more than 1,024 events")
         raw = index.raw << 10 | UInt64(ordinal)
     }
     package static let zero = StreamPosition(0)

@@ -69,7 +69,7 @@ extension RaftCore {
         else { return nil }
         precondition(
             entries.isEmpty || snapshot == nil || entries[0].index == snapshot!.index.next,
-            "entries follow the snapshot they came with"
+            "the entries do not follow their snapshot"
         )
         var own: [Message] = []
         var responses: [Message] = []
@@ -106,7 +106,7 @@ extension RaftCore {
     /// In synchronous mode, moves the responses into `messages` and stores the acknowledgements for
     /// `advance()`.
     private mutating func deferUntilAdvance(_ append: inout AppendTask?, _ apply: ApplyTask?) {
-        precondition(pendingAdvance == nil, "two Readys without advance()")
+        precondition(pendingAdvance == nil, "a second Ready was taken before advance()")
         if append == nil, apply == nil { return }
         if let task = append {
             messages.append(contentsOf: task.responses)
@@ -118,7 +118,7 @@ extension RaftCore {
 
     /// In synchronous mode, reports that the last `Ready` was fully processed.
     mutating func advance() {
-        precondition(!settings.asyncWrites, "asynchronous writes are reported by appended(_:)")
+        precondition(!settings.asyncWrites, "advance() was called with asynchronous writes")
         guard let (acknowledgement, apply) = pendingAdvance else { return }
         pendingAdvance = nil
         appended(acknowledgement)

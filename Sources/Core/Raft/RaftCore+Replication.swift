@@ -8,7 +8,7 @@ extension RaftCore {
     ///
     /// - Returns: Their term and first index. The entries are not yet durable or committed.
     mutating func propose(_ payloads: [[UInt8]]) throws(ProposeError) -> Assigned {
-        precondition(!payloads.isEmpty, "nothing to propose")
+        precondition(!payloads.isEmpty, "the proposal has no payloads")
         return try propose(payloads.map { Entry(term: .zero, index: .zero, payload: $0) })
     }
 
@@ -73,7 +73,7 @@ extension RaftCore {
 
     mutating func appendOwn(_ entries: [Entry]) {
         for entry in entries {
-            precondition(entry.term == term, "a leader appends in its own term")
+            precondition(entry.term == term, "the leader appended an entry of another term")
             log.append(entry)
         }
         if settings.batchesAppends, let last = ownAfterAppend.indices.last,

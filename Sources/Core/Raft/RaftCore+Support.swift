@@ -8,7 +8,7 @@ extension RaftCore {
     /// withdrawn, only the random part of the timeout remains. A replica needs support from a
     /// quorum to campaign, to pass the quorum check and to serve lease reads.
     mutating func support(_ view: SupportView) {
-        precondition(settings.usesStoreLiveness, "store liveness is switched off")
+        precondition(settings.usesStoreLiveness, "store liveness is disabled")
         let wasParked = isElectionParked
         let isFirst = support == nil
         var absolute = view

@@ -165,7 +165,7 @@ struct RaftCore {
 
     mutating func reset(term newTerm: Term) {
         if term != newTerm {
-            precondition(newTerm > term, "terms only grow")
+            precondition(newTerm > term, "the new term is not greater than the current term")
             term = newTerm
             vote = .none
         }
@@ -192,7 +192,7 @@ struct RaftCore {
     }
 
     mutating func becomePreCandidate() {
-        precondition(role != .leader, "a leader does not campaign")
+        precondition(role != .leader, "a leader tried to campaign")
         // Keep the term and the vote. They change only after the pre-vote succeeds.
         tracker.votes.reset()
         role = .preCandidate
@@ -200,14 +200,14 @@ struct RaftCore {
     }
 
     mutating func becomeCandidate() {
-        precondition(role != .leader, "a leader does not campaign")
+        precondition(role != .leader, "a leader tried to campaign")
         reset(term: term.next)
         vote = id
         role = .candidate
     }
 
     mutating func becomeLeader() {
-        precondition(role == .candidate, "only a candidate becomes leader")
+        precondition(role == .candidate, "a replica that is not a candidate became leader")
         reset(term: term)
         role = .leader
         leader = id
@@ -273,7 +273,7 @@ struct RaftCore {
     }
 
     mutating func setCampaignDelay(ticks: Int) {
-        precondition(ticks >= 0, "a delay is not negative")
+        precondition(ticks >= 0, "the campaign delay is negative")
         campaignDelayTicks = ticks
     }
 
@@ -287,7 +287,7 @@ struct RaftCore {
             message.term = term
         }
         if canSendBeforeAppend(message) {
-            precondition(message.to != id, "nothing is sent to oneself without a wait")
+            precondition(message.to != id, "a message to this replica bypassed the log write")
             messages.append(message)
         } else if message.to == id {
             ownAfterAppend.append(message)

@@ -222,7 +222,7 @@ package struct SyncBody: Sendable {
 
     /// Adds global account data. Call this before adding any room.
     package mutating func add(_ items: [AccountDataItem]) {
-        precondition(part == .none, "account data comes before rooms")
+        precondition(part == .none, "account data was written after the rooms")
         guard !items.isEmpty else { return }
         isEmpty = false
         writer.key("account_data")
@@ -235,7 +235,7 @@ package struct SyncBody: Sendable {
     ///
     /// - Parameter endsLongPoll: Whether the events count as an update that ends a long poll.
     package mutating func add(presence events: [[UInt8]], endsLongPoll: Bool) {
-        precondition(part == .none, "presence comes before rooms")
+        precondition(part == .none, "presence was written after the rooms")
         guard !events.isEmpty else { return }
         if endsLongPoll { isEmpty = false }
         writer.key("presence")
@@ -270,7 +270,7 @@ package struct SyncBody: Sendable {
     private mutating func open(_ next: Part, _ name: StaticString) {
         isEmpty = false
         guard next != part else { return }
-        precondition(next > part, "rooms come in the order joined, left, invited, knocked")
+        precondition(next > part, "the room sections were written out of order")
         if part == .none {
             writer.key("rooms")
             writer.beginObject()

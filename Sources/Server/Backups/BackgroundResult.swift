@@ -20,7 +20,7 @@ package final class BackgroundResult<Value: Sendable>: Sendable {
     package func value() throws -> Value {
         queue.sync {}
         guard let found = result.withLock({ $0.take() }) else {
-            preconditionFailure("the result is requested only once")
+            preconditionFailure("the result was requested twice")
         }
         return try found.get()
     }

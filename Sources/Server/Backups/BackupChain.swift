@@ -63,7 +63,7 @@ package struct BackupChain: Hashable, Sendable {
 
     /// Adds the object that `next(by:)` returned.
     package mutating func add(_ object: BackupObject) {
-        precondition(object == next(by: object.writer), "objects are added in order")
+        precondition(object == next(by: object.writer), "a backup object was added out of order")
         last += 1
         if runs.last?.writer != object.writer {
             runs.append(Run(first: last, writer: object.writer))

@@ -77,7 +77,7 @@ package struct BackupSigner: Sendable {
     package var publicKey: PublicKey {
         get throws {
             guard let key = PublicKey(Array(try key.publicKey.rawRepresentation)) else {
-                preconditionFailure("an Ed25519 key has 32 bytes")
+                preconditionFailure("cannot create a signing key from the secret")
             }
             return key
         }

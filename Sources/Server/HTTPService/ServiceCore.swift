@@ -44,8 +44,8 @@ final class ServiceCore: Sendable {
         logger: Logger
     ) {
         let headBytesMax = settings.limits.requestLineBytes + settings.limits.headerBytes
-        precondition(headBytesMax < 1 << 24, "the request head limit must be below 16 MiB")
-        precondition(settings.tickMilliseconds > 0, "the timer tick must be positive")
+        precondition(headBytesMax < 1 << 24, "the request head limit is 16 MiB or more")
+        precondition(settings.tickMilliseconds > 0, "the timer tick is not positive")
         self.settings = settings
         firstRouter = router
         self.errorBody = errorBody

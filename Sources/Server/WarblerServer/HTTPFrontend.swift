@@ -180,7 +180,7 @@ final class HTTPFrontend: Sendable {
             }
         case .failure(let error):
             throw StartFailure(.listen, "\(error)")
-        case nil: preconditionFailure("the start has ended")
+        case nil: preconditionFailure("the HTTP server's start returned no result")
         }
     }
 

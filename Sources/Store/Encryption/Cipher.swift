@@ -39,7 +39,7 @@ package enum Cipher {
         [UInt8](unsafeUninitializedCapacity: 20) { mac, count in
             precondition(
                 warbler_hmac_sha1(key, key.count, data, data.count, mac.baseAddress) == 1,
-                "libcrypto has HMAC-SHA-1"
+                "HMAC-SHA-1 failed in libcrypto"
             )
             count = 20
         }
@@ -74,7 +74,7 @@ package enum Cipher {
 
     /// HKDF-Expand (RFC 5869): `count` bytes, at most 8,160.
     package static func hkdfExpand(prk: [UInt8], info: [UInt8], count: Int) -> [UInt8] {
-        precondition(prk.count == Digest.count, "a pseudo-random key has 32 bytes")
+        precondition(prk.count == Digest.count, "the HKDF pseudorandom key is not 32 bytes long")
         return prk.withUnsafeBytes { expand(prk: $0, info: info, count: count) }
     }
 
@@ -110,7 +110,7 @@ package enum Cipher {
         info: [UInt8],
         count: Int
     ) -> [UInt8] {
-        precondition(count <= 255 * Digest.count, "HKDF gives at most 255 blocks")
+        precondition(count <= 255 * Digest.count, "the HKDF output exceeds 255 blocks")
         return info.withUnsafeBytes { info in
             filled(count) {
                 warbler_hkdf_expand(
@@ -133,7 +133,7 @@ package enum Cipher {
         aad: [UInt8],
         _ plaintext: [UInt8]
     ) -> [UInt8] {
-        precondition(key.count == keyCount, "an AES-256 key has 32 bytes")
+        precondition(key.count == keyCount, "the AES-256 key is not 32 bytes long")
         return key.withUnsafeBytes {
             seal(key: $0, nonce: nonce, aad: aad, plaintext[...], after: [])
         }
@@ -184,7 +184,7 @@ package enum Cipher {
         aad: [UInt8],
         _ sealed: ArraySlice<UInt8>
     ) throws(SealError) -> [UInt8] {
-        precondition(key.count == keyCount, "an AES-256 key has 32 bytes")
+        precondition(key.count == keyCount, "the AES-256 key is not 32 bytes long")
         // `Array.withUnsafeBytes` does not preserve typed errors, so the error is returned in a
         // `Result`.
         let result = key.withUnsafeBytes { key in
@@ -236,7 +236,7 @@ package enum Cipher {
         _ plaintext: ArraySlice<UInt8>,
         after header: [UInt8]
     ) -> [UInt8] {
-        precondition(nonce.count == nonceCount, "a GCM nonce has 12 bytes")
+        precondition(nonce.count == nonceCount, "the GCM nonce is not 12 bytes long")
         return aad.withUnsafeBytes { aad in
             plaintext.withUnsafeBytes { plaintext in
                 filled(header.count + plaintext.count + tagCount) { out in
@@ -261,7 +261,7 @@ package enum Cipher {
         aad: [UInt8],
         _ sealed: ArraySlice<UInt8>
     ) throws(SealError) -> [UInt8] {
-        precondition(nonce.count == nonceCount, "a GCM nonce has 12 bytes")
+        precondition(nonce.count == nonceCount, "the GCM nonce is not 12 bytes long")
         guard sealed.count >= tagCount else {
             throw .malformed("the data is shorter than an authentication tag")
         }
@@ -284,7 +284,7 @@ package enum Cipher {
                 }
             }
         }
-        precondition(status >= 0, "AES-GCM needs no more than memory")
+        precondition(status >= 0, "AES-GCM failed in libcrypto")
         guard status == 1 else { throw .authenticationFailed }
         return body
     }
@@ -296,7 +296,7 @@ package enum Cipher {
     ) -> [UInt8] {
         guard count > 0 else { return [] }
         return [UInt8](unsafeUninitializedCapacity: count) { buffer, initialized in
-            precondition(fill(buffer.baseAddress!) == 1, "libcrypto needs no more than memory")
+            precondition(fill(buffer.baseAddress!) == 1, "a libcrypto call failed")
             initialized = count
         }
     }

@@ -76,7 +76,7 @@ package struct ClusterKeyRing: SealedKeyRing {
     /// The key that wraps new keys: that of the newest epoch in use.
     package var currentWrapKey: WrapKey {
         guard let held = epochs.last(where: { $0.state == .inUse }) else {
-            preconditionFailure("a cluster's ring holds an epoch in use")
+            preconditionFailure("the cluster key ring has no epoch in use")
         }
         return WrapKey(epoch: held.epoch, key: held.secret)
     }

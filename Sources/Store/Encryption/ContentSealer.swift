@@ -84,7 +84,7 @@ package enum ContentSealer {
                     )
                 }
             }
-            precondition(done == 1, "AES-GCM needs no more than memory")
+            precondition(done == 1, "AES-GCM failed in libcrypto")
             initialized = total
         }
     }
@@ -123,7 +123,7 @@ package enum ContentSealer {
                 initialized = status == 1 ? count : 0
             }
         }
-        precondition(status >= 0, "AES-GCM needs no more than memory")
+        precondition(status >= 0, "AES-GCM failed in libcrypto")
         guard status == 1 else { throw .authenticationFailed }
         return plaintext
     }
@@ -194,7 +194,7 @@ package enum ContentSealer {
                     Cipher.keyCount
                 )
             }
-            precondition(derived == 1, "HKDF needs no more than memory")
+            precondition(derived == 1, "HKDF failed in libcrypto")
             defer { warbler_zero(oneTime.baseAddress!, oneTime.count) }
             return body(keyBytes, UnsafeRawBufferPointer(aad))
         }

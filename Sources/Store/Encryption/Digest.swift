@@ -20,7 +20,7 @@ package struct Digest: Hashable, Sendable, CustomStringConvertible {
 
     /// Creates a digest from exactly 32 bytes, without hashing them.
     package init(_ bytes: ArraySlice<UInt8>) {
-        precondition(bytes.count == Digest.count, "a digest has 32 bytes, not \(bytes.count)")
+        precondition(bytes.count == Digest.count, "the digest has \(bytes.count) bytes instead of 32")
         var words = InlineWords()
         bytes.withUnsafeBytes { source in
             withUnsafeMutableBytes(of: &words) { $0.copyMemory(from: source) }
@@ -46,7 +46,7 @@ package struct Digest: Hashable, Sendable, CustomStringConvertible {
                 }
             }
         }
-        precondition(done == 1, "SHA-256 needs no more than memory")
+        precondition(done == 1, "SHA-256 failed in libcrypto")
         self.words = words
     }
 
@@ -68,7 +68,7 @@ package struct Digest: Hashable, Sendable, CustomStringConvertible {
                 }
             }
         }
-        precondition(done == 1, "SHA-256 needs no more than memory")
+        precondition(done == 1, "SHA-256 failed in libcrypto")
         return Digest(words: words)
     }
 
@@ -87,7 +87,7 @@ package struct DigestBuilder: ~Copyable {
     private let state: OpaquePointer
 
     package init() {
-        guard let state = warbler_sha256_begin() else { preconditionFailure("no memory left") }
+        guard let state = warbler_sha256_begin() else { preconditionFailure("cannot allocate a SHA-256 context") }
         self.state = state
     }
 
@@ -97,7 +97,7 @@ package struct DigestBuilder: ~Copyable {
         let done = bytes.withUnsafeBytes {
             warbler_sha256_update(state, $0.baseAddress, $0.count)
         }
-        precondition(done == 1, "SHA-256 needs no more than memory")
+        precondition(done == 1, "SHA-256 failed in libcrypto")
     }
 
     package mutating func update(_ bytes: [UInt8]) { update(bytes[...]) }
@@ -106,7 +106,7 @@ package struct DigestBuilder: ~Copyable {
         var out = [UInt8](repeating: 0, count: Digest.count)
         let done = warbler_sha256_finish(state, &out)
         discard self
-        precondition(done == 1, "SHA-256 needs no more than memory")
+        precondition(done == 1, "SHA-256 failed in libcrypto")
         return Digest(out)
     }
 }

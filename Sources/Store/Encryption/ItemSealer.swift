@@ -51,7 +51,7 @@ package enum ItemSealer {
         with key: UserKey,
         salt: [UInt8]
     ) -> [UInt8] {
-        precondition(salt.count == saltCount, "an item's salt has 16 bytes")
+        precondition(salt.count == saltCount, "the salt is not 16 bytes long")
         var header = ByteWriter(reserving: headerCount)
         header.u8(key.generation == .none ? 1 : 2)
         header.u64(key.id.raw)

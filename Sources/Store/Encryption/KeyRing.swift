@@ -132,7 +132,7 @@ package struct KeyRing: SealedKeyRing {
     /// Returns the key with the highest epoch, which encrypts new data.
     package func current(_ kind: KeyKind) -> KeyRingEntry {
         guard let key = keys.last(where: { $0.kind == kind }) else {
-            preconditionFailure("a ring holds a key of every kind")
+            preconditionFailure("the key ring has no key of the requested kind")
         }
         return key
     }

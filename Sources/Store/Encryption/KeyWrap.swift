@@ -55,7 +55,7 @@ package struct WrappedHeader: Equatable, Sendable {
     }
 
     fileprivate func encoded(nonce: [UInt8]) -> [UInt8] {
-        precondition(nonce.count == Cipher.nonceCount, "a GCM nonce has 12 bytes")
+        precondition(nonce.count == Cipher.nonceCount, "the GCM nonce is not 12 bytes long")
         var writer = ByteWriter(reserving: WrappedHeader.count)
         writer.u8(Self.version)
         writer.u8(kind.rawValue)

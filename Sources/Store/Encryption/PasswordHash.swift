@@ -74,7 +74,7 @@ package enum PasswordHash {
         cost: PasswordCost = .user,
         pepper: Pepper? = nil
     ) -> String? {
-        precondition(salt.count == saltCount, "a password's salt has 16 bytes")
+        precondition(salt.count == saltCount, "the salt is not 16 bytes long")
         guard var tag = rawTag(password, salt: salt, cost: cost) else { return nil }
         if let pepper { tag = Cipher.hmacSHA256(key: pepper.secret, tag) }
         let keyID = pepper.map { ",keyid=\($0.id)" } ?? ""

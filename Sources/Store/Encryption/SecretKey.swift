@@ -12,7 +12,7 @@ package struct SecretKey: Sendable, CustomStringConvertible, CustomReflectable {
 
     /// Copies 32 bytes into a new slot. The owner of the source should wipe it.
     package init(_ bytes: ArraySlice<UInt8>) {
-        precondition(bytes.count == SecretKey.count, "a key has 32 bytes, not \(bytes.count)")
+        precondition(bytes.count == SecretKey.count, "the key has \(bytes.count) bytes instead of 32")
         slot = SecretSlot()
         bytes.withUnsafeBytes {
             slot.address.copyMemory(from: $0.baseAddress!, byteCount: $0.count)
@@ -32,7 +32,7 @@ package struct SecretKey: Sendable, CustomStringConvertible, CustomReflectable {
     init(_ fill: (UnsafeMutablePointer<UInt8>) -> Int32) {
         slot = SecretSlot()
         let done = fill(slot.address.assumingMemoryBound(to: UInt8.self))
-        precondition(done == 1, "libcrypto needs no more than memory")
+        precondition(done == 1, "a libcrypto call failed")
     }
 
     package func withUnsafeBytes<Result, Failure: Error>(
@@ -104,7 +104,7 @@ package struct KeyFingerprint: Hashable, Sendable, CustomStringConvertible {
 
     package init(_ bytes: some Sequence<UInt8>) {
         self.bytes = Array(bytes)
-        precondition(self.bytes.count == KeyFingerprint.count, "a fingerprint has 8 bytes")
+        precondition(self.bytes.count == KeyFingerprint.count, "the key fingerprint is not 8 bytes long")
     }
 
     /// Sixteen hexadecimal digits.

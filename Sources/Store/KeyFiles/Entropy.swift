@@ -7,7 +7,7 @@ package enum Entropy {
         [UInt8](unsafeUninitializedCapacity: max(1, count)) { buffer, initialized in
             precondition(
                 warbler_getrandom(buffer.baseAddress, count) == 1,
-                "the kernel has getrandom"
+                "getrandom failed"
             )
             initialized = count
         }

@@ -52,7 +52,7 @@ struct MemoryState: Sendable {
     mutating func apply(_ batch: WriteBatch) {
         batch.forEach { operation in
             guard let index = index(of: operation.family) else {
-                preconditionFailure("a batch is checked before it is applied")
+                preconditionFailure("the write batch names an unknown column family")
             }
             switch operation {
             case .put(let key, let value, _): families[index].put(key, value)

@@ -128,7 +128,7 @@ package struct WriteBatch: Sendable {
         while cursor < rep.count {
             let next: Operation
             do { next = try operation(at: &cursor) } catch {
-                preconditionFailure("a batch holds only what it was given: \(error)")
+                preconditionFailure("cannot decode the write batch: \(error)")
             }
             try body(next)
         }

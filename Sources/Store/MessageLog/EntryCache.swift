@@ -36,7 +36,7 @@ struct EntryCache: Sendable {
     mutating func append(_ entry: LogEntry, chain: Digest) {
         precondition(
             isEmpty || slots[slots.count - 1].entry.index.next == entry.index,
-            "the cache has no holes"
+            "the entry would leave a gap in the cache"
         )
         slots.append(Slot(entry: entry, chain: chain))
         byteSize += entry.byteSize

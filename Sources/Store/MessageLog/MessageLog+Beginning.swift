@@ -12,7 +12,7 @@ extension MessageLog {
         settings: MessageLogSettings = MessageLogSettings(),
         into batch: inout WriteBatch
     ) -> MessageLog {
-        precondition(replica != .none, "a replica has an ID")
+        precondition(replica != .none, "the replica has no ID")
         var log = MessageLog(
             partition: partition,
             store: store,

@@ -74,7 +74,7 @@ extension MessageLog {
         }
         while index < range.upperBound {
             guard let entry = cache.entry(at: index) else {
-                preconditionFailure("the cache reaches to the end of the log")
+                preconditionFailure("an entry at the end of the log is missing from the cache")
             }
             bytes += entry.byteSize
             if bytes > maxBytes, !found.isEmpty { break }

@@ -32,7 +32,7 @@ extension MessageLog {
         guard last.index <= durableIndex else { throw .refused("the log is not durable yet") }
         var before = try tail(at: first.index.previous)
         for copy in copies {
-            precondition(copy.index == before.index.next, "copies have consecutive indices")
+            precondition(copy.index == before.index.next, "the repair entries are not consecutive")
             guard !copy.isBlank else {
                 throw .refused("a placeholder entry cannot repair a corrupt entry")
             }

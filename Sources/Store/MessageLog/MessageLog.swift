@@ -81,11 +81,11 @@ package struct MessageLog: Sendable {
         into batch: inout WriteBatch
     ) throws(LogError) -> LogTail {
         guard let first = entries.first else { return tail }
-        precondition(first.index <= tail.index.next, "the log has no holes")
-        precondition(first.index > base.index, "what was trimmed is not written again")
+        precondition(first.index <= tail.index.next, "the append would leave a gap in the log")
+        precondition(first.index > base.index, "the append would rewrite a truncated entry")
         if first.index <= tail.index { try cut(from: first.index, into: &batch) }
         for entry in entries { write(entry, into: &batch) }
-        precondition(committed <= tail.index, "what is committed is in the log")
+        precondition(committed <= tail.index, "the commit index is beyond the end of the log")
         if committed != storedCommitted { putHardState(into: &batch) }
         cache.shrink(durable: durableIndex)
         return tail
@@ -111,7 +111,7 @@ package struct MessageLog: Sendable {
         replica: ReplicaID? = nil,
         into batch: inout WriteBatch
     ) -> Bool {
-        precondition(term >= hardState.term, "terms never go back")
+        precondition(term >= hardState.term, "the term moved backwards")
         var changed = hardState
         changed.term = term
         changed.vote = vote
@@ -158,8 +158,8 @@ package struct MessageLog: Sendable {
     // MARK: writing
 
     mutating func write(_ entry: LogEntry, into batch: inout WriteBatch) {
-        precondition(entry.index == tail.index.next, "the log has no holes")
-        precondition(entry.term >= tail.term, "terms never go back along a log")
+        precondition(entry.index == tail.index.next, "the append would leave a gap in the log")
+        precondition(entry.term >= tail.term, "the entry's term is lower than its predecessor's")
         let header = RecordHeader(entry, in: partition)
         let key = LogKeys.record(partition, entry.index)
         let (row, chain) = StoredRow.encode(header, after: tail.chain, body: entry.body)

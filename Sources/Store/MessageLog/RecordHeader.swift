@@ -38,7 +38,7 @@ package struct RecordHeader: Hashable, Sendable {
     package let bodyDigest: Digest
 
     package init(_ entry: LogEntry, in partition: PartitionID) {
-        precondition(entry.body.count <= Int(UInt32.max), "a body is counted in 32 bits")
+        precondition(entry.body.count <= Int(UInt32.max), "the entry's body is 4 GiB or larger")
         self.partition = partition
         term = entry.term
         index = entry.index

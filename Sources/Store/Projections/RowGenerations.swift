@@ -37,7 +37,7 @@ package struct RowGenerations: Row {
 
     /// Adds an empty generation with this layout under an unused number.
     package mutating func begin(_ layout: RowLayout) -> Generation {
-        precondition(layouts.count < Int(UInt8.max), "a start that is complete leaves one")
+        precondition(layouts.count < Int(UInt8.max), "no row generation number is free")
         var generation = layouts.last?.generation.next ?? .first
         while layouts.contains(where: { $0.generation == generation }) {
             generation = generation.next

@@ -5,7 +5,7 @@ package final class Counter: Sendable {
     private let value = Atomic<Int>(0)
     package init() {}
     package func add(_ amount: Int = 1) {
-        precondition(amount >= 0, "a counter never falls")
+        precondition(amount >= 0, "a counter was increased by a negative amount")
         value.add(amount, ordering: .relaxed)
     }
     package var count: Int { value.load(ordering: .relaxed) }
@@ -43,7 +43,7 @@ package final class Histogram: Sendable {
     private let state: Mutex<Snapshot>
 
     package init(bounds: [Double]) {
-        precondition(zip(bounds, bounds.dropFirst()).allSatisfy(<), "bounds must ascend")
+        precondition(zip(bounds, bounds.dropFirst()).allSatisfy(<), "the histogram's bounds are not ascending")
         self.bounds = bounds
         state = Mutex(Snapshot(counts: Array(repeating: 0, count: bounds.count + 1), sum: 0))
     }

@@ -42,24 +42,24 @@ package final class Metrics: Sendable {
     package init() {}
 
     package func counter(_ name: MetricName, _ values: String...) -> Counter {
-        precondition(name.kind == .counter, "\(name.name) is no counter")
+        precondition(name.kind == .counter, "\(name.name) is not a counter")
         guard case .counter(let counter) = find(name, values, make: { .counter(Counter()) })
-        else { preconditionFailure("\(name.name) was registered as something else") }
+        else { preconditionFailure("\(name.name) is already registered with another type") }
         return counter
     }
 
     package func gauge(_ name: MetricName, _ values: String...) -> Gauge {
-        precondition(name.kind == .gauge, "\(name.name) is no gauge")
+        precondition(name.kind == .gauge, "\(name.name) is not a gauge")
         guard case .gauge(let gauge) = find(name, values, make: { .gauge(Gauge()) })
-        else { preconditionFailure("\(name.name) was registered as something else") }
+        else { preconditionFailure("\(name.name) is already registered with another type") }
         return gauge
     }
 
     package func histogram(_ name: MetricName, _ values: String...) -> Histogram {
-        precondition(name.kind == .histogram, "\(name.name) is no histogram")
+        precondition(name.kind == .histogram, "\(name.name) is not a histogram")
         let make = { Instrument.histogram(Histogram(bounds: name.buckets)) }
         guard case .histogram(let histogram) = find(name, values, make: make)
-        else { preconditionFailure("\(name.name) was registered as something else") }
+        else { preconditionFailure("\(name.name) is already registered with another type") }
         return histogram
     }
 
@@ -69,8 +69,8 @@ package final class Metrics: Sendable {
         _ values: String...,
         reading: @escaping @Sendable () -> Double
     ) {
-        precondition(name.kind == .gauge, "\(name.name) is no gauge")
-        precondition(values.count == name.labels.count, "\(name.name) takes other labels")
+        precondition(name.kind == .gauge, "\(name.name) is not a gauge")
+        precondition(values.count == name.labels.count, "wrong number of labels for \(name.name)")
         state.withLock {
             $0.instruments[Key(name: name.name, values: values)] = .reading(reading)
         }
@@ -82,8 +82,8 @@ package final class Metrics: Sendable {
         _ values: String...,
         reading: @escaping @Sendable () -> Double
     ) {
-        precondition(name.kind == .counter, "\(name.name) is no counter")
-        precondition(values.count == name.labels.count, "\(name.name) takes other labels")
+        precondition(name.kind == .counter, "\(name.name) is not a counter")
+        precondition(values.count == name.labels.count, "wrong number of labels for \(name.name)")
         state.withLock {
             $0.instruments[Key(name: name.name, values: values)] = .reading(reading)
         }
@@ -121,7 +121,7 @@ package final class Metrics: Sendable {
         _ values: [String],
         make: () -> Instrument
     ) -> Instrument {
-        precondition(values.count == name.labels.count, "\(name.name) takes other labels")
+        precondition(values.count == name.labels.count, "wrong number of labels for \(name.name)")
         return state.withLock { state in
             var key = Key(name: name.name, values: values)
             if let known = state.instruments[key] { return known }

@@ -18,7 +18,7 @@ package func blocking<Value: Sendable>(
     }
     done.wait()
     guard let result = outcome.withLock({ $0 }) else {
-        preconditionFailure("the task has ended")
+        preconditionFailure("the blocking task ended without a result")
     }
     return try result.get()
 }

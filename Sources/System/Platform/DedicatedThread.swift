@@ -26,7 +26,7 @@ package final class DedicatedThread: @unchecked Sendable {
             },
             box.toOpaque()
         )
-        precondition(result == 0, "the system gives no more threads")
+        precondition(result == 0, "cannot create a thread")
     }
 
     /// Waits for the thread to finish. Unlike `pthread_join`, this may be called repeatedly.

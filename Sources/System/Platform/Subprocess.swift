@@ -74,7 +74,7 @@ package struct Subprocess: Sendable {
         preservedSignals: [Int32] = [],
         diesWithThread: Bool = false
     ) throws(Failure) {
-        precondition(!arguments.isEmpty, "the first argument must name the program")
+        precondition(!arguments.isEmpty, "the argument list does not name a program")
         // The kernel clears the ambient capabilities together with the inheritable ones.
         let wrapper = ["setpriv", "--pdeathsig", "KILL", "--inh-caps=-all"]
         let arguments = (diesWithThread ? wrapper : []) + arguments

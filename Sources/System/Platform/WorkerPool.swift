@@ -50,7 +50,7 @@ package final class WorkerPool: Sendable {
         niceness: Int32 = 0,
         batchScope: @escaping @Sendable (() -> Void) -> Void = { $0() }
     ) {
-        precondition(threads > 0, "a pool needs a thread")
+        precondition(threads > 0, "the worker pool has no threads")
         self.waitingMax = waitingMax
         self.threads = threads
         self.niceness = niceness

@@ -99,7 +99,7 @@ extension Simulation {
         case .removal: remove(target)
         case .corruptEntries, .lostDisks, .rolledBackDisks, .fullDisk, .fatalDiskHang, .upgrade,
             .downgrade, .finalization:
-            preconditionFailure("disk faults and upgrades are handled separately")
+            preconditionFailure("a disk fault or upgrade reached the general fault handler")
         }
         if ![.crash, .longOutage, .joining].contains(fault.kind) {
             note("\(fault) on node \(node.id)")

@@ -258,7 +258,7 @@ package final class Simulation {
     package func run() throws {
         while !report.isSettled {
             guard let (time, event) = events.next() else {
-                preconditionFailure("the event queue must not be empty")
+                preconditionFailure("the event queue is empty")
             }
             trueTime.advance(to: time)
             report.events += 1

@@ -249,7 +249,7 @@ package final class Node<Store: KeyValueStore>: Sendable {
 
     package func serverSecret(_ which: ServerSecret) -> SecretKey {
         guard case .found(let key) = keys.key(which.rawValue) else {
-            preconditionFailure("a node that started has its server keys")
+            preconditionFailure("the server keys were requested before the node loaded them")
         }
         return key
     }

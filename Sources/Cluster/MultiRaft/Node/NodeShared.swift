@@ -157,7 +157,7 @@ final class NodeShared: Sendable {
     func setTimeline(_ timeline: Timeline) { history.withLock { $0 = timeline } }
     var timeline: Timeline {
         guard let known = history.withLock({ $0 }) else {
-            preconditionFailure("a node knows its cluster once it has started")
+            preconditionFailure("the timeline was read before the node started")
         }
         return known
     }
@@ -165,7 +165,7 @@ final class NodeShared: Sendable {
     func mintCommandID() -> CommandID {
         var reader = ByteReader(random(16))
         guard let high = try? reader.u64(), let low = try? reader.u64() else {
-            preconditionFailure("16 bytes hold two numbers")
+            preconditionFailure("the random source returned fewer than 16 bytes")
         }
         return CommandID(high: high, low: low)
     }

@@ -59,7 +59,7 @@ package struct LogCut<View: KeyValueReader>: Sendable {
     /// Returns a verified chunk of a Raft snapshot that `snapshot(of:)` returned.
     package func chunk(_ number: Int, of snapshot: RaftSnapshot) throws -> [UInt8] {
         guard let store = snapshots[snapshot.partition] else {
-            preconditionFailure("the Raft snapshot belongs to this cut")
+            preconditionFailure("the Raft snapshot does not belong to this log cut")
         }
         return try store.chunk(number, of: snapshot)
     }

@@ -67,7 +67,7 @@ package final class Inbox<Item: Sendable>: @unchecked Sendable {
         condition.lock()
         defer { condition.unlock() }
         guard case .lent(let end, let isAwaited) = owner else {
-            preconditionFailure("only what was borrowed is given back")
+            preconditionFailure("the inbox was returned without being borrowed")
         }
         owner = .sleeping(until: end, lends: lends)
         if isAwaited || !items.isEmpty || isClosed || due ?? .distantFuture < end { wakeOwner() }

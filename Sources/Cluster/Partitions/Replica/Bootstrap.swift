@@ -35,7 +35,7 @@ package struct Bootstrap: Sendable {
         as replica: ReplicaID = Bootstrap.firstReplica,
         voters: [ReplicaID] = [Bootstrap.firstReplica]
     ) throws {
-        precondition(log.isEmpty && log.lastIndex == .zero, "a log begins once")
+        precondition(log.isEmpty && log.lastIndex == .zero, "cannot bootstrap a log that is not empty")
         let begun = TimelineBegun(
             ReplicaGroup(timeline, members: VoterConfiguration(voters: voters))
         )

@@ -20,7 +20,7 @@ extension PartitionReplica {
             try apply(entry, reading, into: &output)
         }
         if let last = task.entries.last {
-            precondition(last.index >= applied, "applied never goes back")
+            precondition(last.index >= applied, "the applied index moved backwards")
             applied = last.index
             raft.applied(upTo: last.index, bytes: task.bytes)
             output.appliedEntries += task.entries.count

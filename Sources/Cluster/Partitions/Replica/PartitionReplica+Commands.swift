@@ -210,7 +210,7 @@ extension PartitionReplica {
         }
         do throws(ProposeError) {
             let assigned = try raft.propose([payload])
-            precondition(assigned.first == next, "a decision names the index its entry gets")
+            precondition(assigned.first == next, "Raft assigned an unexpected index to the entry")
             pending[next] = PendingCommand(
                 tokens: proposal.tokens,
                 term: assigned.term,

@@ -10,7 +10,7 @@ struct ReplicaTable: Sendable {
     func contains(_ id: PartitionID) -> Bool { positions[id] != nil }
 
     mutating func add(_ replica: PartitionReplica, as id: PartitionID) {
-        precondition(positions[id] == nil, "a node has one replica of a partition")
+        precondition(positions[id] == nil, "the node already has a replica of the partition")
         let position = ids.firstIndex { id < $0 } ?? ids.count
         ids.insert(id, at: position)
         replicas.insert(replica, at: position)

@@ -40,7 +40,7 @@ package struct NodeKey: Sendable {
         self.secret = secret
         let key = secret.withExposedBytes { Self.signingKey($0) }
         guard let peerKey = PeerKey(Array(key.publicKey.rawRepresentation)) else {
-            preconditionFailure("an Ed25519 key has 32 bytes")
+            preconditionFailure("cannot create a signing key from the secret")
         }
         self.peerKey = peerKey
     }
@@ -48,7 +48,7 @@ package struct NodeKey: Sendable {
     func signature(of bytes: [UInt8]) -> [UInt8] {
         secret.withExposedBytes {
             guard let signature = try? Self.signingKey($0).signature(for: bytes) else {
-                preconditionFailure("signing needs no more than memory")
+                preconditionFailure("Ed25519 signing failed")
             }
             return Array(signature)
         }
@@ -56,7 +56,7 @@ package struct NodeKey: Sendable {
 
     private static func signingKey(_ bytes: [UInt8]) -> Curve25519.Signing.PrivateKey {
         guard let key = try? Curve25519.Signing.PrivateKey(rawRepresentation: bytes) else {
-            preconditionFailure("any 32 bytes are an Ed25519 key")
+            preconditionFailure("cannot create a signing key from the secret")
         }
         return key
     }

@@ -11,7 +11,7 @@ package struct EncodedJoinToken: Hashable, Sendable, CustomStringConvertible {
     package var address: PeerAddress
 
     package init(host: PeerKey, secret: [UInt8], address: PeerAddress) {
-        precondition(secret.count == JoinRequest.secretCount, "a token's secret has 32 bytes")
+        precondition(secret.count == JoinRequest.secretCount, "the join token's secret is not 32 bytes long")
         self.host = host
         self.secret = secret
         self.address = address

@@ -14,7 +14,7 @@ package enum EntryBody {
     }
 
     package static func encode(_ facts: [Fact], into writer: inout ByteWriter) {
-        precondition(facts.count <= factsMax, "an entry that no replica could read")
+        precondition(facts.count <= factsMax, "the log entry has too many facts")
         writer.u8(version)
         writer.varint(facts.count)
         for fact in facts { fact.encode(into: &writer) }

@@ -16,7 +16,7 @@ package struct RandomStream: Sendable {
     ///
     /// - Parameter seed: At least 32 bytes, which come from the kernel in production.
     package init(seed: [UInt8]) {
-        precondition(seed.count >= 32, "a seed has at least 32 bytes")
+        precondition(seed.count >= 32, "the seed is shorter than 32 bytes")
         state = Cipher.sha256(seed)
     }
 

@@ -50,7 +50,7 @@ package struct EventBuilder: Sendable {
         version: RoomVersion,
         salt: [UInt8]
     ) throws(EventError) -> PDU {
-        precondition(salt.count == PDU.saltCount, "a salt is 16 bytes")
+        precondition(salt.count == PDU.saltCount, "the salt is not 16 bytes long")
         try Self.check(draft, version)
         let layout = EventLayout(draft, in: version)
         let hashed = layout.hashed(salt: salt)

@@ -19,7 +19,7 @@ package struct EventID: MatrixIdentifier {
     /// - Parameter referenceHash: The 32-byte hash.
     /// - Parameter isURLSafe: Whether the room version uses URL-safe Base64.
     package init(referenceHash: [UInt8], urlSafe isURLSafe: Bool = true) {
-        precondition(referenceHash.count == 32, "a reference hash is a SHA-256")
+        precondition(referenceHash.count == 32, "the reference hash is not 32 bytes long")
         var text: [UInt8] = [UInt8(ascii: "$")]
         text.reserveCapacity(44)
         Base64.encode(referenceHash, urlSafe: isURLSafe, into: &text)

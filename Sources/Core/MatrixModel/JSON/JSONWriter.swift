@@ -15,7 +15,7 @@ package struct JSONWriter: Sendable {
 
     /// The finished text.
     package consuming func finish() -> [UInt8] {
-        precondition(depth == 0, "every object and array that begins must end")
+        precondition(depth == 0, "a JSON object or array was not closed")
         return bytes
     }
 
@@ -35,7 +35,7 @@ package struct JSONWriter: Sendable {
 
     @inline(__always)
     private mutating func close(_ byte: UInt8) {
-        precondition(depth > 0, "nothing is open")
+        precondition(depth > 0, "no JSON object or array is open")
         bytes.append(byte)
         needsComma = true
         depth -= 1
@@ -94,7 +94,7 @@ package struct JSONWriter: Sendable {
 
     /// A finite number with the fewest digits that read back as the same `Double`.
     package mutating func double(_ value: Double) {
-        precondition(value.isFinite, "JSON has no infinity and no NaN")
+        precondition(value.isFinite, "cannot write infinity or NaN as JSON")
         separate()
         bytes.appendDouble(value)
     }

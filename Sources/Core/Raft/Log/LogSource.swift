@@ -3,16 +3,16 @@ import Primitives
 /// A type-erased `LogReader`. It costs one virtual call, and avoids generic code throughout the
 /// core, which other modules could not specialise.
 class LogSource {
-    var firstIndex: LogIndex { preconditionFailure("abstract") }
-    var lastIndex: LogIndex { preconditionFailure("abstract") }
-    func term(at index: LogIndex) -> TermLookup { preconditionFailure("abstract") }
+    var firstIndex: LogIndex { preconditionFailure("the subclass does not override \(#function)") }
+    var lastIndex: LogIndex { preconditionFailure("the subclass does not override \(#function)") }
+    func term(at index: LogIndex) -> TermLookup { preconditionFailure("the subclass does not override \(#function)") }
     func entries(
         _ range: Range<LogIndex>,
         maxBytes: Int
-    ) throws(LogReadError) -> [Entry] { preconditionFailure("abstract") }
-    func snapshot() -> SnapshotMetadata? { preconditionFailure("abstract") }
-    var isCorrupt: Bool { preconditionFailure("abstract") }
-    func isInMemory(_ index: LogIndex) -> Bool { preconditionFailure("abstract") }
+    ) throws(LogReadError) -> [Entry] { preconditionFailure("the subclass does not override \(#function)") }
+    func snapshot() -> SnapshotMetadata? { preconditionFailure("the subclass does not override \(#function)") }
+    var isCorrupt: Bool { preconditionFailure("the subclass does not override \(#function)") }
+    func isInMemory(_ index: LogIndex) -> Bool { preconditionFailure("the subclass does not override \(#function)") }
 }
 
 /// A `LogSource` that wraps a concrete reader. Copies of a replica share it until one of them

@@ -61,7 +61,7 @@ package struct MemoryLog: LogReader, Sendable {
     package mutating func append(_ entries: [Entry]) {
         let kept = entries.drop { $0.index <= base.index }
         guard let first = kept.first else { return }
-        precondition(first.index <= lastIndex.next, "an append left a hole")
+        precondition(first.index <= lastIndex.next, "the append would leave a gap in the log")
         if first.index <= lastIndex {
             stored.removeSubrange(position(of: first.index)...)
         }

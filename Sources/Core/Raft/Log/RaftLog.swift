@@ -28,7 +28,7 @@ struct RaftLog {
         self.maxApplyingBytes = maxApplyingBytes
         lastIndex = source.lastIndex
         let floor = source.firstIndex.previous
-        precondition(floor <= lastIndex, "the stored log ends before it begins")
+        precondition(floor <= lastIndex, "the stored log ends before its first index")
         unstable = UnstableLog(offset: lastIndex.next)
         committed = floor
         applying = floor
@@ -83,7 +83,7 @@ struct RaftLog {
 
     func entries(_ range: Range<LogIndex>, maxBytes: Int) throws(LogReadError) -> [Entry] {
         if range.isEmpty { return [] }
-        precondition(range.upperBound <= lastIndex.next, "the log is shorter than that")
+        precondition(range.upperBound <= lastIndex.next, "the range extends beyond the end of the log")
         if range.lowerBound >= unstable.offset {
             let fitting = prefix(of: unstable.slice(range), maxBytes: maxBytes)
             // Return the whole array, so that messages and the disk write share one buffer.
@@ -92,7 +92,7 @@ struct RaftLog {
         if range.lowerBound < firstIndex { throw .compacted }
         let cut = min(range.upperBound, unstable.offset)
         var found = try source.entries(range.lowerBound..<cut, maxBytes: maxBytes)
-        precondition(found.first?.index == range.lowerBound, "the store answered another range")
+        precondition(found.first?.index == range.lowerBound, "the store returned the wrong range of entries")
         guard cut < range.upperBound, found.last?.index.next == cut else { return found }
         let remainingBytes = maxBytes - found.reduce(0) { $0 + $1.byteSize }
         if remainingBytes <= 0 { return found }
@@ -121,7 +121,7 @@ struct RaftLog {
 
     /// Appends one entry at the end of a leader's log.
     mutating func append(_ entry: Entry) {
-        precondition(entry.index == lastIndex.next, "the log has no holes")
+        precondition(entry.index == lastIndex.next, "the append would leave a gap in the log")
         unstable.append(entry)
         extendRun(with: entry)
         lastIndex = entry.index
@@ -136,7 +136,7 @@ struct RaftLog {
         _ entries: [Entry],
         after previous: EntryID
     ) -> LogIndex? {
-        precondition(previous.index >= committed, "what is committed is never replaced")
+        precondition(previous.index >= committed, "the append would replace a committed entry")
         guard matches(previous) else { return nil }
         // Logs that agree on an entry agree on all earlier entries. A corrupt entry therefore
         // matches the leader's if any later entry does, and the later entries, on which other
@@ -185,16 +185,16 @@ struct RaftLog {
     /// Advances the commit index. It never decreases.
     mutating func commit(to index: LogIndex) {
         guard index > committed else { return }
-        precondition(index <= lastIndex, "committed beyond the end of the log")
+        precondition(index <= lastIndex, "the commit index is beyond the end of the log")
         committed = index
     }
 
     /// Restores the commit index and the applied index after a restart.
     mutating func recover(committed index: LogIndex, applied appliedIndex: LogIndex) {
-        precondition(committed <= index && index <= lastIndex, "commit index out of the log")
+        precondition(committed <= index && index <= lastIndex, "the commit index is out of range")
         committed = index
         if appliedIndex > applied {
-            precondition(appliedIndex <= committed, "applied beyond what is committed")
+            precondition(appliedIndex <= committed, "the applied index is beyond the commit index")
             applied = appliedIndex
             applying = appliedIndex
         }
@@ -216,7 +216,7 @@ struct RaftLog {
         guard hasNextCommitted(allowUnstable: allowUnstable) else { return [] }
         let end = appliableEnd(allowUnstable: allowUnstable)
         let remainingBytes = maxApplyingBytes - applyingBytes
-        precondition(remainingBytes > 0, "applying should have been paused")
+        precondition(remainingBytes > 0, "entries were taken while applying was paused")
         let found = readable(applying.next..<end.next, maxBytes: remainingBytes)
         guard let last = found.last?.index else { return [] }
         applying = last
@@ -243,7 +243,7 @@ struct RaftLog {
     /// Records that the entries up to `index`, with `payloadBytes` of payload in total, were
     /// applied.
     mutating func applied(to index: LogIndex, payloadBytes: Int) {
-        precondition(applied <= index && index <= committed, "applied out of order")
+        precondition(applied <= index && index <= committed, "entries were applied out of order")
         let count = Int(index.raw - applied.raw)
         applied = index
         applying = max(applying, index)

@@ -39,7 +39,7 @@ struct UnstableLog: Sendable {
     }
 
     func slice(_ range: Range<LogIndex>) -> ArraySlice<Entry> {
-        precondition(offset <= range.lowerBound && range.upperBound <= end, "not held in memory")
+        precondition(offset <= range.lowerBound && range.upperBound <= end, "the range is outside the unstable log")
         return entries[position(of: range.lowerBound)..<position(of: range.upperBound)]
     }
 
@@ -96,7 +96,7 @@ struct UnstableLog: Sendable {
     }
 
     mutating func append(_ entry: Entry) {
-        precondition(entry.index == end, "the log has no holes")
+        precondition(entry.index == end, "the append would leave a gap in the log")
         entries.append(entry)
     }
 }

@@ -86,7 +86,7 @@ package struct ConfigurationChanger: Sendable {
         } else {
             try simple(change.steps)
         }
-        precondition(configuration.inconsistency == nil, "a change broke the configuration")
+        precondition(configuration.inconsistency == nil, "the change produced an inconsistent configuration")
     }
 
     /// Applies steps that change at most one voter, so that the old and new majorities overlap.

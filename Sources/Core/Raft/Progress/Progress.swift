@@ -91,7 +91,7 @@ package struct Progress: Sendable {
         case .probe:
             if count > 0 { isFlowPaused = true }
         case .snapshot:
-            preconditionFailure("no appends while a snapshot is pending")
+            preconditionFailure("an append was sent while a snapshot is pending")
         }
     }
 

@@ -37,7 +37,7 @@ package struct Call: Sendable {
     /// The caller's session. Use it only in endpoints that require authentication.
     package var session: Session {
         guard let authenticated else {
-            preconditionFailure("an endpoint for anyone asked who its caller is")
+            preconditionFailure("an unauthenticated endpoint requested its caller")
         }
         return authenticated.session
     }
@@ -49,7 +49,7 @@ package struct Call: Sendable {
     /// Returns the path parameter `name`, which must appear in the route's template.
     package func path(_ name: String) -> String {
         guard let value = request.parameters[name] else {
-            preconditionFailure("the route has no place \(name)")
+            preconditionFailure("the route has no path parameter \(name)")
         }
         return value
     }
@@ -149,7 +149,7 @@ package struct Call: Sendable {
 extension JSONView {
     package static let emptyObject: JSONView = {
         guard let document = try? JSONDocument(parsing: Array("{}".utf8)) else {
-            preconditionFailure("{} is JSON")
+            preconditionFailure("cannot parse the empty JSON object")
         }
         return document.root
     }()

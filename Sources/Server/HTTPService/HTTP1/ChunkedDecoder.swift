@@ -53,7 +53,7 @@ package struct ChunkedDecoder {
                 phase = count == remaining ? .dataEnd : .data(remaining: remaining - count)
             case .dataEnd:
                 guard let line = try Self.line(bytes, &index, 0) else { return }
-                precondition(line.isEmpty, "a line of at most no bytes is empty")
+                precondition(line.isEmpty, "the line after a chunk exceeds its limit of 0 bytes")
                 phase = .size
             case .trailer:
                 let room = settings.limits.headerBytes - trailerBytes

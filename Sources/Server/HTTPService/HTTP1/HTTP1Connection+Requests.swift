@@ -166,7 +166,7 @@ extension HTTP1Connection {
             dispatch(.handle(route, request), keepsAlive: intake.keepsAlive)
         case .refuse(let response):
             dispatch(.respond(response, intake.request), keepsAlive: intake.keepsAlive)
-        case .stream: preconditionFailure("its handler has it already")
+        case .stream: preconditionFailure("a streamed request was dispatched twice")
         }
         return true
     }

@@ -153,7 +153,7 @@ extension HTTP1Connection: ExchangeCarrier, Flushable {
     private func pieces(of response: HTTPResponse, for exchange: Exchange?) -> ResponseChunks? {
         guard let source = response.source else { return nil }
         guard let exchange else {
-            preconditionFailure("only handlers answer with what comes later")
+            preconditionFailure("a streamed response has no handler")
         }
         return ResponseChunks(source, of: exchange) { [weak self] in self?.pump() }
     }

@@ -49,7 +49,7 @@ final class RequestBodyReader {
         self.keepsAlive = keepsAlive
         self.bytesMax = bytesMax
         switch framing {
-        case .none: preconditionFailure("no body comes in without a framing")
+        case .none: preconditionFailure("cannot read a request body that has no framing")
         case .length(let length): self.framing = .length(length)
         case .chunked: self.framing = .chunked(ChunkedDecoder())
         }

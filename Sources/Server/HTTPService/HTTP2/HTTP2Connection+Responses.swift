@@ -118,7 +118,7 @@ extension HTTP2Connection: ExchangeCarrier, Flushable {
             armTimeout(stream)
             if let source = response.source {
                 guard let exchange else {
-                    preconditionFailure("only handlers answer with what comes later")
+                    preconditionFailure("a streamed response has no handler")
                 }
                 stream.pieces = ResponseChunks(source, of: exchange) { [weak self, weak stream] in
                     guard let self, let stream, stream.isWaitingForSource else { return }

@@ -22,7 +22,7 @@ final class ByteBudget: Sendable {
 
         private static func add(_ bytes: Int, to held: inout Int) {
             held += bytes
-            precondition(held >= 0, "what is given back was taken")
+            precondition(held >= 0, "more bytes were released than reserved")
         }
     }
 

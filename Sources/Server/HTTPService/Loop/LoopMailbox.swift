@@ -89,7 +89,7 @@ private final class MailboxBatch {
     private static let key: pthread_key_t = {
         var key = pthread_key_t()
         let result = pthread_key_create(&key, nil)
-        precondition(result == 0, "no key for what belongs to a thread")
+        precondition(result == 0, "cannot create a thread-local storage key")
         return key
     }()
 

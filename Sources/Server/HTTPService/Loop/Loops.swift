@@ -28,7 +28,7 @@ final class Loops: Sendable {
     /// Returns the context of an event loop. Call this only on that loop.
     func context(of eventLoop: any EventLoop) -> LoopContext {
         guard let bound = contexts[ObjectIdentifier(eventLoop)] else {
-            preconditionFailure("a channel runs on a loop of its server")
+            preconditionFailure("the event loop does not belong to this server")
         }
         return bound.value
     }

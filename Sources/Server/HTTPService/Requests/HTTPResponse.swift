@@ -24,7 +24,7 @@ package struct HTTPResponse: Sendable {
     package var account: String?
 
     package init(status: Int, headers: [HTTPHeader] = [], body: [UInt8] = []) {
-        precondition((200...599).contains(status), "an answer is final: 200 to 599")
+        precondition((200...599).contains(status), "the response status is outside 200 to 599")
         self.status = status
         self.headers = headers
         self.body = body
@@ -33,7 +33,7 @@ package struct HTTPResponse: Sendable {
 
     /// Creates a response with a streamed body.
     package init(status: Int = 200, headers: [HTTPHeader], source: BodySource) {
-        precondition(status == 200 || status == 206, "only what was asked for is streamed")
+        precondition(status == 200 || status == 206, "a streamed response has a status other than 200 or 206")
         self.status = status
         self.headers = headers
         body = []

@@ -56,7 +56,7 @@ package final class IncomingBody: Sendable {
         let next: Next = await withCheckedContinuation { reader in
             let ready = state.withLock { state -> Next? in
                 if let ready = state.take() { return ready }
-                precondition(state.reader == nil, "a body has one reader")
+                precondition(state.reader == nil, "the request body already has a reader")
                 state.reader = reader
                 return nil
             }

@@ -33,7 +33,7 @@ package struct Router<Value: Sendable>: Sendable {
     ///
     /// - Precondition: No route with the same method and path pattern exists.
     package mutating func add(_ method: HTTPMethod, _ template: String, _ value: Value) {
-        precondition(template.hasPrefix("/"), "a template is a path: \(template)")
+        precondition(template.hasPrefix("/"), "the route does not start with a slash: \(template)")
         var node = 0
         var names: [String] = []
         let segments = template.utf8.dropFirst().split(
@@ -44,7 +44,7 @@ package struct Router<Value: Sendable>: Sendable {
             if segment.first == 0x7b, segment.last == 0x7d {
                 var name = String(Substring(segment.dropFirst().dropLast()))
                 let isRest = name.hasSuffix("...")
-                precondition(!isRest || index == segments.count - 1, "the rest comes last")
+                precondition(!isRest || index == segments.count - 1, "the wildcard is not the route's last segment")
                 if isRest { name.removeLast(3) }
                 names.append(name)
                 node = isRest ? restNode(of: node) : parameterNode(of: node)

@@ -20,7 +20,7 @@ package final class ConnectionLimiter: Sendable {
 
         private static func add(_ count: Int, to held: inout Int?) {
             let sum = (held ?? 0) + count
-            precondition(sum >= 0, "who leaves has entered")
+            precondition(sum >= 0, "more connections were released than admitted")
             held = sum == 0 ? nil : sum
         }
     }

@@ -13,7 +13,7 @@ package struct GeneratedSecrets: Sendable {
     ///
     /// - Parameter random: 10 fresh random bytes.
     package static func recoveryCode(_ random: [UInt8]) -> String {
-        precondition(random.count == 10, "a recovery code has 80 bits")
+        precondition(random.count == 10, "the recovery code does not have 10 random bytes")
         return Base32.grouped(Base32.encode(random).lowercased(), by: "-")
     }
 
@@ -21,7 +21,7 @@ package struct GeneratedSecrets: Sendable {
     ///
     /// - Parameter random: 20 fresh random bytes.
     package static func appPassword(_ random: [UInt8]) -> String {
-        precondition(random.count == 20, "an app password has 160 bits")
+        precondition(random.count == 20, "the app password does not have 20 random bytes")
         return appPasswordPrefix + Base32.grouped(Base32.encode(random).lowercased(), by: "-")
     }
 

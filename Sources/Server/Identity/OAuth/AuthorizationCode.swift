@@ -28,7 +28,7 @@ package struct AuthorizationCode: Sendable, Hashable {
         _ user: AuthenticatedUser,
         now: WallTime
     ) {
-        precondition(id.count == Self.idCount, "a code's name is as long as all others")
+        precondition(id.count == Self.idCount, "the authorization code's ID has the wrong length")
         self.id = id
         expiresAt = now.adding(milliseconds: Self.lifetime)
         self.user = user

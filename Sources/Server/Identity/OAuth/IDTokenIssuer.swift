@@ -13,7 +13,7 @@ package struct IDTokenIssuer: Sendable {
 
     private static func signer(_ seed: SecretKey) -> (key: SigningKey, id: String) {
         guard let key = seed.withExposedBytes({ SigningKey(version: "1", seed: $0) }) else {
-            preconditionFailure("any 32 bytes are a signing key")
+            preconditionFailure("cannot create a signing key from the secret")
         }
         return (key, Base64.encode(Cipher.sha256(key.publicKey).prefix(8), urlSafe: true))
     }

@@ -26,7 +26,7 @@ package struct AdmissionLimiter: Sendable {
     package mutating func leave(_ source: String) {
         let source = ByteString(source)
         guard let sourceCount = countsBySource[source] else {
-            preconditionFailure("who leaves has entered")
+            preconditionFailure("a slot was released without being acquired")
         }
         admitted -= 1
         countsBySource[source] = sourceCount == 1 ? nil : sourceCount - 1

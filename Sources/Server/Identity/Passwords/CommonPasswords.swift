@@ -12,7 +12,7 @@ import Primitives
 package enum CommonPasswords {
     private static let digests: Set<UInt32> = {
         guard let bytes = Base64.decode(differences.filter { $0 != "\n" }.utf8) else {
-            preconditionFailure("the list is base64")
+            preconditionFailure("the list of common passwords is not valid Base64")
         }
         var reader = ByteReader(bytes)
         var digests: Set<UInt32> = []

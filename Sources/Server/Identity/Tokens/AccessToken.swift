@@ -43,7 +43,7 @@ package enum AccessToken {
     package static func mint(_ kind: Kind, _ partition: PartitionID, secret: [UInt8]) -> String {
         precondition(
             secret.count == kind.bytesCount,
-            "a token's secret has as many bytes as its kind"
+            "the secret has the wrong length for its kind of token"
         )
         return "\(kind.rawValue)_\(base62(partition.raw))_"
             + Base64.encode(secret, urlSafe: true)

@@ -55,7 +55,7 @@ package struct RefreshTokens: Sendable {
         expiresAt: WallTime,
         parent: UInt64 = 0
     ) -> String {
-        precondition(secret.count == AccessToken.secretCount, "the secret of a login has 32 bytes")
+        precondition(secret.count == AccessToken.secretCount, "the login secret is not 32 bytes long")
         var writer = ByteWriter(reserving: kind.bytesCount)
         writer.raw(secret)
         writer.u64(generation)

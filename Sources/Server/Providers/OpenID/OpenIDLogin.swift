@@ -26,7 +26,7 @@ package struct OpenIDLogin: Sendable, Hashable {
         now: WallTime,
         secret: [UInt8]
     ) {
-        precondition(secret.count == Self.secretCount, "a login's secret has 32 bytes")
+        precondition(secret.count == Self.secretCount, "the login secret is not 32 bytes long")
         self.provider = provider
         self.requiresReauthentication = requiresReauthentication
         beganAt = now

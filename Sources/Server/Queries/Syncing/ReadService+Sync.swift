@@ -159,7 +159,7 @@ extension ReadService {
         try mappingErrors {
             guard case .completed(let syncPass) = try syncPass(prepare(request), isLast: true)
             else {
-                preconditionFailure("the last sync pass must complete")
+                preconditionFailure("the last sync pass did not complete")
             }
             return syncPass.body
         }

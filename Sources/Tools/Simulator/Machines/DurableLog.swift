@@ -89,14 +89,14 @@ struct DurableLog {
     mutating func setBase(_ tail: LogTail, groups: Groups) {
         baseTerm = tail.term
         guard records.isEmpty else {
-            return precondition(base == tail.index.raw, "the log must begin after its base")
+            return precondition(base == tail.index.raw, "the log does not begin after its base")
         }
         base = tail.index.raw
         self.groups = groups
     }
 
     mutating func put(_ record: RecordRow, at index: LogIndex) {
-        precondition(index.raw > base && index <= last.next, "an append must not leave a gap")
+        precondition(index.raw > base && index <= last.next, "the append would leave a gap in the log")
         if index == last.next {
             records.append(record.seal)
             note(record.notice, at: index)
@@ -126,7 +126,7 @@ struct DurableLog {
             groups.removeAll { $0.since.raw >= range.lowerBound }
             if range.lowerBound == 0 { (base, baseTerm) = (0, .zero) }
         } else if first < range.upperBound {
-            precondition(first == base + 1, "the log must be contiguous")
+            precondition(first == base + 1, "the log is not contiguous")
             records.removeFirst(Int(range.upperBound - first))
             base = range.upperBound - 1
             changes.isTruncated = true

@@ -38,7 +38,7 @@ struct EventHeap<Event> {
         guard let first = keys.popFirst() else { return nil }
         free.append(first.slot)
         guard let event = slots[first.slot].take() else {
-            preconditionFailure("every heap entry must have an event")
+            preconditionFailure("a heap entry has no event")
         }
         return (first.time, event)
     }

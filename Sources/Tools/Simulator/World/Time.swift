@@ -9,7 +9,7 @@ final class TrueTime: Sendable {
     var now: UInt64 { nanoseconds.load(ordering: .relaxed) }
 
     func advance(to instant: UInt64) {
-        precondition(instant >= now, "time must not move backwards")
+        precondition(instant >= now, "the simulated time moved backwards")
         nanoseconds.store(instant, ordering: .relaxed)
     }
 }

@@ -15,7 +15,7 @@ package struct MediaID: Hashable, Sendable {
 
     /// - Parameter random: 16 fresh random bytes.
     package init(in partition: PartitionID, random: [UInt8]) {
-        precondition(random.count == Self.randomCount, "an ID has 16 random bytes")
+        precondition(random.count == Self.randomCount, "the media ID does not have 16 random bytes")
         var writer = ByteWriter(reserving: 2 + Self.randomCount)
         writer.u16(partition.raw)
         writer.raw(random)

@@ -120,7 +120,7 @@ package struct RoomHead: AuthorizationState, Sendable {
         let found = known[slot]
         precondition(
             found != nil || isFullyLoaded,
-            "state must be loaded before a decision reads it"
+            "a decision read room state that is not loaded"
         )
         return found
     }
