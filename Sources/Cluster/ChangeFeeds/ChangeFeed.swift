@@ -270,7 +270,7 @@ extension ChangeFeed {
             return slots.count - 1
         }
 
-        // MARK: =
+        // MARK: Published positions
 
         func published(_ partition: PartitionID) -> LogIndex? {
             let offset = partition.feedIndex
@@ -305,7 +305,7 @@ extension ChangeFeed {
             return isKnown ? .quiet : .unknown
         }
 
-        // MARK: =
+        // MARK: Changes
 
         mutating func apply(
             _ change: Change,

@@ -57,7 +57,7 @@ package struct Tiles: Sendable {
         return first..<min(first + width, size)
     }
 
-    // MARK: =
+    // MARK: Entry bundles
 
     package static let bundleDirectory = "tile/entries"
 

@@ -2,7 +2,7 @@ import Primitives
 
 /// Log replication: proposals, appends, heartbeats and the advance of the commit index.
 extension RaftCore {
-    // MARK: =
+    // MARK: Proposals
 
     /// Appends commands to the leader's log.
     ///
@@ -89,7 +89,7 @@ extension RaftCore {
         send(acknowledgement)
     }
 
-    // MARK: =
+    // MARK: Sending to followers
 
     mutating func broadcastAppend() {
         if settings.batchesAppends {
@@ -229,7 +229,7 @@ extension RaftCore {
         }
     }
 
-    // MARK: =
+    // MARK: Receiving from the leader
 
     mutating func handleAppend(_ message: Message) throws(StepError) {
         var response = Message(.appendResponse, to: message.from)
@@ -289,7 +289,7 @@ extension RaftCore {
         send(response)
     }
 
-    // MARK: =
+    // MARK: Responses from followers
 
     mutating func handleAppendResponse(_ message: Message, from position: Int) {
         tracker.members[position].isRecentlyActive = true

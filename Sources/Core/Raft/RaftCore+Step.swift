@@ -63,7 +63,7 @@ extension RaftCore {
         }
     }
 
-    // MARK: =
+    // MARK: Follower
 
     private mutating func stepFollower(_ message: Message) throws(StepError) {
         switch message.kind {
@@ -111,7 +111,7 @@ extension RaftCore {
         send(relayed)
     }
 
-    // MARK: =
+    // MARK: Candidate
 
     private mutating func stepCandidate(_ message: Message) throws(StepError) {
         switch message.kind {
@@ -131,7 +131,7 @@ extension RaftCore {
         }
     }
 
-    // MARK: =
+    // MARK: Leader
 
     private mutating func stepLeader(_ message: Message) throws(StepError) {
         switch message.kind {

@@ -138,7 +138,7 @@ struct RaftCore {
         becomeFollower(term: term, leader: .none)
     }
 
-    // MARK: =
+    // MARK: Derived state
 
     /// The last entry of the log, durable or not. This and the following getters are `mutating`
     /// only to avoid copying the core.
@@ -161,7 +161,7 @@ struct RaftCore {
             && log.faultAt == nil && !log.source.isCorrupt
     }
 
-    // MARK: =
+    // MARK: Role changes
 
     mutating func reset(term newTerm: Term) {
         if term != newTerm {
@@ -228,7 +228,7 @@ struct RaftCore {
         electionTimeout = settings.electionTicks + Int(jitter) + campaignDelayTicks
     }
 
-    // MARK: =
+    // MARK: Ticks
 
     /// Advances the logical clock by one tick.
     mutating func tick() {
@@ -277,7 +277,7 @@ struct RaftCore {
         campaignDelayTicks = ticks
     }
 
-    // MARK: =
+    // MARK: Sending
 
     /// Queues a message. A response that implies durability is held until the pending append is
     /// durable.

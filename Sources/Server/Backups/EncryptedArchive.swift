@@ -269,7 +269,9 @@ package struct ArchiveWriter: ~Copyable {
         let signer = signer
         return try encryptor.state.withLock { state in
             if let failure = state.failure { throw failure }
-            guard var file = state.file.take() else { preconditionFailure("the archive was finished twice") }
+            guard var file = state.file.take() else {
+                preconditionFailure("the archive was finished twice")
+            }
             try file.append(signer.signature(of: state.digest.bytes))
             try file.publish()
             return state.digest

@@ -80,7 +80,10 @@ package final class BlobReader: Sendable {
 
     /// Returns the plaintext in `range`, which must be within the blob.
     package func read(_ range: Range<Int>) throws(BlobError) -> [UInt8] {
-        precondition(0 <= range.lowerBound && range.upperBound <= size, "the range is outside the file")
+        precondition(
+            0 <= range.lowerBound && range.upperBound <= size,
+            "the range is outside the file"
+        )
         guard !range.isEmpty else { return [] }
         let frameBytes = BlobFormat.frameBytes
         let first = range.lowerBound / frameBytes

@@ -71,7 +71,7 @@ package struct ClusterKeyRing: SealedKeyRing {
         self.epochs = epochs
     }
 
-    // MARK: =
+    // MARK: Wrap keys
 
     /// The key that wraps new keys: that of the newest epoch in use.
     package var currentWrapKey: WrapKey {
@@ -96,7 +96,7 @@ package struct ClusterKeyRing: SealedKeyRing {
             && epochs.map(\.state) == other.epochs.map(\.state)
     }
 
-    // MARK: =
+    // MARK: Epoch changes
 
     /// Returns the next generation with a new epoch that is not yet in use. The epoch's number is
     /// above `number` and above all existing epochs.

@@ -20,7 +20,10 @@ package struct Digest: Hashable, Sendable, CustomStringConvertible {
 
     /// Creates a digest from exactly 32 bytes, without hashing them.
     package init(_ bytes: ArraySlice<UInt8>) {
-        precondition(bytes.count == Digest.count, "the digest has \(bytes.count) bytes instead of 32")
+        precondition(
+            bytes.count == Digest.count,
+            "the digest has \(bytes.count) bytes instead of 32"
+        )
         var words = InlineWords()
         bytes.withUnsafeBytes { source in
             withUnsafeMutableBytes(of: &words) { $0.copyMemory(from: source) }
@@ -87,7 +90,9 @@ package struct DigestBuilder: ~Copyable {
     private let state: OpaquePointer
 
     package init() {
-        guard let state = warbler_sha256_begin() else { preconditionFailure("cannot allocate a SHA-256 context") }
+        guard let state = warbler_sha256_begin() else {
+            preconditionFailure("cannot allocate a SHA-256 context")
+        }
         self.state = state
     }
 

@@ -7,7 +7,7 @@
 /// No label may be a prefix of another, so that a parameter can follow a label without ambiguity.
 /// The labels for database files are in `CRocksDB/FileCipher.cpp`.
 package enum KeyDerivationLabel: String, CaseIterable, Sendable {
-    // MARK: =
+    // MARK: Stored data
 
     /// The key that encrypts a ring key, derived from a root key.
     case rootWrap = "warbler/root-wrap/1"
@@ -32,7 +32,7 @@ package enum KeyDerivationLabel: String, CaseIterable, Sendable {
     /// The key that hashes the tokens of one sender in one room for the search index.
     case searchIndex = "warbler/search-index/1"
 
-    // MARK: =
+    // MARK: Cluster, backups and integrations
 
     /// The private key that authenticates a node to its peers.
     case peerKey = "warbler/peer-key/1"
@@ -59,7 +59,7 @@ package enum KeyDerivationLabel: String, CaseIterable, Sendable {
     /// The key that authenticates the tickets of an approved export of a held room.
     case holdExportTicket = "warbler/hold-export-ticket/1"
 
-    // MARK: =
+    // MARK: Tokens and authentication
 
     /// The key that authenticates refresh tokens and expiring access tokens.
     case refreshTokenMAC = "warbler/refresh-token-mac/1"
@@ -89,7 +89,7 @@ package enum KeyDerivationLabel: String, CaseIterable, Sendable {
     /// encryption key, and 1 for the key that derives the nonce.
     case previewImageID = "warbler/preview-image-id/1"
 
-    // MARK: =
+    // MARK: OAuth and browser sessions
 
     /// The key that authenticates OAuth client IDs.
     case oauthClientID = "warbler/oauth-client-id/1"
@@ -112,7 +112,7 @@ package enum KeyDerivationLabel: String, CaseIterable, Sendable {
     /// The MAC input for the nonce of a login at an OIDC provider.
     case oidcNonce = "warbler/oidc-nonce/1"
 
-    // MARK: =
+    // MARK: CLI login
 
     /// The parent key of the other labels in this group. The timeline number follows the label.
     case cliLogin = "warbler/cli-login/1"

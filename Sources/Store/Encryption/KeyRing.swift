@@ -127,7 +127,7 @@ package struct KeyRing: SealedKeyRing {
         authenticatedFiles = files
     }
 
-    // MARK: =
+    // MARK: Keys and rotation
 
     /// Returns the key with the highest epoch, which encrypts new data.
     package func current(_ kind: KeyKind) -> KeyRingEntry {

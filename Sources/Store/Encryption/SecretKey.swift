@@ -12,7 +12,10 @@ package struct SecretKey: Sendable, CustomStringConvertible, CustomReflectable {
 
     /// Copies 32 bytes into a new slot. The owner of the source should wipe it.
     package init(_ bytes: ArraySlice<UInt8>) {
-        precondition(bytes.count == SecretKey.count, "the key has \(bytes.count) bytes instead of 32")
+        precondition(
+            bytes.count == SecretKey.count,
+            "the key has \(bytes.count) bytes instead of 32"
+        )
         slot = SecretSlot()
         bytes.withUnsafeBytes {
             slot.address.copyMemory(from: $0.baseAddress!, byteCount: $0.count)
@@ -104,7 +107,10 @@ package struct KeyFingerprint: Hashable, Sendable, CustomStringConvertible {
 
     package init(_ bytes: some Sequence<UInt8>) {
         self.bytes = Array(bytes)
-        precondition(self.bytes.count == KeyFingerprint.count, "the key fingerprint is not 8 bytes long")
+        precondition(
+            self.bytes.count == KeyFingerprint.count,
+            "the key fingerprint is not 8 bytes long"
+        )
     }
 
     /// Sixteen hexadecimal digits.

@@ -129,7 +129,10 @@ package struct EncryptedKeyRingFile<Ring: SealedKeyRing>: Sendable {
         try locked { () throws(KeyError) in
             let loaded = try load(root: root, minimumGeneration: minimumGeneration)
             let ring = try body(loaded.ring)
-            precondition(ring.generation >= loaded.ring.generation, "the key ring's generation moved backwards")
+            precondition(
+                ring.generation >= loaded.ring.generation,
+                "the key ring's generation moved backwards"
+            )
             if ring.generation == loaded.ring.generation, !loaded.isPrevious {
                 guard inBoth, try !previousHolds(ring, root: root) else { return ring }
             }

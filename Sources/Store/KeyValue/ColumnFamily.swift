@@ -7,7 +7,10 @@ package struct ColumnFamily: Hashable, Sendable, CustomStringConvertible {
     package let name: String
 
     package init(id: UInt32, name: String) {
-        precondition((id == 0) == (name == "default"), "the default column family's ID and name do not match")
+        precondition(
+            (id == 0) == (name == "default"),
+            "the default column family's ID and name do not match"
+        )
         self.id = id
         self.name = name
     }

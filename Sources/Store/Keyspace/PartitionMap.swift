@@ -17,7 +17,10 @@ package struct PartitionMap: Sendable, Equatable {
     /// partition.
     package let count: Int
     package init(count: Int) {
-        precondition((1...Self.countMax).contains(count), "the number of partitions is outside 1 to 4,095")
+        precondition(
+            (1...Self.countMax).contains(count),
+            "the number of partitions is outside 1 to 4,095"
+        )
         self.count = count
     }
 

@@ -13,7 +13,9 @@ extension AdminValue: Codable {
         case let list as [any Encodable]: self = .array(list.map { AdminValue(encoding: $0) })
         default:
             let encoder = ObjectEncoder()
-            do { try value.encode(to: encoder) } catch { preconditionFailure("cannot encode an admin value: \(error)") }
+            do { try value.encode(to: encoder) } catch {
+                preconditionFailure("cannot encode an admin value: \(error)")
+            }
             self = encoder.value
         }
     }

@@ -130,7 +130,7 @@ struct ConfigurationLoader {
         }
     }
 
-    // MARK: =
+    // MARK: Applying values
 
     private mutating func apply(environment: [String: String]) {
         let prefix = "WARBLER_"
@@ -451,7 +451,7 @@ struct ConfigurationLoader {
     }
 }
 
-// MARK: =
+// MARK: Parsing values
 
 private func raw(_ node: YAMLNode) -> RawValue {
     if node.isNull { return .null }

@@ -43,7 +43,10 @@ package final class Histogram: Sendable {
     private let state: Mutex<Snapshot>
 
     package init(bounds: [Double]) {
-        precondition(zip(bounds, bounds.dropFirst()).allSatisfy(<), "the histogram's bounds are not ascending")
+        precondition(
+            zip(bounds, bounds.dropFirst()).allSatisfy(<),
+            "the histogram's bounds are not ascending"
+        )
         self.bounds = bounds
         state = Mutex(Snapshot(counts: Array(repeating: 0, count: bounds.count + 1), sum: 0))
     }

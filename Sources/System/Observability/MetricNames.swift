@@ -36,7 +36,7 @@ extension MetricName {
         5, 10, 30,
     ]
 
-    // MARK: =
+    // MARK: Process
 
     package static let buildInfo = MetricName(
         .gauge,
@@ -75,7 +75,7 @@ extension MetricName {
         "1 if the node is ready to serve clients (/readyz returns 200), otherwise 0."
     )
 
-    // MARK: =
+    // MARK: Requests and services
 
     package static let httpRequests = MetricName(
         .counter,
@@ -183,7 +183,7 @@ extension MetricName {
         "Number of reports that an integration missed expired or unreadable events."
     )
 
-    // MARK: =
+    // MARK: Log and partitions
 
     package static let logSyncs = MetricName(
         .counter,
@@ -226,7 +226,7 @@ extension MetricName {
             + "unreadable."
     )
 
-    // MARK: =
+    // MARK: Cluster and audit log
 
     package static let auditDivergentNodes = MetricName(
         .gauge,
@@ -407,7 +407,7 @@ extension MetricName {
             + "store."
     )
 
-    // MARK: =
+    // MARK: Disk, media, search and keys
 
     package static let diskFreeBytes = MetricName(
         .gauge,
@@ -453,7 +453,7 @@ extension MetricName {
             + "with each key rotation."
     )
 
-    // MARK: =
+    // MARK: Backups
 
     package static let backupTargets = MetricName(
         .gauge,

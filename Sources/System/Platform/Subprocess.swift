@@ -159,7 +159,7 @@ package struct Subprocess: Sendable {
     /// Returns whether the process has ended, and reaps it if so. Does not block.
     package func hasExited() -> Bool { waitpid(id, nil, WNOHANG) != 0 }
 
-    // MARK: =
+    // MARK: Pipes
 
     /// Creates a pipe. The caller must close both ends.
     package static func makePipe() throws(Failure) -> (reader: Int32, writer: Int32) {

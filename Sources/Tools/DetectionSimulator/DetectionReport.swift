@@ -30,7 +30,10 @@ package struct DetectionReport: Sendable, Equatable {
     /// - Parameter users: At least 200.
     /// - Parameter days: At least 10.
     package mutating func simulate(seed: UInt64, users: Int, days: Int) {
-        precondition(users >= 200 && days >= 10, "the simulation has fewer than 200 users or 10 days")
+        precondition(
+            users >= 200 && days >= 10,
+            "the simulation has fewer than 200 users or 10 days"
+        )
         var dice = Dice(seed: seed)
         var timeline = Timeline(days: days)
         let offices = (0..<3).map { _ in dice.ipv4() }

@@ -86,7 +86,7 @@ final class GrowingCluster {
 
     var all: [PartitionID] { PartitionMap(count: partitions).groups }
 
-    // MARK: =
+    // MARK: Nodes and disks
 
     func start(_ number: UInt32) throws {
         let id = NodeID(number)
@@ -179,7 +179,7 @@ final class GrowingCluster {
         try start(number)
     }
 
-    // MARK: =
+    // MARK: Running
 
     /// Advances the simulation by 50 ms.
     func step() throws {

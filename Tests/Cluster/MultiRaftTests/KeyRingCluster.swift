@@ -120,7 +120,7 @@ final class KeyRingCluster {
 
     func node(_ member: Member) -> Node<MemoryKeyValueStore>? { cluster.nodes[member.id]?.node }
 
-    // MARK: =
+    // MARK: Running
 
     func start(_ member: Member) throws { try cluster.start(member.id) }
 
@@ -154,7 +154,7 @@ final class KeyRingCluster {
         for member in members where node(member) == nil { try start(member) }
     }
 
-    // MARK: =
+    // MARK: Key operations
 
     /// Submits a command to the leader of the key partition.
     @discardableResult

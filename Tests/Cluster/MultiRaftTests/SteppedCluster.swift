@@ -130,7 +130,7 @@ final class SteppedCluster {
         memories[id]!.crash()
     }
 
-    // MARK: =
+    // MARK: Running
 
     /// Runs all nodes and delivers their messages until no more work is possible without advancing
     /// time.

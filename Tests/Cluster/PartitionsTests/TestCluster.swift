@@ -132,7 +132,7 @@ struct TestCluster {
         try pass(offset)
     }
 
-    // MARK: =
+    // MARK: Running
 
     /// Runs rounds until a condition holds.
     mutating func run(until isDone: (inout Self) throws -> Bool) throws {
@@ -203,7 +203,7 @@ struct TestCluster {
         members[offset].open.remove(token)
     }
 
-    // MARK: =
+    // MARK: Commands
 
     mutating func submit(
         _ command: Command,

@@ -245,7 +245,7 @@ struct TestScheduler {
 
     func hasOutcome(_ token: UInt64) -> Bool { outcomes[token] != nil }
 
-    // MARK: =
+    // MARK: Elections and inspection
 
     /// Simulates another replica becoming the leader, with a log that diverges after `index`.
     mutating func follow(_ partition: PartitionID, behind index: LogIndex) throws {

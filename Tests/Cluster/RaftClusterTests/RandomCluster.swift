@@ -95,7 +95,7 @@ final class RandomCluster<Storage: SimulatedStorage> {
         replica.node = try replica.storage.start(settings)
     }
 
-    // MARK: =
+    // MARK: Running
 
     func run() throws {
         var crashRate = 0

@@ -58,7 +58,7 @@ extension InteractionEnvironment {
         }
     }
 
-    // MARK: =
+    // MARK: Arguments
 
     private func indices(_ data: DataCase) throws -> [Int] {
         try data.words.map { word in
@@ -99,7 +99,7 @@ extension InteractionEnvironment {
         for _ in 0..<times { nodes[node].raft.tick() }
     }
 
-    // MARK: =
+    // MARK: Commands
 
     private mutating func addNodes(_ data: DataCase) throws {
         func ids(_ key: String) -> [ReplicaID] {

@@ -79,7 +79,7 @@ struct InteractionEnvironment {
         try body(&self)
     }
 
-    // MARK: =
+    // MARK: Nodes
 
     mutating func addNodes(
         _ count: Int,
@@ -126,7 +126,7 @@ struct InteractionEnvironment {
         nodes[node].raft.reader.newestSnapshot = newest?.index == .zero ? nil : newest
     }
 
-    // MARK: =
+    // MARK: Ready processing
 
     mutating func processReady(_ node: Int) {
         let ready = nodes[node].raft.takeReady()
@@ -199,7 +199,7 @@ struct InteractionEnvironment {
         inFlight.append(.applied(task, id))
     }
 
-    // MARK: =
+    // MARK: Message delivery
 
     struct Recipient {
         var id: ReplicaID

@@ -8,7 +8,7 @@ import Testing
 struct PaperMembershipTests {
     private func id(_ number: UInt64) -> ReplicaID { ReplicaID(number) }
 
-    // MARK: =
+    // MARK: Leadership transfer
 
     @Test("3.10 Leadership transfers immediately to a follower that is up to date")
     func transfer() throws {
@@ -59,7 +59,7 @@ struct PaperMembershipTests {
         }
     }
 
-    // MARK: =
+    // MARK: Membership changes
 
     @Test(
         "4.1 A replica with a large apply backlog does not campaign, because the membership may have changed"
@@ -197,7 +197,7 @@ struct PaperMembershipTests {
         #expect(group[1].configuration.voters == [id(1)])
     }
 
-    // MARK: =
+    // MARK: Snapshots
 
     /// Elects replica 1 and compacts its log up to entry 8 of 10 while replica 3 is isolated.
     private func leaveBehind(_ group: inout TestGroup) throws {
@@ -310,7 +310,7 @@ struct PaperMembershipTests {
         #expect(group[3].appliedIndex == group[1].appliedIndex)
     }
 
-    // MARK: =
+    // MARK: ReadIndex
 
     @Test("6.4 A read uses the commit index at its arrival, once a quorum confirms the leader")
     func readIndex() throws {

@@ -179,7 +179,7 @@ struct AccountRecoveryTests: ProviderVisiting {
         }
     }
 
-    // MARK: =
+    // MARK: Helpers
 
     private func withAccount(_ body: (inout Account) async throws -> Void) async throws {
         try await IdentityProvider.with { company in

@@ -260,7 +260,7 @@ struct AggregationTests {
         }
     }
 
-    // MARK: =
+    // MARK: Threads
 
     private func threads(
         _ world: SyncWorld,

@@ -129,7 +129,7 @@ final class SyncWorld: @unchecked Sendable {
     /// The up-to-date view from which an endpoint would read.
     var latest: ReadView { get async throws { try await service.latestOfAll() } }
 
-    // MARK: =
+    // MARK: Facts and keys
 
     /// Applies one log entry and publishes its changes.
     @discardableResult
@@ -186,7 +186,7 @@ final class SyncWorld: @unchecked Sendable {
         return key
     }
 
-    // MARK: =
+    // MARK: Users
 
     @discardableResult
     func user(_ id: UserID) -> Requester {
@@ -241,7 +241,7 @@ final class SyncWorld: @unchecked Sendable {
         )
     }
 
-    // MARK: =
+    // MARK: Rooms
 
     /// Creates a public room that its creator has joined.
     func room(

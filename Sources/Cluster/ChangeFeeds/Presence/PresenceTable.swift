@@ -273,7 +273,7 @@ struct PresenceTable: Sendable {
         due[number] = .zero
     }
 
-    // MARK: =
+    // MARK: Publishing
 
     /// Re-evaluates every user whose presence may have changed by `now`.
     mutating func review(now: WallTime) {
@@ -344,7 +344,7 @@ struct PresenceTable: Sendable {
         for room in users[number].rooms { rooms[Int(room)].changed = lastStamp }
     }
 
-    // MARK: =
+    // MARK: Rooms
 
     /// Reports that a user's room memberships have changed.
     mutating func invalidateRooms(of userID: UserID) {

@@ -146,7 +146,7 @@ package final class KeyRingLoop<Store: KeyValueStore>: Sendable {
         inbox.put(.rowsChanged)
     }
 
-    // MARK: =
+    // MARK: Event loop
 
     /// Performs the next step and returns its result, or nil if the loop is waiting for the
     /// scheduler.

@@ -185,7 +185,7 @@ package final class Node<Store: KeyValueStore>: Sendable {
         )
     }
 
-    // MARK: =
+    // MARK: Commands
 
     /// Returns a random ID for a command that has no transaction ID of its own.
     package func mintCommandID() -> CommandID { shared.mintCommandID() }
@@ -198,7 +198,7 @@ package final class Node<Store: KeyValueStore>: Sendable {
         scheduler.inbox.put(.input(.acceptProposals(accepts)))
     }
 
-    // MARK: =
+    // MARK: Reads
 
     /// Calls `done` with nil once the state store contains everything that was committed at the
     /// time of the call (ReadIndex), or with an error if that cannot be confirmed.

@@ -35,7 +35,10 @@ package struct Bootstrap: Sendable {
         as replica: ReplicaID = Bootstrap.firstReplica,
         voters: [ReplicaID] = [Bootstrap.firstReplica]
     ) throws {
-        precondition(log.isEmpty && log.lastIndex == .zero, "cannot bootstrap a log that is not empty")
+        precondition(
+            log.isEmpty && log.lastIndex == .zero,
+            "cannot bootstrap a log that is not empty"
+        )
         let begun = TimelineBegun(
             ReplicaGroup(timeline, members: VoterConfiguration(voters: voters))
         )

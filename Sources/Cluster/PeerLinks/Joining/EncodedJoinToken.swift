@@ -11,7 +11,10 @@ package struct EncodedJoinToken: Hashable, Sendable, CustomStringConvertible {
     package var address: PeerAddress
 
     package init(host: PeerKey, secret: [UInt8], address: PeerAddress) {
-        precondition(secret.count == JoinRequest.secretCount, "the join token's secret is not 32 bytes long")
+        precondition(
+            secret.count == JoinRequest.secretCount,
+            "the join token's secret is not 32 bytes long"
+        )
         self.host = host
         self.secret = secret
         self.address = address

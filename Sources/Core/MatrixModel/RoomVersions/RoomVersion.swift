@@ -5,7 +5,7 @@
 package struct RoomVersion: RawRepresentable, Hashable, Sendable, CaseIterable {
     package private(set) var rawValue: String
 
-    // MARK: =
+    // MARK: Event format
 
     /// Whether event IDs use URL-safe Base64. Earlier versions use `/` and `+`.
     package private(set) var eventIDsAreURLSafe = false
@@ -40,7 +40,7 @@ package struct RoomVersion: RawRepresentable, Hashable, Sendable, CaseIterable {
         ),
     ]
 
-    // MARK: =
+    // MARK: Authorization and state resolution
 
     /// Whether any user may set `m.room.aliases` for their own server, regardless of power level.
     package private(set) var aliasesBelongToServers = true
@@ -57,7 +57,7 @@ package struct RoomVersion: RawRepresentable, Hashable, Sendable, CaseIterable {
     /// must then not appear in `users`.
     package private(set) var creatorsAreAboveLevels = false
 
-    // MARK: =
+    // MARK: Versions
 
     /// Whether state resolution starts from the empty state (v2.1) instead of the unconflicted
     /// state (v2).

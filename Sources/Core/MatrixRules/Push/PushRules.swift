@@ -47,7 +47,7 @@ package struct PushRules: Hashable, Sendable {
     }
 }
 
-// MARK: =
+// MARK: Stored rules
 
 extension PushRules {
     /// The ruleset: the value of `global`.

@@ -40,7 +40,10 @@ package struct VisibilityTimeline: Equatable, Sendable {
         visibility: [Change<HistoryVisibility>],
         membership: [Change<Membership>]
     ) {
-        precondition(isAscending(visibility) && isAscending(membership), "the visibility or membership history is not sorted")
+        precondition(
+            isAscending(visibility) && isAscending(membership),
+            "the visibility or membership history is not sorted"
+        )
         self.visibility = visibility.last?.value ?? .shared
         self.membership = membership.last?.value ?? .leave
         // The last join decides rule 3, because the user "joined later" for every event before it.

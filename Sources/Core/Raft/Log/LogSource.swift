@@ -5,14 +5,22 @@ import Primitives
 class LogSource {
     var firstIndex: LogIndex { preconditionFailure("the subclass does not override \(#function)") }
     var lastIndex: LogIndex { preconditionFailure("the subclass does not override \(#function)") }
-    func term(at index: LogIndex) -> TermLookup { preconditionFailure("the subclass does not override \(#function)") }
+    func term(at index: LogIndex) -> TermLookup {
+        preconditionFailure("the subclass does not override \(#function)")
+    }
     func entries(
         _ range: Range<LogIndex>,
         maxBytes: Int
-    ) throws(LogReadError) -> [Entry] { preconditionFailure("the subclass does not override \(#function)") }
-    func snapshot() -> SnapshotMetadata? { preconditionFailure("the subclass does not override \(#function)") }
+    ) throws(LogReadError) -> [Entry] {
+        preconditionFailure("the subclass does not override \(#function)")
+    }
+    func snapshot() -> SnapshotMetadata? {
+        preconditionFailure("the subclass does not override \(#function)")
+    }
     var isCorrupt: Bool { preconditionFailure("the subclass does not override \(#function)") }
-    func isInMemory(_ index: LogIndex) -> Bool { preconditionFailure("the subclass does not override \(#function)") }
+    func isInMemory(_ index: LogIndex) -> Bool {
+        preconditionFailure("the subclass does not override \(#function)")
+    }
 }
 
 /// A `LogSource` that wraps a concrete reader. Copies of a replica share it until one of them

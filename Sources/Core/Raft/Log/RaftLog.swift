@@ -36,7 +36,7 @@ struct RaftLog {
         if case .term(let term) = source.term(at: lastIndex) { lastRun = (term, lastIndex) }
     }
 
-    // MARK: =
+    // MARK: Reading
 
     var firstIndex: LogIndex { unstable.snapshot.map { $0.index.next } ?? source.firstIndex }
 
@@ -83,7 +83,10 @@ struct RaftLog {
 
     func entries(_ range: Range<LogIndex>, maxBytes: Int) throws(LogReadError) -> [Entry] {
         if range.isEmpty { return [] }
-        precondition(range.upperBound <= lastIndex.next, "the range extends beyond the end of the log")
+        precondition(
+            range.upperBound <= lastIndex.next,
+            "the range extends beyond the end of the log"
+        )
         if range.lowerBound >= unstable.offset {
             let fitting = prefix(of: unstable.slice(range), maxBytes: maxBytes)
             // Return the whole array, so that messages and the disk write share one buffer.
@@ -92,7 +95,10 @@ struct RaftLog {
         if range.lowerBound < firstIndex { throw .compacted }
         let cut = min(range.upperBound, unstable.offset)
         var found = try source.entries(range.lowerBound..<cut, maxBytes: maxBytes)
-        precondition(found.first?.index == range.lowerBound, "the store returned the wrong range of entries")
+        precondition(
+            found.first?.index == range.lowerBound,
+            "the store returned the wrong range of entries"
+        )
         guard cut < range.upperBound, found.last?.index.next == cut else { return found }
         let remainingBytes = maxBytes - found.reduce(0) { $0 + $1.byteSize }
         if remainingBytes <= 0 { return found }
@@ -117,7 +123,7 @@ struct RaftLog {
         return .zero
     }
 
-    // MARK: =
+    // MARK: Appending
 
     /// Appends one entry at the end of a leader's log.
     mutating func append(_ entry: Entry) {
@@ -180,7 +186,7 @@ struct RaftLog {
     mutating func stable(to id: EntryID) { unstable.stable(to: id) }
     mutating func stableSnapshot(at index: LogIndex) { unstable.stableSnapshot(at: index) }
 
-    // MARK: =
+    // MARK: Committing and applying
 
     /// Advances the commit index. It never decreases.
     mutating func commit(to index: LogIndex) {

@@ -39,7 +39,10 @@ struct UnstableLog: Sendable {
     }
 
     func slice(_ range: Range<LogIndex>) -> ArraySlice<Entry> {
-        precondition(offset <= range.lowerBound && range.upperBound <= end, "the range is outside the unstable log")
+        precondition(
+            offset <= range.lowerBound && range.upperBound <= end,
+            "the range is outside the unstable log"
+        )
         return entries[position(of: range.lowerBound)..<position(of: range.upperBound)]
     }
 

@@ -48,7 +48,10 @@ package struct ConfigurationChange: Hashable, Sendable {
         context: [UInt8] = [],
         isSingleStep: Bool = false
     ) {
-        precondition(!isSingleStep || (steps.count == 1 && transition == .auto), "a single-step change has several steps or an explicit transition")
+        precondition(
+            !isSingleStep || (steps.count == 1 && transition == .auto),
+            "a single-step change has several steps or an explicit transition"
+        )
         self.steps = steps
         self.transition = transition
         self.context = context

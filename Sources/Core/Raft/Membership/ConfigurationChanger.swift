@@ -86,7 +86,10 @@ package struct ConfigurationChanger: Sendable {
         } else {
             try simple(change.steps)
         }
-        precondition(configuration.inconsistency == nil, "the change produced an inconsistent configuration")
+        precondition(
+            configuration.inconsistency == nil,
+            "the change produced an inconsistent configuration"
+        )
     }
 
     /// Applies steps that change at most one voter, so that the old and new majorities overlap.
@@ -132,7 +135,7 @@ package struct ConfigurationChanger: Sendable {
         configuration.autoLeave = false
     }
 
-    // MARK: =
+    // MARK: Single steps
 
     private mutating func perform(_ steps: [ConfigurationChange.Step]) throws(ChangeError) {
         // An ID of zero means that the application cancelled the step after it was proposed.

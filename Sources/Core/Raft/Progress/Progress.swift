@@ -47,7 +47,7 @@ package struct Progress: Sendable {
     /// Whether the in-flight window is full.
     var isThrottled: Bool { state == .replicate && inflight.isFull }
 
-    // MARK: =
+    // MARK: State transitions
 
     private mutating func enter(_ state: State) {
         self.state = state
@@ -76,7 +76,7 @@ package struct Progress: Sendable {
         sentCommit = index
     }
 
-    // MARK: =
+    // MARK: Sending
 
     mutating func sent(entries count: Int, bytes: Int) {
         switch state {

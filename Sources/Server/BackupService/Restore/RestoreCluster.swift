@@ -48,7 +48,7 @@ package struct RestoreCluster {
         self.acceptsLoss = acceptsLoss
     }
 
-    // MARK: =
+    // MARK: Restore
 
     package func run() throws {
         let recovery = try readKey()

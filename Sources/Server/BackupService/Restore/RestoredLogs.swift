@@ -99,7 +99,7 @@ struct RestoredLogs {
         )
     }
 
-    // MARK: =
+    // MARK: Log entries
 
     mutating func take(_ more: [SnapshotKey]) throws {
         // Generations outlast a restore to an earlier time, and the first level cannot read them.

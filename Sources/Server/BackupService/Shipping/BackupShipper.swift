@@ -195,7 +195,7 @@ package final class BackupShipper: @unchecked Sendable {
         for waiter in waiters.withLock({ $0 }) { waiter.signal() }
     }
 
-    // MARK: =
+    // MARK: Shipping
 
     private func stopShippers(where shouldStop: (ByteString) -> Bool) {
         for (name, target) in targets where shouldStop(name) {

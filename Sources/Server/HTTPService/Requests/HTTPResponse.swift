@@ -33,7 +33,10 @@ package struct HTTPResponse: Sendable {
 
     /// Creates a response with a streamed body.
     package init(status: Int = 200, headers: [HTTPHeader], source: BodySource) {
-        precondition(status == 200 || status == 206, "a streamed response has a status other than 200 or 206")
+        precondition(
+            status == 200 || status == 206,
+            "a streamed response has a status other than 200 or 206"
+        )
         self.status = status
         self.headers = headers
         body = []

@@ -4,7 +4,10 @@ package struct PathParameters: Sendable, Equatable {
     package let values: [String]
 
     init(names: [String] = [], values: [String] = []) {
-        precondition(names.count == values.count, "the numbers of path parameters and values differ")
+        precondition(
+            names.count == values.count,
+            "the numbers of path parameters and values differ"
+        )
         self.names = names
         self.values = values
     }

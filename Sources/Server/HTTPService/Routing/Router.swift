@@ -44,7 +44,10 @@ package struct Router<Value: Sendable>: Sendable {
             if segment.first == 0x7b, segment.last == 0x7d {
                 var name = String(Substring(segment.dropFirst().dropLast()))
                 let isRest = name.hasSuffix("...")
-                precondition(!isRest || index == segments.count - 1, "the wildcard is not the route's last segment")
+                precondition(
+                    !isRest || index == segments.count - 1,
+                    "the wildcard is not the route's last segment"
+                )
                 if isRest { name.removeLast(3) }
                 names.append(name)
                 node = isRest ? restNode(of: node) : parameterNode(of: node)

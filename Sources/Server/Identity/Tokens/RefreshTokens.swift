@@ -55,7 +55,10 @@ package struct RefreshTokens: Sendable {
         expiresAt: WallTime,
         parent: UInt64 = 0
     ) -> String {
-        precondition(secret.count == AccessToken.secretCount, "the login secret is not 32 bytes long")
+        precondition(
+            secret.count == AccessToken.secretCount,
+            "the login secret is not 32 bytes long"
+        )
         var writer = ByteWriter(reserving: kind.bytesCount)
         writer.raw(secret)
         writer.u64(generation)

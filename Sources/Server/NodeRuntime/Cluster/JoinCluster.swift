@@ -74,7 +74,7 @@ package struct JoinCluster {
         }
     }
 
-    // MARK: =
+    // MARK: Join
 
     /// Locks the data directory and joins the cluster.
     package func run() throws -> AdminValue {

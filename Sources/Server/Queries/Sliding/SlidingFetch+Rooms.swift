@@ -51,7 +51,9 @@ extension SlidingFetch {
     /// The fast path of `addRooms` for a selection from `chooseAll`. The client's set of rooms is
     /// unchanged afterwards.
     func addUpdates(_ draft: inout Draft) throws -> SentRooms {
-        guard let known else { preconditionFailure("an incremental sliding sync has no previous position") }
+        guard let known else {
+            preconditionFailure("an incremental sliding sync has no previous position")
+        }
         for room in draft.plan.rooms {
             let present = CandidateRoom(
                 entry: room.roomMembership,

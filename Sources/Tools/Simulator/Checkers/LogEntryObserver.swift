@@ -42,7 +42,9 @@ final class LogEntryObserver {
     }
 
     func entry(_ seal: EntryFingerprint) -> LogEntry {
-        guard let known = entries[seal.chain] else { preconditionFailure("the log entry was never written to any disk") }
+        guard let known = entries[seal.chain] else {
+            preconditionFailure("the log entry was never written to any disk")
+        }
         return known.entry
     }
 

@@ -96,7 +96,10 @@ struct DurableLog {
     }
 
     mutating func put(_ record: RecordRow, at index: LogIndex) {
-        precondition(index.raw > base && index <= last.next, "the append would leave a gap in the log")
+        precondition(
+            index.raw > base && index <= last.next,
+            "the append would leave a gap in the log"
+        )
         if index == last.next {
             records.append(record.seal)
             note(record.notice, at: index)

@@ -155,7 +155,7 @@ final class WatchedCluster {
         machine.state.reopen()
     }
 
-    // MARK: =
+    // MARK: Running
 
     func run(milliseconds: UInt64, _ each: () throws -> Void = {}) throws {
         for _ in 0..<(milliseconds * 1_000_000 / Self.step) {

@@ -203,7 +203,7 @@ struct BadInputTests {
         }
     }
 
-    // MARK: =
+    // MARK: Helpers
 
     private func attack(
         _ server: TestServer,

@@ -87,7 +87,7 @@ struct HistoryVisibilityTests {
         }
     }
 
-    // MARK: =
+    // MARK: Checks
 
     private func checkEvents(_ row: Row, _ room: Room, _ bob: TestUser) async throws {
         for (id, isShown) in [(room.event, row.showsEvent), (room.last, row.showsLast)] {

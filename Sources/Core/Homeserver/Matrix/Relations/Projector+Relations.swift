@@ -94,7 +94,7 @@ extension Projector {
         return PlacedEvent(position: location.position, event: event)
     }
 
-    // MARK: =
+    // MARK: Aggregation counts
 
     /// Adds an event to the summary of `target`. Returns false if the relation is not aggregated.
     private mutating func count(

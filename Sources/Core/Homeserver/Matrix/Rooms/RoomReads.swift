@@ -31,7 +31,7 @@ extension StateReader {
         return found
     }
 
-    // MARK: =
+    // MARK: Events
 
     package func location(of eventID: EventID) throws -> EventLocationRow? {
         try self[keys.event(eventID)]
