@@ -402,7 +402,7 @@ let package = Package(
             ["MultiRaft", "PeerLinks", "RocksKeyValue", "TestLiterals"]
         ),
         tests("PlatformTests", at: "System/PlatformTests", ["Platform"]),
-        tests("PrimitivesTests", at: "Core/PrimitivesTests", ["Primitives"]),
+        tests("PrimitivesTests", at: "Core/PrimitivesTests", ["Queries"]),
         tests(
             "ProvidersTests",
             at: "Server/ProvidersTests",
