@@ -173,10 +173,10 @@ let package = Package(
         pure("Store/KeyValue", ["Primitives"]),
         pure("Store/Keyspace", ["Primitives"]),
         pure("Store/Encryption", ["CCipher", "Primitives"]),
-        effectful("Store/Blobs", ["Encryption"]),
         pure("Store/Projections", ["KeyValue", "Keyspace"]),
-        effectful("Store/RocksKeyValue", ["CRocksDB", "KeyValue"]),
         pure("Store/MessageLog", ["Encryption", "KeyValue"]),
+        effectful("Store/Blobs", ["Encryption", "Platform"]),
+        effectful("Store/RocksKeyValue", ["CRocksDB", "KeyValue", "Platform"]),
         effectful("Store/KeyFiles", ["MessageLog", "Platform"]),
         pure("Store/RaftSnapshots", ["MessageLog", "Projections"]),
 
@@ -210,7 +210,7 @@ let package = Package(
         library("Server/CSandbox", linking: ["seccomp"]),
         library("Server/CZlib", linking: ["z"]),
         effectful("Server/Egress", ["Configuration", "NIOCore", "NIOHTTP1", "NIOPosix", "NIOSSL"]),
-        effectful("Server/Media", ["Blobs", "CSandbox", "MatrixModel", "Platform"]),
+        effectful("Server/Media", ["Blobs", "CSandbox", "MatrixModel"]),
         effectful(
             "Server/Identity",
             ["CFido", "Encryption", "MatrixModel", "Platform", "UnicodeText"]
@@ -223,8 +223,9 @@ let package = Package(
             ]
         ),
         effectful("Server/Providers", ["CLDAP", "Egress", "Encryption", "MatrixModel"]),
+        effectful("Server/AuditTrail", ["AdminDefinitions"]),
         effectful("Server/Doctor", ["AdminDefinitions", "NIOSSL"]),
-        effectful("Server/AuditTrail", ["AdminDefinitions", "KeyFiles"]),
+        effectful("Server/URLPreviews", ["CICU", "Egress", "Media"]),
         effectful("Server/LogFiles", ["MultiRaft", "RocksKeyValue"]),
         effectful("Server/Queries", ["Configuration", "MultiRaft", "Sync", "UnicodeText"]),
         effectful("Server/Commands", ["Queries"]),
@@ -241,7 +242,6 @@ let package = Package(
             "Server/PeerCatalogue",
             ["Alerting", "Backups", "ClusterReports", "Detectors", "Media"]
         ),
-        effectful("Server/URLPreviews", ["Egress", "Media", "Queries"]),
         effectful(
             "Server/GatewayCore",
             ["CRE2", "Commands", "HTTPService", "Identity", "Media", "Observability", "Providers"]
@@ -320,7 +320,7 @@ let package = Package(
         supportProgram(
             "micro-benchmarks",
             at: "Benchmarks/Micro",
-            ["AuditTrail", "Raft", "RocksKeyValue"],
+            ["AuditTrail", "MessageLog", "Raft", "RocksKeyValue"],
             optimized: true
         ),
         supportProgram(
@@ -340,7 +340,7 @@ let package = Package(
         tests("AlertingTests", at: "Core/AlertingTests", ["Alerting"]),
         tests("ArchitectureTests", at: "Architecture", []),
         tests("AssistantTests", at: "Server/AssistantTests", ["Assistant"]),
-        tests("AuditTrailTests", at: "Server/AuditTrailTests", ["AuditTrail"]),
+        tests("AuditTrailTests", at: "Server/AuditTrailTests", ["AuditTrail", "KeyFiles"]),
         tests("BackupServiceTests", at: "Server/BackupServiceTests", ["BackupService"]),
         tests("BackupsTests", at: "Server/BackupsTests", ["Backups", "TestLiterals"]),
         tests("BlobsTests", at: "Store/BlobsTests", ["Blobs"]),
@@ -402,7 +402,7 @@ let package = Package(
             ["MultiRaft", "PeerLinks", "RocksKeyValue", "TestLiterals"]
         ),
         tests("PlatformTests", at: "System/PlatformTests", ["Platform"]),
-        tests("PrimitivesTests", at: "Core/PrimitivesTests", ["Queries"]),
+        tests("PrimitivesTests", at: "Core/PrimitivesTests", ["Primitives"]),
         tests(
             "ProvidersTests",
             at: "Server/ProvidersTests",

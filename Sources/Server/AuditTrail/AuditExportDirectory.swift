@@ -2,7 +2,7 @@ import AdminProtocol
 package import AuditLog
 import Encryption
 import Glibc
-import KeyFiles
+import Platform
 
 /// An export of the audit log, in a directory format that third-party tools can also read. See
 /// `Specs/Reference/Formats/Audit.md`.

@@ -2,7 +2,7 @@ import AdminProtocol
 package import AuditLog
 import Encryption
 import Glibc
-import KeyFiles
+import Platform
 import Primitives
 
 /// A store on another machine for a server's newest checkpoint and audit entry hashes. It accepts a

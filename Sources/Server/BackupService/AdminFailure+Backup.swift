@@ -2,7 +2,7 @@ package import AdminProtocol
 import Backups
 import MultiRaft
 import NodeRuntime
-import KeyFiles
+import Platform
 import Primitives
 
 /// Converts backup and recovery errors to admin command failures.

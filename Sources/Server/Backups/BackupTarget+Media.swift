@@ -1,7 +1,7 @@
 package import Blobs
 package import Encryption
 import Glibc
-import KeyFiles
+import Platform
 package import Primitives
 
 /// Operations on the uploaded files in a target.

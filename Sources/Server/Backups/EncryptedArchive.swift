@@ -2,8 +2,9 @@ import Crypto
 import Dispatch
 package import Encryption
 import FoundationEssentials
-package import KeyFiles
+import KeyFiles
 import Observability
+package import Platform
 package import Primitives
 package import Projections
 import Synchronization

@@ -1,5 +1,5 @@
 package import Encryption
-import KeyFiles
+import Platform
 import Primitives
 
 /// The file that an administrator keeps for restores. It contains the recovery key and the public

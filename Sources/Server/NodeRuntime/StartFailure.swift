@@ -1,11 +1,11 @@
 import Encryption
-import KeyFiles
 package import KeyValue
 import LogFiles
 import MessageLog
 import MultiRaft
 import Observability
 package import Partitions
+import Platform
 package import Primitives
 import Projections
 import RocksKeyValue

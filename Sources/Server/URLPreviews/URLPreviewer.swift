@@ -4,7 +4,6 @@ package import MatrixModel
 package import Media
 import Platform
 package import Primitives
-import Queries
 import Synchronization
 
 /// The preview of a web page or an image. A text that the page lacks is empty.

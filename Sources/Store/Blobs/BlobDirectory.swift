@@ -1,5 +1,6 @@
 package import Encryption
 import Glibc
+import Platform
 import Primitives
 import Synchronization
 
@@ -108,16 +109,8 @@ package struct BlobDirectory: Sendable {
     }
 
     private static func names(in folder: String) -> [String] {
-        guard !isLink(folder), let listing = opendir(folder) else { return [] }
-        defer { closedir(listing) }
-        var names: [String] = []
-        while let entry = readdir(listing) {
-            let name = withUnsafePointer(to: &entry.pointee.d_name) {
-                $0.withMemoryRebound(to: CChar.self, capacity: 256) { String(cString: $0) }
-            }
-            if !name.hasPrefix(".") { names.append(name) }
-        }
-        return names
+        guard !isLink(folder) else { return [] }
+        return ((try? fileNames(in: folder)) ?? []).filter { !$0.hasPrefix(".") }
     }
 
     private static func makeDirectory(_ path: String) throws(BlobError) {

@@ -44,13 +44,6 @@ wdb_result wdb_flush(wdb* store, bool wait) {
     });
 }
 
-wdb_result wdb_sync_wal(wdb* store) {
-    return WithWritableStore(store, [&] {
-        if (!store->use_wal) return Status::OK();
-        return warbler::RecordFailure(store, store->db->FlushWAL(true));
-    });
-}
-
 wdb_result wdb_compact_range(wdb* store, uint32_t family, const uint8_t* lower,
                              size_t lower_count, const uint8_t* upper, size_t upper_count,
                              bool bottommost) {

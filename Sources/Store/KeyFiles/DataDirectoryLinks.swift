@@ -1,5 +1,6 @@
 internal import Encryption
 internal import Glibc
+import Platform
 import Primitives
 
 /// The check that a data directory contains no planted symbolic link.

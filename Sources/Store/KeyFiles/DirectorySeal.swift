@@ -1,5 +1,6 @@
 package import Encryption
 package import KeyValue
+import Platform
 internal import Primitives
 import Primitives
 internal import Synchronization

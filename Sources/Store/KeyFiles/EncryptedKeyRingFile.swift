@@ -1,5 +1,6 @@
 package import Encryption
 internal import Glibc
+import Platform
 import Primitives
 
 package typealias KeyRingFile = EncryptedKeyRingFile<KeyRing>

@@ -2,6 +2,7 @@ internal import Encryption
 internal import Glibc
 package import KeyValue
 package import MessageLog
+import Platform
 
 /// The file that stores the durability watermark. It has two preallocated slots that are written
 /// alternately, so a torn write leaves one intact.

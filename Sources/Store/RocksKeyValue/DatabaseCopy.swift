@@ -1,6 +1,7 @@
 import CRocksDB
 import Glibc
 package import KeyValue
+import Platform
 
 /// A salvage copy of a database that omits its corrupt parts. The original must not be open for
 /// writing, and it is not modified.
@@ -212,19 +213,7 @@ package struct DatabaseCopy: Sendable {
 
     /// Returns the names in a directory, or none if the directory does not exist.
     private static func names(in path: String) throws(StoreError) -> [String] {
-        guard let directory = opendir(path) else {
-            if errno == ENOENT { return [] }
-            throw systemError(path)
-        }
-        defer { closedir(directory) }
-        var names: [String] = []
-        while let entry = readdir(directory) {
-            let name = withUnsafePointer(to: &entry.pointee.d_name) {
-                $0.withMemoryRebound(to: CChar.self, capacity: 256) { String(cString: $0) }
-            }
-            if name != ".", name != ".." { names.append(name) }
-        }
-        return names
+        do { return try fileNames(in: path) } catch { throw systemError(path, code: error.code) }
     }
 
     private static func sync(_ directory: String) throws(StoreError) {
@@ -233,9 +222,8 @@ package struct DatabaseCopy: Sendable {
         guard descriptor >= 0, fsync(descriptor) == 0 else { throw systemError(directory) }
     }
 
-    private static func systemError(_ path: String) -> StoreError {
-        let code = errno
-        return StoreError(
+    private static func systemError(_ path: String, code: Int32 = errno) -> StoreError {
+        StoreError(
             code == ENOSPC || code == EDQUOT ? .noSpace : .ioError,
             "\(path): \(String(cString: strerror(code)))"
         )

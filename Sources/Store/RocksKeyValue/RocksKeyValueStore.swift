@@ -136,9 +136,6 @@ package final class RocksKeyValueStore: KeyValueStore, Sendable {
 
     // MARK: beyond the seam
 
-    /// Makes all earlier writes durable, in a store with a write-ahead log.
-    package func syncWAL() throws(StoreError) { try check(wdb_sync_wal(database.pointer)) }
-
     /// Flushes the store, then rewrites every table file that does not use the current epoch of the
     /// key ring.
     ///

@@ -3,7 +3,7 @@ import AdminProtocol
 import ArgumentParser
 import Backups
 import Encryption
-import KeyFiles
+import Platform
 import Primitives
 
 /// The replacement of the recovery file after the server keys were stolen.

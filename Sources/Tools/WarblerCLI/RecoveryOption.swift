@@ -4,7 +4,7 @@ import ArgumentParser
 import Backups
 import Encryption
 import Glibc
-import KeyFiles
+import Platform
 import Primitives
 
 /// The `--recovery-file` option, with the functions that read and write the recovery file.

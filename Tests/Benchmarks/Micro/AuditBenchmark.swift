@@ -2,7 +2,7 @@ import AuditLog
 import AuditTrail
 import Encryption
 import Glibc
-import KeyFiles
+import Platform
 import Primitives
 
 /// Measures the work of `warbler audit verify --witness` on files, with audit entries typical of

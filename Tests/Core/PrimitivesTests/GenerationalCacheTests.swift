@@ -1,4 +1,4 @@
-import Queries
+import Primitives
 import Testing
 
 /// Tests of eviction in `GenerationalCache` and `CostBoundedCache`.

@@ -127,7 +127,7 @@ def test_every_node_must_record_the_level_and_then_refuses_the_old_release(conte
     assert _recorded_levels(cluster) == [2, 2]
 
     # Node b cannot write its identity file, so the first phase remains incomplete.
-    (b.data / "identity.new").mkdir()
+    (b.data / "identity.part").mkdir()
     b.start()
     _await_blocker(cluster, "No backup is up to date")
     assert "Node b did not record feature level 3" in _refusal(a, "--without-backup")
@@ -135,7 +135,7 @@ def test_every_node_must_record_the_level_and_then_refuses_the_old_release(conte
     _await_upgrade(cluster, state="pending", feature_level=2, rollback_possible=False)
     assert "finalization is incomplete" in cluster.status()["next_step"]
 
-    (b.data / "identity.new").rmdir()
+    (b.data / "identity.part").rmdir()
     assert _finalize(a, "--without-backup")["finalized"]
     assert _recorded_levels(cluster) == [3, 3]
 

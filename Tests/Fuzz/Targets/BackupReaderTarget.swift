@@ -1,7 +1,7 @@
 import Backups
 import Encryption
 import Glibc
-import KeyFiles
+import Platform
 import Primitives
 
 /// Checks the readers of everything that a backup target contains.

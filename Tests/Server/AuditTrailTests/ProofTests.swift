@@ -4,6 +4,7 @@ import AuditTrail
 import Encryption
 import Glibc
 import KeyFiles
+import Platform
 import Primitives
 import Testing
 

@@ -1,5 +1,5 @@
 import Glibc
-import KeyFiles
+import Platform
 import Testing
 
 @Suite("Following a log file")

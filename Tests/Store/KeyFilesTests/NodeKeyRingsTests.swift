@@ -2,6 +2,7 @@ import Encryption
 import Glibc
 import KeyFiles
 import KeyValue
+import Platform
 import Primitives
 import Testing
 

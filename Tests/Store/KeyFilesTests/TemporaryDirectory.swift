@@ -1,5 +1,5 @@
 import Glibc
-import KeyFiles
+import Platform
 
 /// A temporary directory for one test, which is deleted with its files on deinitialisation.
 final class TemporaryDirectory {

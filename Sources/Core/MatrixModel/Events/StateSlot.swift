@@ -28,8 +28,3 @@ package struct StateSlot: Hashable, Comparable, Sendable, CustomStringConvertibl
         key.hashBytes(into: &hasher)
     }
 }
-
-extension PDU {
-    /// The event's type and state key, or nil if it is not a state event.
-    package var stateSlot: StateSlot? { stateKey.map { StateSlot(type, $0) } }
-}

@@ -3,7 +3,6 @@ import AdminProtocol
 import BackupService
 import Backups
 import Encryption
-import KeyFiles
 import MultiRaft
 import NodeRuntime
 import Primitives

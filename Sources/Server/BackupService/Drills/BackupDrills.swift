@@ -4,7 +4,6 @@ import Backups
 import Dispatch
 import Glibc
 package import Homeserver
-import KeyFiles
 import Keyspace
 package import Logging
 import MatrixModel

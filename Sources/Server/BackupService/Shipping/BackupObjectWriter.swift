@@ -1,9 +1,9 @@
 import Backups
 import Encryption
-import KeyFiles
 import MessageLog
 import MultiRaft
 import NodeRuntime
+import Platform
 import Primitives
 import RocksKeyValue
 

@@ -2,13 +2,13 @@ package import Backups
 import Blobs
 import Encryption
 package import Homeserver
-import KeyFiles
 import KeyValue
 import Keyspace
 import MessageLog
 package import MultiRaft
 package import NodeRuntime
 import Partitions
+import Platform
 package import Primitives
 import Projections
 import RaftSnapshots

@@ -1,5 +1,5 @@
 import Glibc
-package import KeyFiles
+package import Platform
 import Primitives
 
 /// A file store that holds a backup target. Names have at most one directory component, and files

@@ -1,5 +1,5 @@
 import Glibc
-import KeyFiles
+import Platform
 
 /// The limits on the listing of one directory of a target.
 ///

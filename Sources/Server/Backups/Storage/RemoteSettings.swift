@@ -1,5 +1,4 @@
 import Glibc
-import KeyFiles
 import Platform
 
 /// The settings of an rclone remote.
@@ -46,7 +45,7 @@ package struct RemoteSettings: Sendable {
             var value = value
             if key.hasSuffix("_file"), let bytes = try Self.privilegedFile(value) {
                 value = "/proc/self/fd/\(3 + files.count)"
-                files.append(try spool.makeUnnamedFile(bytes))
+                files.append(try makeUnnamedFile(bytes, in: spool.path))
             }
             variables.append("RCLONE_CONFIG_TARGET_\(key.uppercased())=\(value)")
         }

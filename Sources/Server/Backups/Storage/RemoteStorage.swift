@@ -1,6 +1,6 @@
 import AdminProtocol
-import KeyFiles
 import MatrixModel
+import Platform
 
 extension BackupTarget {
     /// Opens a target on an rclone remote. rclone follows symbolic links, so it never receives a

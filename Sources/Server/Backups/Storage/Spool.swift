@@ -1,5 +1,5 @@
 import Glibc
-import KeyFiles
+import Platform
 
 /// A temporary directory for files in transit to or from one target. It is deleted when the last
 /// reference is released.
@@ -22,21 +22,6 @@ package final class Spool: Sendable {
     }
 
     deinit { try? removeTree(path) }
-
-    /// Writes a secret to a file without a name, which a killed process cannot leave behind.
-    /// Returns a descriptor that the caller must close.
-    func makeUnnamedFile(_ bytes: [UInt8]) throws -> Int32 {
-        var template = Array("\(path)/unnamed-XXXXXX".utf8CString)
-        let file = mkstemp(&template)
-        guard file >= 0, unlink(template) == 0, write(file, bytes, bytes.count) == bytes.count
-        else {
-            if file >= 0 { close(file) }
-            throw RcloneError(
-                message: "cannot write a temporary file in \(path); check the free disk space"
-            )
-        }
-        return file
-    }
 
     /// Removes the spools that a killed process left in `parent`.
     package static func removeLeftovers(in parent: String) {

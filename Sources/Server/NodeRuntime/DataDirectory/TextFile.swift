@@ -1,4 +1,5 @@
 import Glibc
+import Platform
 import Primitives
 
 /// Functions that read and write the small plain-text files of a data directory.
@@ -35,17 +36,11 @@ package enum TextFile {
 
     /// Replaces the file atomically. The new contents are durable when this method returns.
     package static func write(_ text: String, to path: String) throws {
-        func failure() -> StartFailure {
-            let why = String(cString: strerror(errno))
-            return StartFailure(.diskIO, "Cannot write \(path): \(why)")
+        do { try replaceFile(Array(text.utf8), at: path) } catch {
+            throw StartFailure(
+                .diskIO,
+                "Cannot write \(path): \(String(cString: strerror(error.code)))"
+            )
         }
-        // Exclusive creation does not follow a planted link.
-        unlink(path + ".new")
-        guard let file = fopen(path + ".new", "wx") else { throw failure() }
-        let isWritten = fputs(text, file) >= 0 && fflush(file) == 0 && fsync(fileno(file)) == 0
-        guard fclose(file) == 0, isWritten, rename(path + ".new", path) == 0 else {
-            throw failure()
-        }
-        try NodeFiles.syncParentDirectory(of: path)
     }
 }

@@ -1,5 +1,5 @@
-import KeyFiles
 import MultiRaft
+import Platform
 import Primitives
 
 /// The file that stores the position of the scrub, so that a node that restarts often still checks

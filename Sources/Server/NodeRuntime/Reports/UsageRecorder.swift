@@ -1,6 +1,7 @@
 import ClusterReports
-import KeyFiles
 import Observability
+import Partitions
+import Platform
 import Primitives
 
 /// The usage history of the cluster as one node records it, and its file of constant size. See

@@ -3,7 +3,6 @@ package import Configuration
 package import GatewayCore
 import Glibc
 import Homeserver
-import KeyFiles
 import KeyValue
 package import Logging
 package import Observability

@@ -158,7 +158,6 @@ wdb_result wdb_scan(wdb *db, const wdb_snapshot *snapshot, uint32_t family, cons
 
 // Flushes all families together.
 wdb_result wdb_flush(wdb *db, bool wait);
-wdb_result wdb_sync_wal(wdb *db);
 wdb_result wdb_compact_range(wdb *db, uint32_t family, const uint8_t *lower, size_t lower_count,
                              const uint8_t *upper, size_t upper_count, bool bottommost);
 wdb_result wdb_checkpoint(wdb *db, const char *path);

@@ -1,4 +1,4 @@
-internal import Glibc
+import Glibc
 
 /// A reader of the end of a growing text file. It continues after a log rotation and, unlike
 /// `tail -F`, never reads through a symbolic link that replaces the file.

@@ -1,4 +1,4 @@
-internal import Glibc
+package import Glibc
 
 /// A failed system call, with its name, path and error number.
 package struct SystemFailure: Error, CustomStringConvertible {
@@ -8,7 +8,7 @@ package struct SystemFailure: Error, CustomStringConvertible {
     /// The explanation to show instead of the system's text for `code`.
     private let reason: String?
 
-    init(_ call: String, _ path: String, code: Int32 = errno, reason: String? = nil) {
+    package init(_ call: String, _ path: String, code: Int32 = errno, reason: String? = nil) {
         self.reason = reason
         self.call = call
         self.path = path
@@ -21,11 +21,11 @@ package struct SystemFailure: Error, CustomStringConvertible {
 }
 
 /// An open file that closes itself.
-struct OpenFile: ~Copyable, Sendable {
-    let descriptor: Int32
-    let path: String
+package struct OpenFile: ~Copyable, Sendable {
+    package let descriptor: Int32
+    package let path: String
 
-    init(_ path: String, _ flags: Int32, mode: mode_t = 0o600) throws(SystemFailure) {
+    package init(_ path: String, _ flags: Int32, mode: mode_t = 0o600) throws(SystemFailure) {
         let opened = retrying { open(path, flags | O_CLOEXEC, mode) }
         guard opened >= 0 else { throw SystemFailure("open", path) }
         descriptor = opened
@@ -52,19 +52,19 @@ struct OpenFile: ~Copyable, Sendable {
 
     deinit { _ = close(descriptor) }
 
-    borrowing func status() throws(SystemFailure) -> stat {
+    package borrowing func status() throws(SystemFailure) -> stat {
         var status = stat()
         guard fstat(descriptor, &status) == 0 else { throw SystemFailure("fstat", path) }
         return status
     }
 
     /// Reads at most `limit` bytes from the start of the file.
-    borrowing func readAll(limit: Int) throws(SystemFailure) -> [UInt8] {
+    package borrowing func readAll(limit: Int) throws(SystemFailure) -> [UInt8] {
         try read(limit, at: 0)
     }
 
     /// Reads `limit` bytes at `offset`, or fewer at the end of the file.
-    borrowing func read(_ limit: Int, at offset: Int) throws(SystemFailure) -> [UInt8] {
+    package borrowing func read(_ limit: Int, at offset: Int) throws(SystemFailure) -> [UInt8] {
         var bytes = [UInt8](repeating: 0, count: limit)
         var filled = 0
         while filled < limit {
@@ -86,7 +86,7 @@ struct OpenFile: ~Copyable, Sendable {
         return bytes
     }
 
-    borrowing func write(_ bytes: [UInt8], at offset: Int) throws(SystemFailure) {
+    package borrowing func write(_ bytes: [UInt8], at offset: Int) throws(SystemFailure) {
         var written = 0
         while written < bytes.count {
             let count = bytes.withUnsafeBytes { buffer in
@@ -104,21 +104,21 @@ struct OpenFile: ~Copyable, Sendable {
         }
     }
 
-    borrowing func sync() throws(SystemFailure) {
+    package borrowing func sync() throws(SystemFailure) {
         guard fsync(descriptor) == 0 else { throw SystemFailure("fsync", path) }
     }
 
-    borrowing func syncData() throws(SystemFailure) {
+    package borrowing func syncData() throws(SystemFailure) {
         guard fdatasync(descriptor) == 0 else { throw SystemFailure("fdatasync", path) }
     }
 }
 
 /// Wrappers around file system calls that throw `SystemFailure`.
-enum Files {
-    static func exists(_ path: String) -> Bool { access(path, F_OK) == 0 }
+package enum Files {
+    package static func exists(_ path: String) -> Bool { access(path, F_OK) == 0 }
 
     /// Nil when there is no such file.
-    static func read(_ path: String, limit: Int) throws(SystemFailure) -> [UInt8]? {
+    package static func read(_ path: String, limit: Int) throws(SystemFailure) -> [UInt8]? {
         do throws(SystemFailure) {
             let file = try OpenFile(path, O_RDONLY)
             return try file.readAll(limit: limit)
@@ -130,7 +130,11 @@ enum Files {
 
     /// Creates a file with mode 0600 and syncs its contents. The name is durable only after
     /// `syncDirectory`.
-    static func create(_ path: String, _ bytes: [UInt8], replacing: Bool) throws(SystemFailure) {
+    package static func create(
+        _ path: String,
+        _ bytes: [UInt8],
+        replacing: Bool
+    ) throws(SystemFailure) {
         let exclusive = replacing ? O_TRUNC | O_NOFOLLOW : O_EXCL
         let file = try OpenFile(path, O_WRONLY | O_CREAT | exclusive)
         guard fchmod(file.descriptor, 0o600) == 0 else { throw SystemFailure("chmod", path) }
@@ -138,50 +142,50 @@ enum Files {
         try file.sync()
     }
 
-    static func rename(_ old: String, to new: String) throws(SystemFailure) {
+    package static func rename(_ old: String, to new: String) throws(SystemFailure) {
         guard Glibc.rename(old, new) == 0 else { throw SystemFailure("rename", old) }
     }
 
-    static func remove(_ path: String) throws(SystemFailure) {
+    package static func remove(_ path: String) throws(SystemFailure) {
         guard unlink(path) == 0 || errno == ENOENT else { throw SystemFailure("unlink", path) }
     }
 
-    static func link(_ old: String, to new: String) throws(SystemFailure) {
+    package static func link(_ old: String, to new: String) throws(SystemFailure) {
         guard Glibc.link(old, new) == 0 else { throw SystemFailure("link", old) }
     }
 
-    static func syncDirectory(_ path: String) throws(SystemFailure) {
+    package static func syncDirectory(_ path: String) throws(SystemFailure) {
         try OpenFile(path, O_RDONLY | O_DIRECTORY).sync()
     }
 
     /// Creates the directory if it does not exist. Its parent must exist.
-    static func makeDirectory(_ path: String) throws(SystemFailure) {
+    package static func makeDirectory(_ path: String) throws(SystemFailure) {
         guard mkdir(path, 0o700) == 0 || errno == EEXIST else {
             throw SystemFailure("mkdir", path)
         }
     }
 
     /// Returns the directory that contains `path`.
-    static func parent(of path: String) -> String {
+    package static func parent(of path: String) -> String {
         guard let slash = path.utf8.lastIndex(of: UInt8(ascii: "/")) else { return "." }
         return slash == path.startIndex ? "/" : String(decoding: path.utf8[..<slash], as: UTF8.self)
     }
 
     /// Returns the last component of `path`.
-    static func name(of path: String) -> String { components(of: path).last ?? "" }
+    package static func name(of path: String) -> String { components(of: path).last ?? "" }
 
     /// Splits a path at the same bytes as the kernel does.
-    static func components(of path: String) -> [String] {
+    package static func components(of path: String) -> [String] {
         path.utf8.split(separator: UInt8(ascii: "/")).map { String(decoding: $0, as: UTF8.self) }
     }
 
     /// Nil when there is no such file.
-    static func inode(of path: String) -> ino_t? {
+    package static func inode(of path: String) -> ino_t? {
         var status = stat()
         return stat(path, &status) == 0 ? status.st_ino : nil
     }
 
-    static func device(of path: String) -> dev_t? {
+    package static func device(of path: String) -> dev_t? {
         var status = stat()
         return stat(path, &status) == 0 ? status.st_dev : nil
     }

@@ -1,4 +1,4 @@
-internal import Glibc
+import Glibc
 
 /// An open directory that a less trusted party may write to. Its operations never follow a symbolic
 /// link, and stay in this directory even if its path is replaced.

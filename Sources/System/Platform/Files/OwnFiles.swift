@@ -1,4 +1,4 @@
-internal import Glibc
+import Glibc
 
 /// The number of symbolic links that Linux follows in one path.
 private let linksMax = 40

@@ -1,4 +1,4 @@
-internal import Glibc
+import Glibc
 
 /// A large file that is written sequentially under a temporary name and renamed once it is durable.
 /// An unpublished draft is deleted.
@@ -132,6 +132,20 @@ package func replaceFile(_ bytes: [UInt8], at path: String) throws(SystemFailure
     var draft = try FileDraft(path)
     try draft.append(bytes)
     try draft.publish()
+}
+
+/// Writes a secret to a file without a name, which a killed process cannot leave behind.
+/// Returns a descriptor that the caller closes.
+package func makeUnnamedFile(_ bytes: [UInt8], in directory: String) throws(SystemFailure) -> Int32
+{
+    var template = Array("\(directory)/unnamed-XXXXXX".utf8CString)
+    let file = mkstemp(&template)
+    guard file >= 0, unlink(template) == 0, write(file, bytes, bytes.count) == bytes.count else {
+        let failure = SystemFailure("write a temporary file in", directory)
+        if file >= 0 { close(file) }
+        throw failure
+    }
+    return file
 }
 
 /// Durably creates the directory if it does not exist. Its parent must exist.

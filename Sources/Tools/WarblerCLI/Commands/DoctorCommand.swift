@@ -4,7 +4,6 @@ import ArgumentParser
 import Configuration
 import Doctor
 import Glibc
-import KeyFiles
 import Observability
 import Platform
 import Primitives

@@ -4,7 +4,6 @@ import ArgumentParser
 import Backups
 import Configuration
 import Glibc
-import KeyFiles
 import Primitives
 import Platform
 

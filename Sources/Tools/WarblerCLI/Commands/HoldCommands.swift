@@ -1,7 +1,7 @@
 import AdminDefinitions
 import AdminProtocol
 import ArgumentParser
-import KeyFiles
+import Platform
 import Primitives
 
 /// The `warbler hold` command group.

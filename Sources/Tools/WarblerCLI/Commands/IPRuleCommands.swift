@@ -1,7 +1,7 @@
 import AdminDefinitions
 import AdminProtocol
 import ArgumentParser
-import KeyFiles
+import Platform
 
 /// The options that select a scope of IP rules.
 struct IPRuleOptions: ParsableArguments {

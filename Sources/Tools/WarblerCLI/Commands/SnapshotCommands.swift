@@ -4,7 +4,6 @@ import ArgumentParser
 import Backups
 import Encryption
 import Glibc
-import KeyFiles
 import Primitives
 import Platform
 

@@ -1,7 +1,7 @@
 import AdminProtocol
 import ArgumentParser
 import AuditTrail
-import KeyFiles
+import Platform
 
 /// The `warbler login` command, which uses the OAuth device authorization grant (RFC 8628).
 struct LoginCommand: ParsableCommand {

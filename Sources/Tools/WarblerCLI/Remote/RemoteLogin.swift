@@ -2,7 +2,7 @@ import AdminProtocol
 import ArgumentParser
 import Egress
 import Glibc
-import KeyFiles
+import Platform
 
 /// The saved login of this Unix user at one remote server, which lasts until `warbler logout`.
 ///

@@ -2,7 +2,6 @@ import AdminDefinitions
 import AdminProtocol
 import Configuration
 import Glibc
-import KeyFiles
 import Observability
 import Platform
 import Primitives

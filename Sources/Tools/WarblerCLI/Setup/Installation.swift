@@ -1,6 +1,6 @@
 import Configuration
 import Glibc
-import KeyFiles
+import Platform
 
 /// The locations of one node's files on this machine.
 struct Installation {

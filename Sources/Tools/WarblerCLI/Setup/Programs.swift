@@ -1,5 +1,4 @@
 import Glibc
-import KeyFiles
 import Platform
 
 /// The installed copies of `warbler` and `warblerd`.

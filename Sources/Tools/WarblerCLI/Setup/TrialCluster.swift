@@ -3,7 +3,6 @@ import AdminProtocol
 import ArgumentParser
 import Configuration
 import Glibc
-import KeyFiles
 import Platform
 import Primitives
 
