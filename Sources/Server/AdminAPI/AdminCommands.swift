@@ -128,7 +128,7 @@ package struct AdminCommands: Sendable {
 
     func shredRoom(
         _ request: RoomRequest,
-        _ progress: (AdminValue) -> Void
+        _ progress: (JSONValue) -> Void
     ) throws(AdminFailure) -> ShredRoomResponse {
         let room = try request.room()
         let erasure = try trackingErasure(progress) { [gateway] in
@@ -141,7 +141,7 @@ package struct AdminCommands: Sendable {
         )
     }
 
-    func rebuild(_ progress: (AdminValue) -> Void) throws(AdminFailure) -> RebuildResponse {
+    func rebuild(_ progress: (JSONValue) -> Void) throws(AdminFailure) -> RebuildResponse {
         try reading { try RebuildCheck(files).run(configuration, progress) }
     }
 }

@@ -6,6 +6,7 @@ package import BackupService
 package import Configuration
 import GatewayCore
 import Homeserver
+package import MatrixModel
 package import NodeRuntime
 import Primitives
 
@@ -46,8 +47,8 @@ package struct AdminDispatcher: Sendable {
     /// handler.
     package func dispatch(
         _ received: AdminRequest,
-        _ progress: (AdminValue) -> Void
-    ) throws(AdminFailure) -> AdminValue {
+        _ progress: (JSONValue) -> Void
+    ) throws(AdminFailure) -> JSONValue {
         let (request, call) = CommandHandlers.shared.bind(received)
         guard let caller = request.caller else {
             throw .denied("The request is not authenticated.")
@@ -58,7 +59,7 @@ package struct AdminDispatcher: Sendable {
         let ready = commands.withLock { $0 }
         let permit = try permit(request, rule, ready)
         try ready?.observe(request, rule)
-        func work() throws(AdminFailure) -> AdminValue {
+        func work() throws(AdminFailure) -> JSONValue {
             try withoutActuallyEscaping(progress) { progress in
                 let context = CommandContext(
                     dispatcher: self,
@@ -78,7 +79,7 @@ package struct AdminDispatcher: Sendable {
         // Read the owners first, so that a user who loses the role through this command is also
         // notified.
         let owners = ready?.gateway.owners ?? []
-        let value: AdminValue
+        let value: JSONValue
         // A remote command cannot get this far without a quorum.
         if rule.audit == .repair, request.remoteUser == nil {
             guard let links = view.withLock({ $0 })?.links else { throw notReady }
@@ -97,7 +98,7 @@ package struct AdminDispatcher: Sendable {
             let isAtomic = isRequest || rule.audit == .atomicWrite
             value = try ready.audited(auditEvent, isAtomic: isAtomic) { () throws(AdminFailure) in
                 if isRequest {
-                    return AdminValue(encoding: try ready.requestApproval(request, rule, command))
+                    return JSONValue(encoding: try ready.requestApproval(request, rule, command))
                 }
                 return try work()
             }

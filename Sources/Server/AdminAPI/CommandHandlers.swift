@@ -3,6 +3,7 @@ package import AdminProtocol
 import AlertService
 import BackupService
 import Homeserver
+package import MatrixModel
 import NodeRuntime
 import Primitives
 
@@ -14,9 +15,9 @@ package struct CommandHandlers: Sendable {
     package var names: Set<String> { Set(byName.keys) }
 
     /// A handler that is bound to its decoded request.
-    package typealias Call = (CommandContext) throws -> AdminValue
+    package typealias Call = (CommandContext) throws -> JSONValue
 
-    private var byName: [String: @Sendable (inout AdminValue) throws -> Call] = [:]
+    private var byName: [String: @Sendable (inout JSONValue) throws -> Call] = [:]
 
     private init() {
         // These commands also work while the node is starting or has no quorum.
@@ -177,8 +178,8 @@ package struct CommandHandlers: Sendable {
         byName[CommandCatalogue.shared[keyPath: key].rule.name] = {
             arguments in
             let request = try arguments.decode(Request.self)
-            arguments = AdminValue(encoding: request)
-            return { AdminValue(encoding: try handler($0, request)) }
+            arguments = JSONValue(encoding: request)
+            return { JSONValue(encoding: try handler($0, request)) }
         }
     }
 
@@ -200,7 +201,7 @@ package struct CommandContext {
     /// The role with which the caller acts. It is `owner` on the local socket.
     let role: Role
     let outputFile: Int32?
-    let progress: (AdminValue) -> Void
+    let progress: (JSONValue) -> Void
 
     var server: AdminCommands { get throws { try started(ready) } }
     var view: ClusterView { get throws { try started(dispatcher.view.withLock { $0 }) } }

@@ -1,8 +1,9 @@
 import AdminDefinitions
-package import AdminProtocol
+import AdminProtocol
 package import Configuration
 import KeyValue
 import LogFiles
+package import MatrixModel
 import MultiRaft
 package import NodeRuntime
 import Observability
@@ -15,9 +16,9 @@ import Platform
 /// admin socket would send.
 package struct OfflineCommand {
     private let name: String
-    private let arguments: AdminValue
+    private let arguments: JSONValue
 
-    package init(name: String, arguments: AdminValue) {
+    package init(name: String, arguments: JSONValue) {
         self.name = name
         self.arguments = arguments
     }
@@ -49,7 +50,7 @@ package struct OfflineCommand {
         } catch { throw StartFailure(error) }
         defer { try? files.close() }
         let request = AdminRequest(command: name, arguments: arguments)
-        let progress: (AdminValue) -> Void = { print(AdminReply.progress($0).line) }
+        let progress: (JSONValue) -> Void = { print(AdminReply.progress($0).line) }
         do {
             let result: any Encodable =
                 if request.matches(\.logVerify) {
@@ -66,7 +67,7 @@ package struct OfflineCommand {
                 } else {
                     throw AdminFailure.unknownCommand(name)
                 }
-            print(AdminReply.result(AdminValue(encoding: result)).line)
+            print(AdminReply.result(JSONValue(encoding: result)).line)
             return true
         } catch let failure as AdminFailure {
             print(AdminReply.failure(failure).line)
@@ -110,7 +111,7 @@ package struct OfflineCommand {
     private func verify(
         _ files: NodeFiles,
         _ request: LogVerifyRequest,
-        _ progress: (AdminValue) -> Void
+        _ progress: (JSONValue) -> Void
     ) throws(AdminFailure) -> LogVerifyResponse {
         if let found = try? tools(files, files.log).verify(request, progress), found.corrupt.isEmpty
         {

@@ -1,6 +1,7 @@
 package import AdminDefinitions
 package import AdminProtocol
 package import AuditLog
+import MatrixModel
 import Primitives
 import Platform
 

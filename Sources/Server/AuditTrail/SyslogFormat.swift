@@ -1,6 +1,7 @@
 import AdminDefinitions
 import AdminProtocol
 package import AuditLog
+import MatrixModel
 package import Primitives
 import Platform
 
@@ -21,7 +22,7 @@ package struct SyslogFormat: Sendable {
         // wrap.
         let sequence = (decrypted.number - 1) % UInt64(Int32.max) + 1
         return frame(
-            AdminValue(encoding: decrypted.response),
+            JSONValue(encoding: decrypted.response),
             as: entry.action,
             at: entry.time,
             isWarning: entry.outcome == "failed" || entry.outcome == "denied",
@@ -50,7 +51,7 @@ package struct SyslogFormat: Sendable {
     }
 
     private func frame(
-        _ value: AdminValue,
+        _ value: JSONValue,
         as kind: String,
         at time: WallTime,
         isWarning: Bool = false,

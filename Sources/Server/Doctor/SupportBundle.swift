@@ -1,5 +1,6 @@
 package import AdminDefinitions
-package import AdminProtocol
+import AdminProtocol
+package import MatrixModel
 
 /// The filters that select the contents of a support bundle.
 ///
@@ -31,19 +32,19 @@ package enum SupportBundle {
 
     /// Returns the results of the checks without the evidence and the reasons, which contain paths
     /// and host names.
-    package static func filtered(checks report: DoctorResponse) -> AdminValue {
+    package static func filtered(checks report: DoctorResponse) -> JSONValue {
         var results = report.findings.map { ($0.id, $0.severity.rawValue) }
         results += report.skipped.map { ($0.id, "skipped") }
         results += report.notApplicable.map { ($0.id, "not_applicable") }
         results += report.passed.map { ($0.id, "passed") }
-        return .object(results.map { AdminValue.Member($0.0, .string($0.1)) })
+        return .object(results.map { JSONValue.Member($0.0, .string($0.1)) })
     }
 
     /// Returns the result of a status command with every text replaced that is not allowed.
-    package static func filtered(status value: AdminValue, field: String = "") -> AdminValue {
+    package static func filtered(status value: JSONValue, field: String = "") -> JSONValue {
         switch value {
         case .object(let members):
-            .object(members.map { .init($0.name, filtered(status: $0.value, field: $0.name)) })
+            .object(members.map { .init($0.key, filtered(status: $0.value, field: $0.key)) })
         case .array(let items): .array(items.map { filtered(status: $0, field: field) })
         case .string: textFields.contains(field) ? value : .string(omitted)
         default: value
@@ -54,11 +55,11 @@ package enum SupportBundle {
     ///
     /// - Parameter settings: The names of the settings and their values as YAML, in which every
     ///   text is quoted.
-    package static func filtered(settings: [(name: String, value: String)]) -> AdminValue {
+    package static func filtered(settings: [(name: String, value: String)]) -> JSONValue {
         .object(
             settings.sorted { $0.name < $1.name }.map { name, value in
                 let isAllowed = choiceSettings.contains(name) || isNumberOrFlag(value)
-                return AdminValue.Member(name, .string(isAllowed ? value : omitted))
+                return JSONValue.Member(name, .string(isAllowed ? value : omitted))
             }
         )
     }

@@ -6,6 +6,7 @@ import Configuration
 import Egress
 import Glibc
 import KeyFiles
+import MatrixModel
 import NodeRuntime
 import Observability
 import Providers
@@ -248,8 +249,8 @@ struct Warblerd: ParsableCommand {
         _ configuration: Configuration,
         _ mode: StoreMode
     ) throws -> Bool {
-        let parsed: AdminValue
-        do { parsed = try AdminValue(parsing: arguments) } catch {
+        let parsed: JSONValue
+        do { parsed = try JSONValue(adminText: arguments) } catch {
             throw ValidationError("--arguments is not valid JSON: \(error)")
         }
         guard name == "ldap.check" else {

@@ -86,10 +86,13 @@ package struct AccessConfirmResponse: Codable, Sendable {
 /// A request that needs two-person approval. Times are milliseconds since the Unix epoch.
 /// `approval.list` omits `approvers` and `nextStep`.
 package struct ApprovalResponse: Codable, Sendable {
+    /// Whether the request has been approved.
+    package enum State: String, AdminChoice { case pending, approved }
+
     package let id: String
     package let action: String
     package let target: String
-    package let state: String
+    package let state: State
     package let requestedBy: String
     package let requestedAt: Int64
     @Nullable package var expiresAt: Int64?
@@ -99,7 +102,7 @@ package struct ApprovalResponse: Codable, Sendable {
         id: String,
         action: String,
         target: String,
-        state: String,
+        state: State,
         requestedBy: String,
         requestedAt: Int64,
         expiresAt: Int64?

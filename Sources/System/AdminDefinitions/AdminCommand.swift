@@ -1,5 +1,6 @@
 package import AdminProtocol
 import Homeserver
+import MatrixModel
 
 /// The definition of an admin command: its rule, and the types of its request and its response.
 package struct AdminCommand<Request: Codable, Response: Codable>: Sendable, RuleProviding {
@@ -44,7 +45,7 @@ extension AdminRequest {
     package init<Request, Response>(_ key: CommandKey<Request, Response>, _ request: Request) {
         self.init(
             command: CommandCatalogue.shared[keyPath: key].rule.name,
-            arguments: AdminValue(encoding: request)
+            arguments: JSONValue(encoding: request)
         )
     }
 

@@ -1,4 +1,5 @@
 package import AdminProtocol
+package import MatrixModel
 
 // The results of the audit commands.
 
@@ -8,13 +9,13 @@ package struct AuditEntryResponse: Codable, Sendable {
     package let time: String
     package let action: String
     package let outcome: String
-    @Flattened package var details: AdminValue
+    @Flattened package var details: JSONValue
     package init(
         number: Int64,
         time: String,
         action: String,
         outcome: String,
-        details: AdminValue
+        details: JSONValue
     ) {
         (self.number, self.time, self.action, self.outcome) = (number, time, action, outcome)
         self.details = details
@@ -27,7 +28,7 @@ package struct AuditEntryResponse: Codable, Sendable {
         action = try fields.decode(String.self, forKey: .action)
         outcome = try fields.decode(String.self, forKey: .outcome)
         // The details follow the four fields above, and may repeat their names.
-        details = .object(Array((try AdminValue(from: decoder).object ?? []).dropFirst(4)))
+        details = .object(Array((try JSONValue(from: decoder).members ?? []).dropFirst(4)))
     }
 }
 

@@ -78,11 +78,11 @@ package struct BackupStatusResponse: Codable, Sendable {
     package struct Drill: Codable, Sendable {
         package let target: String
         @Nullable package var lastDrillAt: Int64?
-        package let result: String
+        package let result: DrillOutcome
         @Nullable package var durationSeconds: Int64?
         @Nullable package var recoveryKeyTestedAt: Int64?
         package init(
-            target: String, lastDrillAt: Int64?, result: String, durationSeconds: Int64?,
+            target: String, lastDrillAt: Int64?, result: DrillOutcome, durationSeconds: Int64?,
             recoveryKeyTestedAt: Int64?
         ) {
             (self.target, self.lastDrillAt, self.result) = (target, lastDrillAt, result)
@@ -91,6 +91,9 @@ package struct BackupStatusResponse: Codable, Sendable {
         }
     }
 }
+
+/// The outcome of a restore drill. It is `pending` if the target has had no drill yet.
+package enum DrillOutcome: String, AdminChoice { case pending, passed, partial, failed }
 
 /// The result of `backup.start`. Without a status, the caller must repeat the request with a
 /// recovery key.
@@ -140,15 +143,16 @@ package struct DrillHistoryResponse: Codable, Sendable {
     package let drills: [Drill]
     package init(drills: [Drill]) { self.drills = drills }
 
-    /// One drill. `result` is `passed`, `partial` or `failed`.
+    /// One drill.
     package struct Drill: Codable, Sendable {
         package let beganAt: Int64
-        package let target, result: String
+        package let target: String
+        package let result: DrillOutcome
         package let withRecoveryKey: Bool
         package let durationSeconds, messagesDecrypted: Int64
         @Nullable package var error: String?
         package init(
-            beganAt: Int64, target: String, result: String, withRecoveryKey: Bool,
+            beganAt: Int64, target: String, result: DrillOutcome, withRecoveryKey: Bool,
             durationSeconds: Int64, messagesDecrypted: Int64, error: String?
         ) {
             (self.beganAt, self.target, self.result) = (beganAt, target, result)

@@ -1,5 +1,6 @@
 // swift-format-ignore-file
 package import AdminProtocol
+package import MatrixModel
 
 // The results of the `cluster` commands. Fields are encoded in the order of their declaration.
 // Times are in milliseconds since the Unix epoch.
@@ -9,9 +10,9 @@ package import AdminProtocol
 package struct ClusterStatusResponse: Codable, Sendable {
     package var ldap: String?
     package let reportedBy, nodesUp, quorum: String
-    package let failureTolerance: AdminValue
+    package let failureTolerance: JSONValue
     package let auditLog, nextStep: String
-    package let configDifferences: AdminValue
+    package let configDifferences: JSONValue
     package let placement: PlacementResponse?
     package let upgrade: UpgradeResponse
     package let nodes: [NodeResponse]
@@ -42,8 +43,8 @@ package struct ClusterStatusResponse: Codable, Sendable {
     }
 
     package init(
-        reportedBy: String, nodesUp: String, quorum: String, failureTolerance: AdminValue,
-        auditLog: String, nextStep: String, configDifferences: AdminValue,
+        reportedBy: String, nodesUp: String, quorum: String, failureTolerance: JSONValue,
+        auditLog: String, nextStep: String, configDifferences: JSONValue,
         placement: PlacementResponse?, upgrade: UpgradeResponse, nodes: [NodeResponse]
     ) {
         (self.placement, self.upgrade) = (placement, upgrade)
@@ -80,10 +81,10 @@ package struct NodeResponse: Codable, Sendable {
     package var region: String?
     package var zone: String?
     package let voterCount, leaderCount: Int64
-    package let lagEntries: AdminValue
+    package let lagEntries: JSONValue
     package let disk: String
     @Nullable package var address: String?
-    package let filesMissing: AdminValue?
+    package let filesMissing: JSONValue?
     /// The round-trip time from the reporting node, or nil if it is unknown.
     package var roundTripMs: Int64?
     /// Whether the reporting node is in contact with the node.
@@ -95,7 +96,7 @@ package struct NodeResponse: Codable, Sendable {
     package var clockOffsetMs: Int64?
     package init(
         name: String, id: Int64, state: String, voterCount: Int64, leaderCount: Int64,
-        lagEntries: AdminValue, disk: String, address: String?, filesMissing: AdminValue? = nil
+        lagEntries: JSONValue, disk: String, address: String?, filesMissing: JSONValue? = nil
     ) {
         (self.name, self.id, self.state, self.voterCount) = (name, id, state, voterCount)
         (self.leaderCount, self.lagEntries, self.disk) = (leaderCount, lagEntries, disk)

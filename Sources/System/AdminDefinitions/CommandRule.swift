@@ -1,6 +1,7 @@
 package import AdminProtocol
 package import Configuration
 package import Homeserver
+import MatrixModel
 
 /// The name, the required permission, the effect and the audit rule of an admin command.
 package struct CommandRule: Sendable {

@@ -1,10 +1,14 @@
+import AdminProtocol
+
 /// A suspected attack, in the result of `detection.list`.
 package struct DetectionSummary: Codable, Sendable {
+    /// Whether the attack continues, has ended or was dismissed by an administrator.
+    package enum State: String, AdminChoice { case open, ended, dismissed }
+
     package var id: String
     /// The name of a `DetectionKind`, such as `password_guessing`.
     package var kind: String
-    /// `open`, `ended` or `dismissed`.
-    package var state: String
+    package var state: State
     package var detectedAt: Int64
     /// The time at which the detection ends or ended. Further evidence postpones it.
     package var endsAt: Int64
@@ -20,7 +24,7 @@ package struct DetectionSummary: Codable, Sendable {
     package init(
         id: String,
         kind: String,
-        state: String,
+        state: State,
         detectedAt: Int64,
         endsAt: Int64,
         userID: String?,

@@ -1,12 +1,14 @@
 // swift-format-ignore-file
 
+import AdminProtocol
+
 // The result of `doctor`. Fields are encoded in the order of their declaration.
 
 /// The results of all checks on one node. They never name an account, a room or a client address.
 package struct DoctorResponse: Codable, Sendable {
     /// The node that ran the checks, or nil if its name is unknown.
     package let node: String?
-    private let statusName: String
+    package let status: Status
     /// The checks that failed, critical ones first.
     package let findings: [Finding]
     /// The checks that could not run.
@@ -18,39 +20,27 @@ package struct DoctorResponse: Codable, Sendable {
         node: String?, findings: [Finding], skipped: [Skipped], notApplicable: [Skipped] = [],
         passed: [Passed]
     ) {
-        let status: Status =
+        status =
             findings.contains { $0.severity == .critical } ? .critical
             : !findings.isEmpty ? .warning : skipped.isEmpty ? .ok : .unknown
-        (self.node, statusName, self.findings) = (node, status.rawValue, findings)
+        (self.node, self.findings) = (node, findings)
         (self.skipped, self.notApplicable, self.passed) = (skipped, notApplicable, passed)
     }
 
-    package var status: Status { Status(rawValue: statusName) ?? .unknown }
-
-    private enum CodingKeys: String, CodingKey {
-        case node, statusName = "status", findings, skipped, notApplicable, passed
-    }
-
     /// The highest severity of the findings. Without findings, a skipped check makes it `unknown`.
-    package enum Status: String, Sendable { case ok, warning, critical, unknown }
+    package enum Status: String, AdminChoice { case ok, warning, critical, unknown }
 
     /// The urgency of a finding.
-    package enum Severity: String, Sendable { case warning, critical }
+    package enum Severity: String, AdminChoice { case warning, critical }
 
     /// A failed check. `title` states what should be true, and `evidence` what was found instead.
     package struct Finding: Codable, Sendable {
         package let id, title: String
-        private let severityName: String
+        package let severity: Severity
         package let evidence, fix: String
         package init(id: String, title: String, severity: Severity, evidence: String, fix: String) {
-            (self.id, self.title, severityName) = (id, title, severity.rawValue)
+            (self.id, self.title, self.severity) = (id, title, severity)
             (self.evidence, self.fix) = (evidence, fix)
-        }
-
-        package var severity: Severity { Severity(rawValue: severityName) ?? .critical }
-
-        private enum CodingKeys: String, CodingKey {
-            case id, title, severityName = "severity", evidence, fix
         }
     }
 

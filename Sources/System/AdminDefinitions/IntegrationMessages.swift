@@ -1,8 +1,20 @@
+import AdminProtocol
+
 // The arguments and results of the commands that control integrations. Times are milliseconds since
 // the Unix epoch.
 
+/// Whether an integration runs.
+package enum IntegrationState: String, AdminChoice {
+    case active, paused, removed
+    /// The integration is an agent, and all agents are stopped.
+    case stopped
+}
+
 /// An integration without its secrets.
 package struct IntegrationResponse: Codable, Sendable {
+    /// The health is `unknown` if the node cannot read the delivery status.
+    package enum Health: String, AdminChoice { case healthy, failing, unknown }
+
     package let name: String
     package let kind: String
     /// The user ID of the bot account.
@@ -10,10 +22,8 @@ package struct IntegrationResponse: Codable, Sendable {
     /// The user ID of the creator, or `unix:NAME` for the local admin socket.
     package let owner: String
     package let createdAt: Int64
-    /// `active`, `paused`, or `stopped` for an agent while all agents are stopped.
-    package let state: String
-    /// `healthy`, `failing`, or `unknown` if the node cannot read the delivery status.
-    package var health = "healthy"
+    package let state: IntegrationState
+    package var health = Health.healthy
     /// The number of events that wait for delivery. An incoming webhook has no backlog.
     package var backlog: Int64?
     package var failingSince: Int64?
@@ -33,7 +43,7 @@ package struct IntegrationResponse: Codable, Sendable {
         account: String,
         owner: String,
         createdAt: Int64,
-        state: String,
+        state: IntegrationState,
         rights: [String]
     ) {
         (self.name, self.kind, self.account, self.owner) = (name, kind, account, owner)
@@ -97,12 +107,11 @@ package struct AgentRevokeRequest: Codable, Sendable {
     package init(user: String, id: String) { (self.user, self.id) = (user, id) }
 }
 
-/// The result of pausing, resuming or removing an integration. `state` is `removed`, or has the
-/// same meaning as in `IntegrationResponse`.
+/// The result of pausing, resuming or removing an integration.
 package struct IntegrationStateResponse: Codable, Sendable {
     package let name: String
-    package let state: String
-    package init(name: String, state: String) { (self.name, self.state) = (name, state) }
+    package let state: IntegrationState
+    package init(name: String, state: IntegrationState) { (self.name, self.state) = (name, state) }
 }
 
 /// The arguments of `agent.stop` and `agent.resume`. `all` must be true.

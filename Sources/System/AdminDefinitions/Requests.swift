@@ -1,6 +1,7 @@
-package import AdminProtocol
+import AdminProtocol
+package import MatrixModel
 
-// The arguments of the admin commands. `AdminValue.decode` describes their wire form.
+// The arguments of the admin commands. `JSONValue.decode` describes their wire form.
 
 /// The request of a command that takes no arguments.
 package struct NoArguments: Codable, Sendable {
@@ -227,16 +228,16 @@ package struct MediaPurgeRequest: Codable, Sendable {
 /// The arguments of `log.verify`. `partition` is a number or a name. Without it, the server
 /// verifies all partitions.
 package struct LogVerifyRequest: Codable, Sendable {
-    package let partition: AdminValue?
-    package init(partition: AdminValue? = nil) { self.partition = partition }
+    package let partition: JSONValue?
+    package init(partition: JSONValue? = nil) { self.partition = partition }
 }
 
 /// The arguments of `log.inspect`. `partition` is a number or a name.
 package struct LogInspectRequest: Codable, Sendable {
-    package let partition: AdminValue
+    package let partition: JSONValue
     package let from: Int64?
     package let count: Int64?
-    package init(partition: AdminValue, from: Int64? = nil, count: Int64? = nil) {
+    package init(partition: JSONValue, from: Int64? = nil, count: Int64? = nil) {
         (self.partition, self.from, self.count) = (partition, from, count)
     }
 }

@@ -1,3 +1,6 @@
+import AdminProtocol
+package import Homeserver
+
 // The arguments and results of the service token commands. Times are milliseconds since the Unix
 // epoch.
 
@@ -15,8 +18,7 @@ package struct ServiceTokenRequest: Codable, Sendable {
     }
 }
 
-/// A service token without its secret. `state` is `active`, `suspended` while the creator cannot
-/// use their role, or `ended` if the token will never work again.
+/// A service token without its secret.
 package struct ServiceTokenSummary: Codable, Sendable {
     package let id: String
     package let name: String
@@ -24,7 +26,7 @@ package struct ServiceTokenSummary: Codable, Sendable {
     package let createdBy: String
     package let createdAt: Int64
     package let expiresAt: Int64
-    package let state: String
+    package let state: ServiceTokenState
     package init(
         id: String,
         name: String,
@@ -32,12 +34,14 @@ package struct ServiceTokenSummary: Codable, Sendable {
         createdBy: String,
         createdAt: Int64,
         expiresAt: Int64,
-        state: String
+        state: ServiceTokenState
     ) {
         (self.id, self.name, self.role, self.createdBy) = (id, name, role, createdBy)
         (self.createdAt, self.expiresAt, self.state) = (createdAt, expiresAt, state)
     }
 }
+
+extension ServiceTokenState: AdminChoice {}
 
 /// The result of `token.create`, which is the only result that contains the secret.
 package struct ServiceTokenResponse: Codable, Sendable {

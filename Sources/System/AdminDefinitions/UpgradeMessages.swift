@@ -1,8 +1,13 @@
 // swift-format-ignore-file
 
-/// The `upgrade` section of `cluster.status`. `state` is `none`, `mixed` or `pending`.
+import AdminProtocol
+package import Homeserver
+
+extension UpgradeStatus.State: AdminChoice {}
+
+/// The `upgrade` section of `cluster.status`.
 package struct UpgradeResponse: Codable, Sendable {
-    package let state: String
+    package let state: UpgradeStatus.State
     /// The cluster's feature level, and the highest level that all nodes support.
     package let featureLevel, availableLevel: Int64
     /// Whether any node takes no Raft snapshots and keeps its log until finalization.
@@ -11,7 +16,10 @@ package struct UpgradeResponse: Codable, Sendable {
     package var rollbackPossible: Bool?
     package var autoFinalizeInSeconds: Int64?
     package var autoFinalizeBlockedBy, warning: String?
-    package init(state: String, featureLevel: Int64, availableLevel: Int64, snapshotsPaused: Bool) {
+    package init(
+        state: UpgradeStatus.State, featureLevel: Int64, availableLevel: Int64,
+        snapshotsPaused: Bool
+    ) {
         (self.state, self.snapshotsPaused) = (state, snapshotsPaused)
         (self.featureLevel, self.availableLevel) = (featureLevel, availableLevel)
     }

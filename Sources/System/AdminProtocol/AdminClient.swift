@@ -1,3 +1,5 @@
+package import MatrixModel
+
 /// A blocking client for the admin socket. Each call opens a connection, sends one request, reports
 /// progress and returns the result.
 package struct AdminClient: Sendable {
@@ -24,8 +26,8 @@ package struct AdminClient: Sendable {
     /// take hours.
     package func call(
         _ request: AdminRequest,
-        progress: (AdminValue) -> Void = { _ in }
-    ) throws(Problem) -> AdminValue {
+        progress: (JSONValue) -> Void = { _ in }
+    ) throws(Problem) -> JSONValue {
         let socket: UnixSocket
         do throws(SocketError) {
             socket = try UnixSocket.connect(to: socketPath)

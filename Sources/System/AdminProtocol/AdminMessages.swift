@@ -1,3 +1,4 @@
+package import MatrixModel
 package import Primitives
 
 /// A request from `warbler` to the daemon, encoded as one JSON object on one line.
@@ -7,7 +8,7 @@ package struct AdminRequest: Sendable, Equatable {
     /// The name of the command as a noun and a verb, such as `user.create`.
     package let command: String
     /// A JSON object, which is empty if the command takes no arguments.
-    package var arguments: AdminValue
+    package var arguments: JSONValue
     /// The authenticated sender. The receiver sets this property, and it is not part of the wire
     /// form.
     package var caller: AdminCaller?
@@ -15,24 +16,24 @@ package struct AdminRequest: Sendable, Equatable {
     /// socket passes it beside the line, and the receiver closes its copy when the command ends.
     package var outputFile: Int32?
 
-    package init(command: String, arguments: AdminValue = .object([])) {
+    package init(command: String, arguments: JSONValue = .object([])) {
         self.command = command
         self.arguments = arguments
     }
 
     package var line: String {
-        AdminValue.object([
+        JSONValue.object([
             .init("command", .string(command)), .init("arguments", arguments),
         ]).json()
     }
 
     package init(line: [UInt8]) throws(AdminParseError) {
-        let value = try AdminValue(parsing: line)
+        let value = try JSONValue(adminText: line)
         guard let command = value["command"]?.string else {
             throw AdminParseError(description: "`command` is missing")
         }
         let arguments = value["arguments"] ?? .object([])
-        guard arguments.object != nil else {
+        guard arguments.members != nil else {
             throw AdminParseError(description: "`arguments` must be an object")
         }
         self.init(command: command, arguments: arguments)
@@ -46,12 +47,12 @@ package struct AdminRequest: Sendable, Equatable {
 /// - Result: `{"ok":true,"result":{…}}`
 /// - Failure: `{"ok":false,"code":"M_USER_IN_USE","error":"…"}`
 package enum AdminReply: Sendable, Equatable {
-    case progress(AdminValue)
-    case result(AdminValue)
+    case progress(JSONValue)
+    case result(JSONValue)
     case failure(AdminFailure)
 
     package var line: String {
-        let value: AdminValue =
+        let value: JSONValue =
             switch self {
             case .progress(let value): ["progress": value]
             case .result(let value): ["ok": true, "result": value]
@@ -62,7 +63,7 @@ package enum AdminReply: Sendable, Equatable {
     }
 
     package init(line: [UInt8]) throws(AdminParseError) {
-        let value = try AdminValue(parsing: line, isReply: true)
+        let value = try JSONValue(adminText: line, isReply: true)
         if let progress = value["progress"] {
             self = .progress(progress)
         } else if value["ok"]?.bool == true {

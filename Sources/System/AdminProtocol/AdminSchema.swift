@@ -1,8 +1,10 @@
-/// The JSON Schema of a request or response type in the wire form of `AdminValue`.
+package import MatrixModel
+
+/// The JSON Schema of a request or response type in the wire form of `JSONValue`.
 ///
 /// The schema is recorded while the type decodes itself from a decoder that returns placeholders.
 package struct AdminSchema: Sendable {
-    package let value: AdminValue
+    package let value: JSONValue
     /// Whether all fields were recorded. A type that rejects a placeholder hides the fields that
     /// follow it. For example, an enum must be `CaseIterable`.
     package let isComplete: Bool
@@ -20,26 +22,26 @@ package struct AdminSchema: Sendable {
 
 /// A type that contains values of one other type, and that can be empty.
 private protocol Wrapper {
-    static func schema(in recording: Recording) -> AdminValue
+    static func schema(in recording: Recording) -> JSONValue
     static var empty: Self { get }
 }
 
 extension Array: Wrapper where Element: Decodable {
-    fileprivate static func schema(in recording: Recording) -> AdminValue {
+    fileprivate static func schema(in recording: Recording) -> JSONValue {
         ["type": "array", "items": recording.describe(Element.self).schema]
     }
     fileprivate static var empty: Self { [] }
 }
 
 extension Dictionary: Wrapper where Value: Decodable {
-    fileprivate static func schema(in recording: Recording) -> AdminValue {
+    fileprivate static func schema(in recording: Recording) -> JSONValue {
         ["type": "object", "additionalProperties": recording.describe(Value.self).schema]
     }
     fileprivate static var empty: Self { [:] }
 }
 
 extension Nullable: Wrapper {
-    fileprivate static func schema(in recording: Recording) -> AdminValue {
+    fileprivate static func schema(in recording: Recording) -> JSONValue {
         ["anyOf": [recording.describe(Value.self).schema, ["type": "null"]]]
     }
     fileprivate static var empty: Self { Self(wrappedValue: nil) }
@@ -58,13 +60,13 @@ private final class Recording {
     init(isReply: Bool) { self.isReply = isReply }
 
     /// Returns the schema of a type and a value of that type, if one can be created.
-    func describe(_ type: any Decodable.Type) -> (schema: AdminValue, placeholder: Any?) {
+    func describe(_ type: any Decodable.Type) -> (schema: JSONValue, placeholder: Any?) {
         switch type {
         case is String.Type: return (["type": "string"], "")
         case is Int64.Type: return (["type": "integer", "format": "int64"], Int64(0))
         case is Double.Type: return (["type": "number"], Double(0))
         case is Bool.Type: return (["type": "boolean"], false)
-        case is AdminValue.Type: return (.object([]), AdminValue.null)
+        case is JSONValue.Type: return (.object([]), JSONValue.null)
         case let wrapper as any Wrapper.Type: return (wrapper.schema(in: self), wrapper.empty)
         case let choice as any (CaseIterable & RawRepresentable).Type: return Self.cases(of: choice)
         default: break
@@ -77,20 +79,20 @@ private final class Recording {
         let placeholder = try? type.init(from: recorder)
         if placeholder == nil { isComplete = false }
         if recorder.isOpaque, recorder.properties.isEmpty { return (.object([]), placeholder) }
-        let required = recorder.properties.map(\.name).filter { !recorder.optional.contains($0) }
+        let required = recorder.properties.map(\.key).filter { !recorder.optional.contains($0) }
         // The title omits the name of the module.
         let title = String(reflecting: type).split(separator: ".").dropFirst().joined()
-        let schema: AdminValue = [
+        let schema: JSONValue = [
             "title": .string(title), "type": "object", "properties": .object(recorder.properties),
-            "required": .array(required.map(AdminValue.string)),
+            "required": .array(required.map(JSONValue.string)),
         ]
         return (schema, placeholder)
     }
 
     private static func cases<Choice: CaseIterable & RawRepresentable>(
         of type: Choice.Type
-    ) -> (schema: AdminValue, placeholder: Any?) {
-        let names = type.allCases.map { AdminValue.string("\($0.rawValue)") }
+    ) -> (schema: JSONValue, placeholder: Any?) {
+        let names = type.allCases.map { JSONValue.string("\($0.rawValue)") }
         return (["type": "string", "enum": .array(names)], type.allCases.first)
     }
 }
@@ -100,9 +102,9 @@ final class FieldRecorder: Decoder {
     private struct Unsupported: Error {}
 
     private let recording: Recording
-    fileprivate var properties: [AdminValue.Member] = []
+    fileprivate var properties: [JSONValue.Member] = []
     fileprivate var optional: Set<String> = []
-    /// Whether the type decodes itself from an `AdminValue`, so that its form is unknown.
+    /// Whether the type decodes itself from an `JSONValue`, so that its form is unknown.
     var isOpaque = false
     let codingPath: [any CodingKey] = []
     let userInfo: [CodingUserInfoKey: Any] = [:]
@@ -125,13 +127,13 @@ final class FieldRecorder: Decoder {
             let start = properties.count
             let field = try Field(from: self)
             if type is any OptionalGroup.Type {
-                optional.formUnion(properties[start...].map(\.name))
+                optional.formUnion(properties[start...].map(\.key))
             }
             return field
         }
         let (schema, placeholder) = recording.describe(type)
-        if !properties.contains(where: { $0.name == name }) {
-            properties.append(AdminValue.Member(name, schema))
+        if !properties.contains(where: { $0.key == name }) {
+            properties.append(JSONValue.Member(name, schema))
         }
         if !recording.isReply, type == Bool.self || type == [String].self { optional.insert(name) }
         guard let placeholder, let field = placeholder as? Field else { throw Unsupported() }

@@ -1,5 +1,6 @@
 import Dispatch
 import Glibc
+package import MatrixModel
 import Primitives
 import Synchronization
 
@@ -17,8 +18,8 @@ package final class AdminSocketServer: Sendable {
     /// A thrown error is sent as the failure. The function can call `progress` any number of times
     /// before it returns.
     package typealias Handler =
-        @Sendable (_ request: AdminRequest, _ progress: (AdminValue) -> Void)
-        throws(AdminFailure) -> AdminValue
+        @Sendable (_ request: AdminRequest, _ progress: (JSONValue) -> Void)
+        throws(AdminFailure) -> JSONValue
 
     private static let connectionsMax = 32
     /// The longest time for which `stop` waits for the responses of running commands.

@@ -1,16 +1,19 @@
-/// Converts between `AdminValue` and the `Codable` structs of admin commands.
-extension AdminValue: Codable {
+package import MatrixModel
+
+/// Converts between `JSONValue` and the `Codable` structs of admin commands.
+extension JSONValue: Codable {
     /// Encodes a struct as an object with snake-case names, in declaration order.
     ///
-    /// A field can be a `String`, `Int64`, `Double`, `Bool`, `AdminValue`, array or struct. Nil is
-    /// omitted unless the field is `@Nullable`.
+    /// A field can be a `String`, `Int64`, `Double`, `Bool`, `JSONValue`, `AdminChoice`, array or
+    /// struct. Nil is omitted unless the field is `@Nullable`.
     package init(encoding value: some Encodable) {
         switch value {
         case let text as String: self = .string(text)
         case let number as Int64: self = .integer(number)
-        case let number as Double: self = .number(number)
+        case let number as Double: self = .double(number)
         case let flag as Bool: self = .bool(flag)
-        case let list as [any Encodable]: self = .array(list.map { AdminValue(encoding: $0) })
+        case let choice as any AdminChoice: self = .string(choice.wireName)
+        case let list as [any Encodable]: self = .array(list.map { JSONValue(encoding: $0) })
         default:
             let encoder = ObjectEncoder()
             do { try value.encode(to: encoder) } catch {
@@ -42,7 +45,7 @@ extension AdminValue: Codable {
             self = .null
             return
         }
-        self = try (decoder as? ObjectDecoder)?.value ?? AdminValue(parsing: String(from: decoder))
+        self = try (decoder as? ObjectDecoder)?.value ?? JSONValue(adminText: String(from: decoder))
     }
 
     /// Any other encoder, such as that of the test library, receives the JSON text as a string.
@@ -63,7 +66,7 @@ package struct Nullable<Value: Codable & Sendable>: Codable, Sendable {
     }
 
     package func encode(to encoder: any Encoder) throws {
-        try (wrappedValue.map { AdminValue(encoding: $0) } ?? .null).encode(to: encoder)
+        try (wrappedValue.map { JSONValue(encoding: $0) } ?? .null).encode(to: encoder)
     }
 }
 
@@ -86,6 +89,16 @@ package struct FlattenedIfPresent<Value: Codable & Sendable>: Codable, Sendable,
 }
 
 protocol FlattenedField {}
+/// An enum that is encoded as its raw value. The schema lists the values.
+///
+/// Decoding rejects an unknown value, so keep every case that the previous release can send.
+package protocol AdminChoice: Codable, Sendable, CaseIterable, RawRepresentable<String> {}
+
+extension AdminChoice {
+    fileprivate var wireName: String { rawValue }
+    fileprivate init?(wireName: String) { self.init(rawValue: wireName) }
+}
+
 private protocol NullableField {}
 extension Nullable: NullableField {}
 
@@ -99,7 +112,7 @@ extension Array: ListField where Element: Decodable {
 }
 
 private func unsupported<Value>() -> Value {
-    preconditionFailure("AdminValue does not encode or decode this type")
+    preconditionFailure("JSONValue does not encode or decode this type")
 }
 
 extension CodingKey {
@@ -111,7 +124,7 @@ extension CodingKey {
 }
 
 private final class ObjectEncoder: Encoder {
-    var value = AdminValue.object([])
+    var value = JSONValue.object([])
     let codingPath: [any CodingKey] = []
     let userInfo: [CodingUserInfoKey: Any] = [:]
 
@@ -126,12 +139,12 @@ private final class ObjectEncoder: Encoder {
         let codingPath: [any CodingKey] = []
 
         func encode<Field: Encodable>(_ field: Field, forKey key: Key) {
-            let value = AdminValue(encoding: field)
-            let members = field is any FlattenedField ? value.object : [.init(key.wireName, value)]
-            encoder.value = .object((encoder.value.object ?? []) + (members ?? []))
+            let value = JSONValue(encoding: field)
+            let members = field is any FlattenedField ? value.members : [.init(key.wireName, value)]
+            encoder.value = .object((encoder.value.members ?? []) + (members ?? []))
         }
 
-        func encodeNil(forKey key: Key) { encode(AdminValue.null, forKey: key) }
+        func encodeNil(forKey key: Key) { encode(JSONValue.null, forKey: key) }
         func nestedContainer<Inner>(
             keyedBy: Inner.Type,
             forKey: Key
@@ -143,7 +156,7 @@ private final class ObjectEncoder: Encoder {
 }
 
 private struct ObjectDecoder: Decoder {
-    let value: AdminValue
+    let value: JSONValue
     let isReply: Bool
     /// The name of the field that contains `value`, for error messages.
     var name = ""
@@ -168,12 +181,12 @@ private struct ObjectDecoder: Decoder {
         case .null where type == Bool.self: field = false
         case .null where type == [String].self: field = [String]()
         case .null: throw AdminFailure.missingArgument(name)
-        case _ where type == AdminValue.self: field = value
+        case _ where type == JSONValue.self: field = value
         case .string("") where type == String.self && !isReply:
             throw AdminFailure.missingArgument(name)
-        case .string(let text): field = text
+        case .string(let text): field = (type as? any AdminChoice.Type)?.init(wireName: text) ?? text
         case .integer(let number): field = number
-        case .number(let number): field = number
+        case .double(let number): field = number
         case .bool(let flag): field = flag
         case .array(let items):
             // An element of a list can be an empty string, even in a request.
@@ -182,7 +195,7 @@ private struct ObjectDecoder: Decoder {
         case .object:
             // A scalar or an array would ask for a container that this decoder does not support.
             let isStruct =
-                !(type is any LosslessStringConvertible.Type || type is any ListField.Type)
+                !(type is any LosslessStringConvertible.Type || type is any AdminChoice.Type || type is any ListField.Type)
             field = isStruct ? try Field(from: self) : value
         }
         guard let field = field as? Field else {
@@ -193,7 +206,7 @@ private struct ObjectDecoder: Decoder {
 
     private struct Fields<Key: CodingKey>: KeyedDecodingContainerProtocol {
         let parent: ObjectDecoder
-        var object: AdminValue { parent.value }
+        var object: JSONValue { parent.value }
         let codingPath: [any CodingKey] = []
         var allKeys: [Key] { unsupported() }
 

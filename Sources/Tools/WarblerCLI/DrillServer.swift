@@ -3,6 +3,7 @@ import AdminProtocol
 import Backups
 import Glibc
 import KeyFiles
+import MatrixModel
 import Primitives
 import Synchronization
 import Platform
@@ -66,7 +67,7 @@ final class DrillServer {
     private var messages: String { directory + "/messages" }
 
     /// Restores the whole backup and returns the result that `warblerd` reports.
-    func restore(with recoveryFile: String, from location: String?) throws -> AdminValue {
+    func restore(with recoveryFile: String, from location: String?) throws -> JSONValue {
         try configure(serverName: "drill", partitions: nil)
         var arguments = ["--restore", fullPath(recoveryFile)]
         if let location { arguments += ["--from", location] }
@@ -83,7 +84,7 @@ final class DrillServer {
 
     private func configure(serverName: String, partitions: Int64?) throws {
         let port = try Rclone.freePort()
-        var settings: [AdminValue.Member] = [
+        var settings: [JSONValue.Member] = [
             .init("server", ["name": .string(serverName)]),
             .init("listen", [["address": "127.0.0.1", "port": .integer(Int64(port))]]),
             .init("data", ["directory": .string(directory + "/data")]),
@@ -92,7 +93,7 @@ final class DrillServer {
         ]
         if let partitions { settings.append(.init("partitions", ["count": .integer(partitions)])) }
         // JSON is valid YAML.
-        let text = AdminValue.object(settings).json(indented: true) + "\n"
+        let text = JSONValue.object(settings).json(indented: true) + "\n"
         try replaceFile(Array(text.utf8), at: directory + "/warbler.yaml")
     }
 

@@ -3,6 +3,7 @@ import AdminProtocol
 import ArgumentParser
 import Configuration
 import Glibc
+import MatrixModel
 import Primitives
 import Platform
 
@@ -116,7 +117,7 @@ struct NodeOptions: ParsableArguments {
         _ arguments: Request
     ) throws -> Attempt<Response> {
         let request = AdminRequest(key, arguments)
-        let result: AdminValue
+        let result: JSONValue
         if let login = try login() {
             do throws(RemoteServer.Problem) {
                 result = try login.server.call(request, token: login.token) { _ in }
@@ -145,14 +146,14 @@ struct NodeOptions: ParsableArguments {
 
     private static var attemptSeconds: Int { 20 }
 
-    private static func decode<Response: Decodable>(_ result: AdminValue) throws -> Response {
+    private static func decode<Response: Decodable>(_ result: JSONValue) throws -> Response {
         guard let response = try? result.decode(Response.self, isReply: true) else {
             throw Outcome.incompleteResponse("the node sent a malformed response")
         }
         return response
     }
 
-    private func send(_ request: AdminRequest) throws -> AdminValue {
+    private func send(_ request: AdminRequest) throws -> JSONValue {
         if let login = try login() {
             // Update the witness before the export starts. If the witness were ahead of the export,
             // the export would appear truncated.
@@ -177,7 +178,7 @@ struct NodeOptions: ParsableArguments {
         }
     }
 
-    private func call(_ request: AdminRequest, by login: RemoteLogin) throws -> AdminValue {
+    private func call(_ request: AdminRequest, by login: RemoteLogin) throws -> JSONValue {
         let progress = ProgressLine(isShown: !json)
         do throws(RemoteServer.Problem) {
             defer { progress.end() }
@@ -209,7 +210,7 @@ struct NodeOptions: ParsableArguments {
                     continue
                 }
                 isGone = true
-                if let replay = status?.replay { progress.show(AdminValue(encoding: replay)) }
+                if let replay = status?.replay { progress.show(JSONValue(encoding: replay)) }
             } catch { isGone = true }
         }
         throw Outcome.fail(
@@ -230,7 +231,7 @@ struct NodeOptions: ParsableArguments {
         try Self.decode(sendOrRunOffline(AdminRequest(key, request)))
     }
 
-    private func sendOrRunOffline(_ request: AdminRequest) throws -> AdminValue {
+    private func sendOrRunOffline(_ request: AdminRequest) throws -> JSONValue {
         guard try login() == nil else { return try send(request) }
         let path = try socketPath()
         let progress = ProgressLine(isShown: !json)
@@ -268,11 +269,11 @@ struct NodeOptions: ParsableArguments {
     }
 
     /// Prints a response as JSON or as human-readable text.
-    func show(_ value: AdminValue) {
+    func show(_ value: JSONValue) {
         Terminal.show(json ? value.json(indented: true) : Report.text(value))
     }
 
-    func show(_ response: some Encodable) { show(AdminValue(encoding: response)) }
+    func show(_ response: some Encodable) { show(JSONValue(encoding: response)) }
 
     /// Prints the whole response as JSON, or only `part` as human-readable text.
     func show(_ response: some Encodable, asText part: some Encodable) {
@@ -289,7 +290,7 @@ final class ProgressLine {
 
     init(isShown: Bool) { self.isShown = isShown }
 
-    func show(_ value: AdminValue) {
+    func show(_ value: JSONValue) {
         guard isShown else { return }
         let text = Report.oneLine(value)
         if Terminal.hasErrorTerminal {

@@ -1,5 +1,6 @@
 import AdminProtocol
 import Glibc
+import MatrixModel
 import Platform
 
 /// A client that runs one command on a stopped node by starting `warblerd` from the directory of
@@ -12,8 +13,8 @@ struct OfflineNode {
 
     func call(
         _ request: AdminRequest,
-        progress: (AdminValue) -> Void
-    ) throws(AdminClient.Problem) -> AdminValue {
+        progress: (JSONValue) -> Void
+    ) throws(AdminClient.Problem) -> JSONValue {
         let arguments = [
             Self.daemonPath, "--config", configurationFile, "--offline", request.command,
             "--arguments", request.arguments.json(),
@@ -38,7 +39,7 @@ struct OfflineNode {
 
     private func read(
         _ stream: UnsafeMutablePointer<FILE>,
-        _ progress: (AdminValue) -> Void
+        _ progress: (JSONValue) -> Void
     ) -> AdminReply? {
         var line: UnsafeMutablePointer<CChar>?
         var capacity = 0

@@ -3,6 +3,7 @@ import AdminProtocol
 import ArgumentParser
 import Backups
 import Encryption
+import MatrixModel
 import Platform
 import Primitives
 

@@ -1,4 +1,5 @@
 import AdminProtocol
+import MatrixModel
 import Primitives
 import Platform
 
@@ -8,14 +9,14 @@ import Platform
 /// `…_seconds` are durations; `timestamp`, `…_at`, `…_since` and `…_until` are milliseconds since
 /// the Unix epoch.
 enum Report {
-    static func text(_ value: AdminValue) -> String {
+    static func text(_ value: JSONValue) -> String {
         lines(value, indent: "").joined(separator: "\n")
     }
 
     /// Returns all fields on one line, such as `entries 120000, percent 40`.
-    static func oneLine(_ value: AdminValue) -> String {
-        guard let members = value.object else { return scalar(value) }
-        return members.map { "\(label($0.name)) \(field($0))" }.joined(separator: ", ")
+    static func oneLine(_ value: JSONValue) -> String {
+        guard let members = value.members else { return scalar(value) }
+        return members.map { "\(label($0.key)) \(field($0))" }.joined(separator: ", ")
     }
 
     /// Breaks a text at spaces into lines of at most `width` characters. A longer word is not split.
@@ -61,9 +62,9 @@ enum Report {
         readableUTC(WallTime(milliseconds: UInt64(clamping: milliseconds)))
     }
 
-    private static func field(_ member: AdminValue.Member) -> String {
+    private static func field(_ member: JSONValue.Member) -> String {
         guard let number = member.value.integer else { return scalar(member.value) }
-        switch member.name.split(separator: "_").last {
+        switch member.key.split(separator: "_").last {
         case "bytes": return size(number)
         case "ms": return duration(milliseconds: number)
         case "seconds":
@@ -74,7 +75,7 @@ enum Report {
         }
     }
 
-    private static func lines(_ value: AdminValue, indent: String) -> [String] {
+    private static func lines(_ value: JSONValue, indent: String) -> [String] {
         switch value {
         case .object(let members): group(members, indent: indent)
         case .array(let items): list(items, indent: indent)
@@ -82,36 +83,36 @@ enum Report {
         }
     }
 
-    private static func group(_ members: [AdminValue.Member], indent: String) -> [String] {
+    private static func group(_ members: [JSONValue.Member], indent: String) -> [String] {
         let simple = members.filter { !isNested($0.value) }
-        let width = simple.map { label($0.name).count }.max() ?? 0
+        let width = simple.map { label($0.key).count }.max() ?? 0
         var result: [String] = []
         for member in members {
             if isNested(member.value) {
-                result.append("\(indent)\(label(member.name)):")
+                result.append("\(indent)\(label(member.key)):")
                 result += lines(member.value, indent: indent + "  ")
             } else {
-                let name = padded(label(member.name), to: width)
+                let name = padded(label(member.key), to: width)
                 result.append("\(indent)\(name)  \(field(member))")
             }
         }
         return result
     }
 
-    private static func list(_ items: [AdminValue], indent: String) -> [String] {
-        let rows = items.compactMap(\.object)
+    private static func list(_ items: [JSONValue], indent: String) -> [String] {
+        let rows = items.compactMap(\.members)
         guard !rows.isEmpty, rows.count == items.count else {
             return items.isEmpty ? [indent + "none"] : items.map { indent + scalar($0) }
         }
         var columns: [String] = []
         for row in rows {
-            for member in row where !columns.contains(member.name) { columns.append(member.name) }
+            for member in row where !columns.contains(member.key) { columns.append(member.key) }
         }
         var table = [columns.map { label($0).uppercased() }]
         for row in rows {
             table.append(
                 columns.map { column in
-                    row.first { $0.name == column }.map(field) ?? ""
+                    row.first { $0.key == column }.map(field) ?? ""
                 }
             )
         }
@@ -126,7 +127,7 @@ enum Report {
         }
     }
 
-    private static func isNested(_ value: AdminValue) -> Bool {
+    private static func isNested(_ value: JSONValue) -> Bool {
         switch value {
         case .object(let members): !members.isEmpty
         case .array(let items): !items.isEmpty
@@ -134,7 +135,7 @@ enum Report {
         }
     }
 
-    private static func scalar(_ value: AdminValue) -> String {
+    private static func scalar(_ value: JSONValue) -> String {
         switch value {
         case .null: "-"
         case .bool(let flag): flag ? "yes" : "no"

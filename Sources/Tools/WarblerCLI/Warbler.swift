@@ -1,5 +1,6 @@
 import AdminProtocol
 import ArgumentParser
+import MatrixModel
 import Observability
 
 /// The root command of the `warbler` CLI.

@@ -2,6 +2,7 @@ import AdminDefinitions
 import AdminProtocol
 import Configuration
 import Homeserver
+import MatrixModel
 import Observability
 import Primitives
 
@@ -11,7 +12,7 @@ import Primitives
 @main
 enum ReferenceData {
     static func main() {
-        let data: AdminValue = [
+        let data: JSONValue = [
             "sections": .array(ConfigurationSchema.sections.flatMap(sections)),
             "errors": .array(ErrorCatalogue.all.map(error)),
             "metrics": .array(MetricName.all.map(metric)),
@@ -23,7 +24,7 @@ enum ReferenceData {
     }
 
     /// Returns a section and the list sections that follow it in the configuration file.
-    private static func sections(_ section: ConfigurationSchema.Section) -> [AdminValue] {
+    private static func sections(_ section: ConfigurationSchema.Section) -> [JSONValue] {
         let settings = section.settings.map {
             setting($0.path, default: $0.show(Configuration()), $0.documentation)
         }
@@ -40,17 +41,17 @@ enum ReferenceData {
         return [self.section(section.name, section.documentation, settings)] + lists
     }
 
-    private static func section(_ name: String, _ text: String, _ keys: [AdminValue]) -> AdminValue
+    private static func section(_ name: String, _ text: String, _ keys: [JSONValue]) -> JSONValue
     {
         ["name": .string(name), "text": .string(text), "settings": .array(keys)]
     }
 
-    private static func setting(_ name: String, default value: String, _ text: String) -> AdminValue
+    private static func setting(_ name: String, default value: String, _ text: String) -> JSONValue
     {
         ["name": .string(name), "default": .string(value), "text": .string(text)]
     }
 
-    private static func error(_ entry: ErrorCatalogue.Entry) -> AdminValue {
+    private static func error(_ entry: ErrorCatalogue.Entry) -> JSONValue {
         [
             "name": .string(entry.code.rawValue), "title": .string(entry.title),
             "meaning": .string(entry.meaning), "remedy": .string(entry.remedy),
@@ -58,15 +59,15 @@ enum ReferenceData {
         ]
     }
 
-    private static func metric(_ metric: MetricName) -> AdminValue {
+    private static func metric(_ metric: MetricName) -> JSONValue {
         [
             "name": .string(metric.name), "type": .string(metric.kind.rawValue),
             "labels": strings(metric.labels), "text": .string(metric.help),
         ]
     }
 
-    private static func permission(_ action: AccessAction) -> AdminValue {
-        let grant: AdminValue =
+    private static func permission(_ action: AccessAction) -> JSONValue {
+        let grant: JSONValue =
             switch action.grant {
             case .everyone: .string("any client")
             case .accounts: .string("any signed-in user")
@@ -78,7 +79,7 @@ enum ReferenceData {
         ]
     }
 
-    private static func command(_ rule: CommandRule) -> AdminValue {
+    private static func command(_ rule: CommandRule) -> JSONValue {
         [
             "name": .string(rule.name), "permission": .string(rule.action.rawValue),
             "flag": rule.variant.map { .string($0.flag) } ?? .null,
@@ -86,7 +87,7 @@ enum ReferenceData {
         ]
     }
 
-    private static func role(_ role: Role) -> AdminValue {
+    private static func role(_ role: Role) -> JSONValue {
         [
             "name": .string(role.name), "text": .string(role.summary),
             "privileged": .bool(role.isPrivileged),
@@ -94,7 +95,7 @@ enum ReferenceData {
         ]
     }
 
-    private static func strings(_ values: [String]) -> AdminValue {
-        .array(values.map(AdminValue.string))
+    private static func strings(_ values: [String]) -> JSONValue {
+        .array(values.map(JSONValue.string))
     }
 }

@@ -2,12 +2,12 @@ import AdminProtocol
 import MatrixModel
 import Primitives
 
-/// Checks the JSON parser, the canonical encoder and the conversion to `AdminValue`.
+/// Checks the JSON parser, the canonical encoder and the parser of the admin protocol.
 enum JSONTarget {
     static func check(_ input: [UInt8]) throws {
-        let admin = try? AdminValue(parsing: input)
+        let admin = try? JSONValue(adminText: input)
         if let admin {
-            let reparsed = try AdminValue(parsing: admin.json())
+            let reparsed = try JSONValue(adminText: admin.json())
             try requireEqual(reparsed, admin, "An admin value survives a round trip")
         }
 
@@ -55,19 +55,19 @@ enum JSONTarget {
         }
     }
 
-    private static func isEqual(_ admin: AdminValue, _ view: JSONView) -> Bool {
+    private static func isEqual(_ admin: JSONValue, _ view: JSONView) -> Bool {
         switch admin {
         case .null: view.isNull
         case .bool(let value): view.bool == value
         case .integer(let value): view.double == Double(value)
-        case .number(let value): view.double == value
+        case .double(let value): view.double == value
         case .string(let value): view.string?.sameBytes(as: value) == true
         case .array(let elements):
             view.isArray && elements.elementsEqual(view.elements, by: isEqual)
         case .object(let members):
             view.isObject
                 && members.elementsEqual(view.members) {
-                    $0.name.sameBytes(as: $1.key) && isEqual($0.value, $1.value)
+                    $0.key.sameBytes(as: $1.key) && isEqual($0.value, $1.value)
                 }
         }
     }

@@ -1,5 +1,6 @@
 import AdminDefinitions
 import AdminProtocol
+import MatrixModel
 import Testing
 
 /// Tests that the CLI's decoding and re-encoding of a response preserves its JSON form.
@@ -7,9 +8,9 @@ import Testing
 struct AccountResponseTests {
     private func expectRoundTrip<Request, Response>(
         _ key: CommandKey<Request, Response>,
-        _ value: AdminValue
+        _ value: JSONValue
     ) throws {
-        #expect(AdminValue(encoding: try value.decode(Response.self, isReply: true)) == value)
+        #expect(JSONValue(encoding: try value.decode(Response.self, isReply: true)) == value)
     }
 
     @Test("Null, absent, empty, nested and flattened fields are preserved")
@@ -23,7 +24,7 @@ struct AccountResponseTests {
             ]
         )
         try expectRoundTrip(\.accessList, ["rules": [], "client_address": "::1"])
-        let entry: AdminValue = [
+        let entry: JSONValue = [
             "number": 1, "time": "t", "action": "a", "outcome": "o", "actor": "", "time": "u",
         ]
         try expectRoundTrip(\.auditList, ["entries": [entry], "next_before": nil])

@@ -4,13 +4,14 @@ import AdminProtocol
 import AuditLog
 import Configuration
 import Homeserver
+import MatrixModel
 import NodeRuntime
 import Testing
 
 /// Tests the handlers, permissions and audit rules of admin commands.
 @Suite("Admin command definitions")
 struct CommandDefinitionTests {
-    private func rule(_ command: String, _ arguments: AdminValue = [:]) throws -> CommandRule {
+    private func rule(_ command: String, _ arguments: JSONValue = [:]) throws -> CommandRule {
         try .matching(AdminRequest(command: command, arguments: arguments))
     }
 
@@ -70,7 +71,7 @@ struct CommandDefinitionTests {
         "A remote command that needs approval is audited, names a target and can return a request"
     )
     func approvals() {
-        let arguments: AdminValue = ["shorten": true, "broad": true, "name": "a", "room_id": "b"]
+        let arguments: JSONValue = ["shorten": true, "broad": true, "name": "a", "room_id": "b"]
         for (name, signature) in CommandSignature.all where signature.rule.action != .exportData {
             let (rule, request) = (
                 signature.rule, AdminRequest(command: name, arguments: arguments)

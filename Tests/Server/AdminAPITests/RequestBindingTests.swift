@@ -1,11 +1,12 @@
 import AdminAPI
 import AdminProtocol
+import MatrixModel
 import Testing
 
 /// Tests the arguments that authorization and auditing read.
 @Suite("Admin request binding")
 struct RequestBindingTests {
-    private func bound(_ arguments: AdminValue) -> AdminValue {
+    private func bound(_ arguments: JSONValue) -> JSONValue {
         CommandHandlers.shared.bind(AdminRequest(command: "user.deactivate", arguments: arguments))
             .0.arguments
     }

@@ -1,5 +1,6 @@
 import AdminDefinitions
 import AdminProtocol
+import MatrixModel
 import Testing
 
 /// Tests the optional sections of the result of `status`.
@@ -21,7 +22,7 @@ struct StatusResponseTests {
         ]
     )
     func roundTrip(json: String) throws {
-        let status = try AdminValue(parsing: json).decode(StatusResponse.self, isReply: true)
-        #expect(AdminValue(encoding: status).json() == json)
+        let status = try JSONValue(adminText: json).decode(StatusResponse.self, isReply: true)
+        #expect(JSONValue(encoding: status).json() == json)
     }
 }

@@ -3,6 +3,7 @@ import AdminProtocol
 import AuditLog
 import AuditTrail
 import Encryption
+import MatrixModel
 import Primitives
 import Testing
 
@@ -99,7 +100,7 @@ struct AuditEntryTests {
         let words = String(decoding: frame, as: UTF8.self).split(separator: " ", maxSplits: 9)
         #expect(Int(words[0]) == frame.count - words[0].count - 1)
         #expect(words[1] == "<108>1" && words[8] == "sequenceId=\"7\"]")
-        let logged = try #require(try AdminValue(parsing: String(words[9]))["x"]?.string)
+        let logged = try #require(try JSONValue(adminText: String(words[9]))["x"]?.string)
         #expect(logged.hasPrefix("a\u{FFFD}\u{FFFD}99") && logged.hasSuffix("\u{FFFD}\"] 𝄞é"))
     }
 

@@ -1,6 +1,7 @@
 import AdminDefinitions
 import AdminProtocol
 import Doctor
+import MatrixModel
 import Testing
 
 @Suite("Advisory check")
@@ -18,8 +19,8 @@ struct AdvisoryCheckTests {
              "metadata": {"component":
               {"name": "Warbler", "version": "0.9.0", "purl": "pkg:generic/warbler@0.9.0"}}}
             """
-        return try AdvisoryCheck(sbom: AdminValue(parsing: sbom))
-            .report(on: AdminValue(parsing: advisories))
+        return try AdvisoryCheck(sbom: JSONValue(adminText: sbom))
+            .report(on: JSONValue(adminText: advisories))
     }
 
     private func record(_ fields: String, package: String = nio, extra: String = "") -> String {
@@ -135,7 +136,7 @@ struct AdvisoryCheckTests {
     func invalid(text: String) {
         #expect(throws: AdvisoryCheck.InvalidDocument.self) { try report(text) }
         #expect(throws: AdvisoryCheck.InvalidDocument.self) {
-            try AdvisoryCheck(sbom: AdminValue(parsing: text))
+            try AdvisoryCheck(sbom: JSONValue(adminText: text))
         }
     }
 }

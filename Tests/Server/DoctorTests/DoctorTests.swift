@@ -1,6 +1,7 @@
 import AdminDefinitions
 import AdminProtocol
 import Doctor
+import MatrixModel
 import Testing
 
 @Suite("Doctor")
@@ -34,7 +35,7 @@ struct DoctorTests {
             notApplicable: [notRun],
             passed: []
         )
-        let received = try AdminValue(encoding: report).decode(DoctorResponse.self, isReply: true)
+        let received = try JSONValue(encoding: report).decode(DoctorResponse.self, isReply: true)
         #expect(received.status == expected)
         #expect(received.findings.map(\.severity) == found)
     }
@@ -74,10 +75,10 @@ struct DoctorTests {
 
     @Test("A support bundle omits the text of an unknown field at any depth")
     func bundleStatus() {
-        let status: AdminValue = [
+        let status: JSONValue = [
             "ready": true, "version": "1.0", "new": [["count": 2, "names": ["alice"]]],
         ]
-        let expected: AdminValue = [
+        let expected: JSONValue = [
             "ready": true, "version": "1.0", "new": [["count": 2, "names": ["[omitted]"]]],
         ]
         #expect(SupportBundle.filtered(status: status) == expected)

@@ -75,7 +75,7 @@ struct RemoteCommandTests {
                     }
                 }
             }
-            func line(_ result: AdminValue) -> String { AdminReply.result(result).line }
+            func line(_ result: JSONValue) -> String { AdminReply.result(result).line }
             let slow = (0..<4).map { _ in
                 Task {
                     // If the command is rejected, the test must not wait for it to start.

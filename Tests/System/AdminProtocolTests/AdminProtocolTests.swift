@@ -1,23 +1,24 @@
 import AdminProtocol
 import Foundation
+import MatrixModel
 import Primitives
 import Synchronization
 import Testing
 
 /// Tests of the JSON encoding of admin values and messages.
 @Suite("Admin protocol JSON")
-struct AdminValueTests {
+struct JSONValueTests {
     @Test(
         "A value survives a round trip through compact and indented JSON",
         arguments: [
-            AdminValue.null, true, 0, -5, .number(1.5), "", "a\"\\\n\u{1}ä𝄞\u{7F}", [],
+            JSONValue.null, true, 0, -5, .double(1.5), "", "a\"\\\n\u{1}ä𝄞\u{7F}", [],
             [1, [2, nil]],
             .object([]), ["a": ["b": [1, 2]], "a b": "c"], .integer(.max), .integer(.min),
         ]
     )
-    func roundTrip(value: AdminValue) throws {
-        #expect(try AdminValue(parsing: value.json()) == value)
-        #expect(try AdminValue(parsing: value.json(indented: true)) == value)
+    func roundTrip(value: JSONValue) throws {
+        #expect(try JSONValue(adminText: value.json()) == value)
+        #expect(try JSONValue(adminText: value.json(indented: true)) == value)
         #expect(!value.json().contains("\n"))
     }
 
@@ -29,7 +30,7 @@ struct AdminValueTests {
         ]
     )
     func escapes(text: String, value: String) throws {
-        #expect(try AdminValue(parsing: text) == .string(value))
+        #expect(try JSONValue(adminText: text) == .string(value))
     }
 
     @Test(
@@ -41,12 +42,12 @@ struct AdminValueTests {
         ]
     )
     func refused(text: String) {
-        #expect(throws: AdminParseError.self) { try AdminValue(parsing: text) }
+        #expect(throws: AdminParseError.self) { try JSONValue(adminText: text) }
     }
 
     @Test("A duplicate key is rejected in a request and preserved in order in a reply")
     func duplicateKeys() throws {
-        let value: AdminValue = ["b": 1, "a": 2, "b": 3]
+        let value: JSONValue = ["b": 1, "a": 2, "b": 3]
         let request = AdminRequest(command: "status", arguments: value)
         #expect(throws: AdminParseError.self) { try AdminRequest(line: Array(request.line.utf8)) }
         #expect(try AdminReply(line: Array(AdminReply.result(value).line.utf8)) == .result(value))
@@ -54,8 +55,8 @@ struct AdminValueTests {
 
     @Test("The size limits for Matrix requests do not apply to an admin value")
     func largeValue() throws {
-        let value = AdminValue.array(Array(repeating: "abc", count: 250_001))
-        #expect(try AdminValue(parsing: value.json()).array?.count == 250_001)
+        let value = JSONValue.array(Array(repeating: "abc", count: 250_001))
+        #expect(try JSONValue(adminText: value.json()).elements?.count == 250_001)
     }
 
     @Test("Requests and replies survive a round trip, and malformed requests are rejected")
@@ -89,7 +90,7 @@ struct AdminSocketTests {
         }
         server.start()
         defer { server.stop() }
-        var steps: [AdminValue] = []
+        var steps: [JSONValue] = []
         let response = try AdminClient(socketPath: path).call(
             AdminRequest(command: "status", arguments: ["x": 1])
         ) { steps.append($0) }
@@ -101,7 +102,7 @@ struct AdminSocketTests {
     @Test("A client reads a response that exceeds the size limit for requests")
     func longResponse() throws {
         let path = path()
-        let long = AdminValue.string(String(repeating: "𝄞", count: 5 << 20))
+        let long = JSONValue.string(String(repeating: "𝄞", count: 5 << 20))
         let server = try AdminSocketServer(path: path) { _, _ in long }
         server.start()
         defer { server.stop() }

@@ -1,4 +1,5 @@
 import AdminProtocol
+import MatrixModel
 import Testing
 
 /// Tests the JSON Schemas that are recorded from `Codable` types.
@@ -17,7 +18,7 @@ struct AdminSchemaTests {
         @Nullable var note: String?
         @Flattened var part: Part
         @FlattenedIfPresent var extra: Extra?
-        let value: AdminValue
+        let value: JSONValue
         let colour: Colour
         let totals: [String: Int64]
         let tree: Tree
@@ -38,10 +39,10 @@ struct AdminSchemaTests {
 
     @Test("A request may omit Booleans and lists of strings, but a response always has them")
     func required() {
-        let always: [AdminValue] = ["note", "room_id", "value", "colour", "totals", "tree"]
-        #expect(AdminSchema(of: Everything.self, isReply: false).value["required"]?.array == always)
+        let always: [JSONValue] = ["note", "room_id", "value", "colour", "totals", "tree"]
+        #expect(AdminSchema(of: Everything.self, isReply: false).value["required"]?.elements == always)
         #expect(
-            AdminSchema(of: Everything.self, isReply: true).value["required"]?.array
+            AdminSchema(of: Everything.self, isReply: true).value["required"]?.elements
                 == ["flag", "names"] + always
         )
     }

@@ -1,4 +1,5 @@
 import AdminProtocol
+import MatrixModel
 import Testing
 
 /// Tests that the admin protocol rejects long runs of combining marks in requests but not in
@@ -16,6 +17,6 @@ struct HostileTextTests {
         }
         _ = try AdminRequest(line: request(30))
         #expect(throws: (any Error).self) { try AdminRequest(line: request(31)) }
-        _ = try AdminValue(parsing: request(31), isReply: true)
+        _ = try JSONValue(adminText: request(31), isReply: true)
     }
 }

@@ -8,15 +8,6 @@ package import MatrixModel
 import Primitives
 import Queries
 
-/// Whether a service token works.
-package enum ServiceTokenState: String, Sendable {
-    case active
-    /// The creator is locked or suspended, or must log in again to renew the role.
-    case suspended
-    /// The token will never work again.
-    case ended
-}
-
 /// A verifier of service tokens. See `Specs/Explanation/ServiceTokens.md`.
 package struct ServiceTokenVerifier: Sendable {
     private let commands: CommandClient

@@ -124,7 +124,7 @@ extension AdminCommands {
     func approve(
         _ request: ApproveRequest,
         by caller: AdminCaller,
-        _ progress: (AdminValue) -> Void
+        _ progress: (JSONValue) -> Void
     ) throws(AdminFailure) -> ApproveResponse {
         let (roles, pending) = (roles(caller), try approval(request.id, by: caller))
         let approved = try waiting { try await roles.approve(pending, of: request.target) }
@@ -200,7 +200,7 @@ extension AdminCommands {
             id: pending.id,
             action: action,
             target: row.subject.raw,
-            state: row.isApproved ? "approved" : "pending",
+            state: row.isApproved ? .approved : .pending,
             requestedBy: row.requester?.raw ?? "server",
             requestedAt: Int64(row.requestedAt.milliseconds),
             expiresAt: row.neverExpires ? nil : Int64(row.expiresAt.milliseconds)

@@ -29,7 +29,7 @@ extension AdminCommands {
                 return DetectionSummary(
                     id: row.id.raw,
                     kind: row.kind.name,
-                    state: row.isDismissed ? "dismissed" : row.isOpen(at: now) ? "open" : "ended",
+                    state: row.isDismissed ? .dismissed : row.isOpen(at: now) ? .open : .ended,
                     detectedAt: Int64(clamping: row.detectedAt.milliseconds),
                     endsAt: Int64(clamping: row.endsAt.milliseconds),
                     userID: subject.userID?.raw,

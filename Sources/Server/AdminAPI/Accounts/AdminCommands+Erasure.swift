@@ -2,6 +2,7 @@ import AdminProtocol
 import DataRemoval
 import Dispatch
 import GatewayCore
+import MatrixModel
 import MultiRaft
 import NodeRuntime
 import Primitives
@@ -20,7 +21,7 @@ extension AdminCommands {
     /// Runs `body`, which destroys a content key, and reports the progress of the erasure until it
     /// is complete or the wait times out. Returns nil if a legal hold defers the erasure.
     func trackingErasure(
-        _ progress: (AdminValue) -> Void,
+        _ progress: (JSONValue) -> Void,
         _ body: @escaping @Sendable () async throws -> Void
     ) throws(AdminFailure) -> Erasure? {
         let progressed = DispatchSemaphore(value: 0)
@@ -51,7 +52,7 @@ extension AdminCommands {
     }
 
     /// Returns the progress line for a step of the erasure, or nil if the step is not reported.
-    private func value(of step: KeyRingLoop<RocksKeyValueStore>.Step) -> AdminValue? {
+    private func value(of step: KeyRingLoop<RocksKeyValueStore>.Step) -> JSONValue? {
         switch step {
         case .nothing, .epochsReceived, .leaderAwaited, .membersAwaited, .keyRingsDestroyed: nil
         case .epochBegun: "Created a new wrap key"

@@ -127,7 +127,7 @@ extension AdminCommands {
     func deactivate(
         _ request: UserDeactivateRequest,
         by caller: AdminCaller,
-        _ progress: (AdminValue) -> Void
+        _ progress: (JSONValue) -> Void
     ) throws(AdminFailure) -> DeactivationResponse {
         let name = request.name
         guard request.erase else {

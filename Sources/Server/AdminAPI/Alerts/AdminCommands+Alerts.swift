@@ -33,9 +33,9 @@ extension AdminCommands {
             try await IntegrationHealth(gateway).describeIntegrations()
         }) {
             let name = integration.name
-            if integration.health == "unknown" {
+            if integration.health == .unknown {
                 found.skip(.integrationFailing, name)
-            } else if integration.health == "failing" {
+            } else if integration.health == .failing {
                 found.add(
                     .integrationFailing,
                     name,

@@ -17,8 +17,8 @@ extension AdminCommands {
     func audited(
         _ event: AuditEvent,
         isAtomic: Bool,
-        _ body: () throws(AdminFailure) -> AdminValue
-    ) throws(AdminFailure) -> AdminValue {
+        _ body: () throws(AdminFailure) -> JSONValue
+    ) throws(AdminFailure) -> JSONValue {
         let recordsStart = !isAtomic
         if recordsStart { try record(event.with(.begun)) }
         let result = AuditScope.recording(event) { Result(catching: body) }

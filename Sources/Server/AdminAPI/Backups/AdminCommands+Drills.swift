@@ -4,6 +4,7 @@ import BackupService
 import Backups
 import Homeserver
 import Keyspace
+import MatrixModel
 import MultiRaft
 import Partitions
 import Primitives
@@ -38,7 +39,7 @@ extension AdminCommands {
 
     func drill(
         _ request: DrillRequest,
-        _ progress: (AdminValue) -> Void
+        _ progress: (JSONValue) -> Void
     ) throws(AdminFailure) -> DrillResponse {
         let (target, plan) = try plan(named: request.target)
         let done: BackupDrill
@@ -139,14 +140,14 @@ extension AdminCommands {
         .init(
             target: target,
             lastDrillAt: found.last.map { Int64($0.beganAt.milliseconds) },
-            result: found.last.map(Self.result) ?? "pending",
+            result: found.last.map(Self.result) ?? .pending,
             durationSeconds: found.last.map { Int64(($0.milliseconds + 999) / 1_000) },
             recoveryKeyTestedAt: found.withRecoveryKey.map { Int64($0.beganAt.milliseconds) }
         )
     }
 
-    private static func result(of drill: BackupDrill) -> String {
-        !drill.succeeded ? "failed" : drill.firstSkippedPartition != 0 ? "partial" : "passed"
+    private static func result(of drill: BackupDrill) -> DrillOutcome {
+        !drill.succeeded ? .failed : drill.firstSkippedPartition != 0 ? .partial : .passed
     }
 
     func drillHistory() throws(AdminFailure) -> DrillHistoryResponse {

@@ -3,6 +3,7 @@ import AdminProtocol
 import BackupService
 import Backups
 import Encryption
+import MatrixModel
 import MultiRaft
 import NodeRuntime
 import Primitives
@@ -29,7 +30,7 @@ extension AdminCommands {
     func exportSnapshot(
         _ request: SnapshotRequest,
         to outputFile: Int32?,
-        _ progress: (AdminValue) -> Void
+        _ progress: (JSONValue) -> Void
     ) throws(AdminFailure) -> SnapshotResponse {
         let path = request.file
         let recipient = try recipient(from: request.recipient)

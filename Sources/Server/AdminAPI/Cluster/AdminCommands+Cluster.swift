@@ -5,6 +5,7 @@ import Encryption
 import Glibc
 import Homeserver
 import KeyFiles
+import MatrixModel
 import MultiRaft
 import NodeRuntime
 import Partitions
@@ -151,7 +152,7 @@ extension AdminCommands {
     /// balancing so that they stay there.
     func transferLeadership(
         _ request: NameRequest,
-        _ progress: (AdminValue) -> Void
+        _ progress: (JSONValue) -> Void
     ) throws(AdminFailure) -> NodeChangeResponse {
         let before = try view.clusterStatus()
         let found = try view.find(request.name, before)
@@ -190,7 +191,7 @@ extension AdminCommands {
 
     func drainNode(
         _ request: NameRequest,
-        _ progress: (AdminValue) -> Void
+        _ progress: (JSONValue) -> Void
     ) throws(AdminFailure) -> NodeChangeResponse {
         let before = try view.clusterStatus()
         let found = try view.find(request.name, before)

@@ -46,7 +46,7 @@ extension AdminCommands {
             }
             let state =
                 isPaused
-                ? "paused"
+                ? .paused
                 : try await IntegrationStore(gateway).latestIntegration(named: request.name).state
             return IntegrationStateResponse(name: request.name, state: state)
         }
@@ -76,7 +76,7 @@ extension AdminCommands {
                 IntegrationStore(gateway).latestIntegration(named: request.name).id
             )
         }
-        return IntegrationStateResponse(name: request.name, state: "removed")
+        return IntegrationStateResponse(name: request.name, state: .removed)
     }
 
     func revokeGrant(_ request: AgentRevokeRequest) throws(AdminFailure) -> IDResponse {

@@ -38,7 +38,7 @@ extension AppServiceRegistration {
             namespaces.entries.map { entry in
                 // JSON quoting keeps one pattern from imitating several.
                 "\(entry.isExclusive ? "exclusive" : "shared") \(kind) "
-                    + AdminValue.string(entry.regex).json()
+                    + JSONValue.string(entry.regex).json()
             }
         }
         let parties = ["receiver \(origin ?? "none")", "sender \(senderLocalpart)"]

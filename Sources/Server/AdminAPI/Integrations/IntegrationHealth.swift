@@ -11,8 +11,7 @@ import Queries
 import Webhooks
 
 extension Integration {
-    /// The value of `IntegrationResponse.state`.
-    var state: String { row.isPaused ? "paused" : isActive ? "active" : "stopped" }
+    var state: IntegrationState { row.isPaused ? .paused : isActive ? .active : .stopped }
 
     /// Returns the rights of the integration, and its rooms if it is a webhook.
     fileprivate func scope() throws -> (rights: [String], rooms: [RoomID]) {
@@ -95,9 +94,9 @@ struct IntegrationHealth: Sendable {
                 response.failure = problem
             }
             if scope == nil { response.failure = "The settings of the integration are invalid." }
-            if response.failure != nil { response.health = "failing" }
+            if response.failure != nil { response.health = .failing }
         } catch {
-            response.health = "unknown"
+            response.health = .unknown
             response.failure =
                 "The status cannot be read. Run `warbler cluster status` to check the partitions."
         }

@@ -3,6 +3,7 @@ import AdminProtocol
 import GatewayCore
 import Homeserver
 import Keyspace
+import MatrixModel
 import MultiRaft
 import NodeRuntime
 import Platform
@@ -17,7 +18,7 @@ extension AdminCommands {
     }
 
     func retentionStatus(
-        _ progress: (AdminValue) -> Void
+        _ progress: (JSONValue) -> Void
     ) throws(AdminFailure) -> RetentionResponse {
         let (policy, isPaused) = try retention()
         var response = RetentionResponse(policy, isPaused: isPaused)
@@ -27,7 +28,7 @@ extension AdminCommands {
 
     func previewRetention(
         _ request: RetentionRequest,
-        _ progress: (AdminValue) -> Void
+        _ progress: (JSONValue) -> Void
     ) throws(AdminFailure) -> RetentionResponse {
         let (old, isPaused) = try retention()
         let policy = try request.applied(to: old)
@@ -61,7 +62,7 @@ extension AdminCommands {
     /// Counts the messages that are older than `policy` allows, except those under a legal hold.
     private func deletion(
         under policy: RetentionPolicy,
-        _ progress: (AdminValue) -> Void
+        _ progress: (JSONValue) -> Void
     ) throws(AdminFailure) -> RetentionDeletion {
         // The barrier covers every partition, so that the count is never too low.
         let partitions = node.map.all
@@ -79,7 +80,7 @@ extension AdminCommands {
                     if messages > 0 { total.rooms += 1 }
                     guard MonotonicTime.now >= nextReport else { continue }
                     nextReport = MonotonicTime.now.adding(milliseconds: 1_000)
-                    progress(AdminValue(encoding: total))
+                    progress(JSONValue(encoding: total))
                 }
             }
         }

@@ -21,15 +21,15 @@ enum JSONAPI {
             )
         }
         if body.isEmpty { return AdminRequest(command: name) }
-        let arguments: AdminValue
-        do { arguments = try AdminValue(parsing: body) } catch {
+        let arguments: JSONValue
+        do { arguments = try JSONValue(adminText: body) } catch {
             throw .badArgument("The request body is not valid JSON: \(error)")
         }
-        guard let members = arguments.object else {
+        guard let members = arguments.members else {
             throw .badArgument("The request body must be a JSON object.")
         }
-        let known = signature.request.value["properties"]?.object?.map(\.name) ?? []
-        guard members.allSatisfy({ known.contains($0.name) }) else {
+        let known = signature.request.value["properties"]?.members?.map(\.key) ?? []
+        guard members.allSatisfy({ known.contains($0.key) }) else {
             let names = known.isEmpty ? "none" : known.joined(separator: ", ")
             throw .badArgument("The request has an unknown argument. \(name) accepts: \(names).")
         }
@@ -38,7 +38,7 @@ enum JSONAPI {
 
     /// Returns the HTTP response for the result or the failure of a command.
     static func response(to name: String, _ reply: AdminReply) -> HTTPResponse {
-        let (status, body): (Int, AdminValue)
+        let (status, body): (Int, JSONValue)
         switch reply {
         case .result(let value), .progress(let value):
             let isPending =

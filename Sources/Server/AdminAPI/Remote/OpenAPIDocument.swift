@@ -1,33 +1,34 @@
 import AdminDefinitions
 import AdminProtocol
 import Homeserver
+import MatrixModel
 
 /// The OpenAPI 3.1 description of the JSON API, generated from `CommandCatalogue`.
 enum OpenAPIDocument {
     static let bytes = Array(value.json().utf8)
 
     /// The description, which has one operation for each command that some role may run.
-    private static var value: AdminValue {
+    private static var value: JSONValue {
         let paths = CommandSignature.all.values.sorted { $0.rule.name < $1.rule.name }
-            .compactMap { command -> AdminValue.Member? in
+            .compactMap { command -> JSONValue.Member? in
                 guard case .roles(let roles) = command.rule.action.grant, !roles.isEmpty else {
                     return nil
                 }
                 let path = JSONAPI.prefix + command.rule.name
-                return AdminValue.Member(path, ["post": operation(command, roles)])
+                return JSONValue.Member(path, ["post": operation(command, roles)])
             }
-        let info: AdminValue = [
+        let info: JSONValue = [
             "title": "Warbler admin API", "version": "1",
             "description": """
             Each operation runs one admin command. Times are milliseconds since the Unix epoch.
             """,
         ]
-        let bearer: AdminValue = [
+        let bearer: JSONValue = [
             "type": "http", "scheme": "bearer",
             "description": "A service token from `warbler token create`.",
         ]
         let approval = AdminSchema(of: ApprovalResponse.self, isReply: true).value
-        let responses: AdminValue = [
+        let responses: JSONValue = [
             "Pending": body(approval, "The command has not run. Repeat it after the approval."),
             "Error": body(errorSchema, "The request failed. `errcode` identifies the cause."),
         ]
@@ -38,7 +39,7 @@ enum OpenAPIDocument {
         ]
     }
 
-    private static let errorSchema: AdminValue = [
+    private static let errorSchema: JSONValue = [
         "title": "Error", "type": "object", "required": ["errcode", "error"],
         "properties": [
             "errcode": ["type": "string"], "error": ["type": "string"],
@@ -46,7 +47,7 @@ enum OpenAPIDocument {
         ],
     ]
 
-    private static func operation(_ command: CommandSignature, _ roles: [Role]) -> AdminValue {
+    private static func operation(_ command: CommandSignature, _ roles: [Role]) -> JSONValue {
         let (name, action) = (command.rule.name, command.rule.action)
         var description = "Requires the permission `\(action.rawValue)`: \(action.summary)"
         if let variant = command.rule.variant {
@@ -54,14 +55,14 @@ enum OpenAPIDocument {
         }
         if !command.rule.admitsServiceTokens { description += " Service tokens cannot run it." }
         var responses = [
-            AdminValue.Member("200", body(command.response.value, "The command succeeded."))
+            JSONValue.Member("200", body(command.response.value, "The command succeeded."))
         ]
         if command.isApprovable {
             responses.append(.init("202", ["$ref": "#/components/responses/Pending"]))
         }
         responses.append(.init("default", ["$ref": "#/components/responses/Error"]))
-        let closed = AdminValue.Member("additionalProperties", false)
-        let request = AdminValue.object((command.request.value.object ?? []) + [closed])
+        let closed = JSONValue.Member("additionalProperties", false)
+        let request = JSONValue.object((command.request.value.members ?? []) + [closed])
         return [
             "operationId": .string(name),
             "tags": [.string(String(name.prefix { $0 != "." }))],
@@ -73,7 +74,7 @@ enum OpenAPIDocument {
         ]
     }
 
-    private static func body(_ schema: AdminValue, _ description: String) -> AdminValue {
+    private static func body(_ schema: JSONValue, _ description: String) -> JSONValue {
         ["description": .string(description), "content": ["application/json": ["schema": schema]]]
     }
 }

@@ -5,7 +5,7 @@ import GatewayCore
 package import HTTPService
 import Homeserver
 import Identity
-import MatrixModel
+package import MatrixModel
 import Platform
 import Primitives
 import Synchronization
@@ -16,7 +16,7 @@ import Synchronization
 /// for hours. `AdminDispatcher` authorizes the command.
 package final class RemoteAdminAPI: Sendable {
     /// A function that runs a command and returns its result or its failure.
-    package typealias Run = @Sendable (AdminRequest, _ progress: (AdminValue) -> Void) -> AdminReply
+    package typealias Run = @Sendable (AdminRequest, _ progress: (JSONValue) -> Void) -> AdminReply
 
     /// The maximum number of running commands on this node, including those whose client has
     /// disconnected.
@@ -163,7 +163,7 @@ package final class RemoteAdminAPI: Sendable {
     private func start(
         _ command: AdminRequest,
         by caller: Caller,
-        progress: @escaping @Sendable (AdminValue) -> Void,
+        progress: @escaping @Sendable (JSONValue) -> Void,
         finish: @escaping @Sendable (AdminReply) -> Void
     ) {
         caller.call.runOnThread { [self] in

@@ -73,7 +73,7 @@ extension AdminCommands {
                         createdBy: row.creator.raw,
                         createdAt: Int64(row.createdAt.milliseconds),
                         expiresAt: Int64(row.expiresAt.milliseconds),
-                        state: try await ServiceTokenVerifier(gateway).state(of: row).rawValue
+                        state: try await ServiceTokenVerifier(gateway).state(of: row)
                     )
                 )
             }

@@ -1,12 +1,12 @@
 import AdminDefinitions
-package import AdminProtocol
+import AdminProtocol
 import Backups
 import Dispatch
 import Glibc
 package import Homeserver
 import Keyspace
 package import Logging
-import MatrixModel
+package import MatrixModel
 import MultiRaft
 package import NodeRuntime
 import Observability
@@ -123,7 +123,7 @@ package final class BackupDrills: Sendable {
     package func run(
         _ target: String,
         _ plan: BackupPlan,
-        _ progress: (AdminValue) -> Void
+        _ progress: (JSONValue) -> Void
     ) throws -> BackupDrill {
         var drill = BackupDrill(beganAt: WallTime.now)
         do {
@@ -190,7 +190,7 @@ package final class BackupDrills: Sendable {
         _ target: String,
         _ plan: BackupPlan,
         _ drill: inout BackupDrill,
-        _ progress: (AdminValue) -> Void
+        _ progress: (JSONValue) -> Void
     ) throws {
         let last = try source.node.view().reader(.control).backupDrill(.servers, of: target)
         let (partitions, left) = try choose(from: last?.firstSkippedPartition ?? 0)

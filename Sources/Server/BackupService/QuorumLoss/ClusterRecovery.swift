@@ -5,6 +5,7 @@ package import Configuration
 import Encryption
 import Glibc
 import KeyFiles
+package import MatrixModel
 import MultiRaft
 package import NodeRuntime
 import Partitions
@@ -35,7 +36,7 @@ package struct ClusterRecovery: Sendable {
 
     package func run(
         _ request: RecoverRequest,
-        _ progress: (AdminValue) -> Void
+        _ progress: (JSONValue) -> Void
     ) throws(AdminFailure) -> ClusterRecoverResponse {
         try checkMajorityIsLost()
         do {
@@ -74,7 +75,7 @@ package struct ClusterRecovery: Sendable {
         _ survivor: inout QuorumLossRecoverySource,
         _ request: RecoverRequest,
         _ groups: [ClusterStatus.Group],
-        _ progress: (AdminValue) -> Void
+        _ progress: (JSONValue) -> Void
     ) throws -> ClusterRecoverResponse {
         let rows = try partitionReports(survivor, groups)
         let completeTime = survivor.agreed?.pointInTime ?? .zero

@@ -1,5 +1,6 @@
 import AdminProtocol
 import Backups
+import MatrixModel
 import NodeRuntime
 import Platform
 import Primitives
@@ -73,7 +74,7 @@ extension RestoreCluster {
 
     /// Restores from the first target and base backup that lose no data. If there is none, it
     /// describes the loss, and restores only if the administrator has accepted the loss.
-    func restore(from targets: Targets, with recovery: RecoveryFile) throws -> AdminValue {
+    func restore(from targets: Targets, with recovery: RecoveryFile) throws -> JSONValue {
         var firstError: (any Error)?
         var windowError: String?
         var damagedBases: Set<BackupObject> = []
@@ -159,12 +160,12 @@ extension RestoreCluster {
         backup reader: inout BackupReader,
         from name: String,
         with recovery: RecoveryFile
-    ) throws -> AdminValue {
+    ) throws -> JSONValue {
         let result = try restore(&reader, with: recovery)
         let loss = reader.loss.isEmpty ? [] : reader.loss.paragraphs
         for line in loss { writeError("Warning: \(line)") }
         return .object(
-            (result.object ?? []) + [
+            (result.members ?? []) + [
                 .init("restored_files", .integer(Int64(reader.revivedFileCount))),
                 .init("lost", .array(loss.map { .string($0) })), .init("source", .string(name)),
             ]

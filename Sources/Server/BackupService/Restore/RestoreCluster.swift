@@ -6,6 +6,7 @@ import Glibc
 import Homeserver
 import KeyFiles
 import KeyValue
+import MatrixModel
 import MessageLog
 package import NodeRuntime
 import Partitions
@@ -61,7 +62,7 @@ package struct RestoreCluster {
                     + "--from."
             )
         }
-        let result: AdminValue
+        let result: JSONValue
         do {
             result = try restore(from: location, among: targets, with: recovery)
         } catch ArchiveError.outsideWindow(let reason) {
@@ -108,7 +109,7 @@ package struct RestoreCluster {
         from location: String,
         among targets: Targets,
         with recovery: RecoveryFile
-    ) throws -> AdminValue {
+    ) throws -> JSONValue {
         var status = stat()
         let isRemote = RecoveryFile.remote(of: location) != nil
         guard isRemote || stat(location, &status) == 0 else {
@@ -127,7 +128,7 @@ package struct RestoreCluster {
         }
         var reader = try SnapshotReader(location, with: recovery.credentials)
         return .object(
-            (try restore(&reader, with: recovery).object ?? []) + [
+            (try restore(&reader, with: recovery).members ?? []) + [
                 .init("source", .string(location))
             ]
         )
@@ -166,7 +167,7 @@ package struct RestoreCluster {
     func restore<Source: RestoreSource & ~Copyable>(
         _ reader: inout Source,
         with recovery: RecoveryFile
-    ) throws -> AdminValue {
+    ) throws -> JSONValue {
         let directory = configuration.data.directory
         let note = RestoreMarker.path(in: directory)
         let manifest = reader.manifest
@@ -219,7 +220,7 @@ package struct RestoreCluster {
             try removeFile(note)
             throw error
         }
-        let time = AdminValue.string(utc(end))
+        let time = JSONValue.string(utc(end))
         let request = AdminRequest(
             command: "backup.restore",
             arguments: acceptsLoss ? ["to": time, "accept_loss": .bool(true)] : ["to": time]

@@ -62,7 +62,7 @@ package final class Rclone: Sendable {
 
     // MARK: Requests
 
-    func call(_ command: String, _ arguments: AdminValue) throws -> JSONView {
+    func call(_ command: String, _ arguments: JSONValue) throws -> JSONView {
         let running = try process.withLock { process in
             if let process, process.child.exists { return process }
             let started = try start()

@@ -38,7 +38,7 @@ struct RemoteStorage: BackupStorage {
         self.spool = spool
     }
 
-    private var remote: AdminValue { .string(Rclone.remote + path) }
+    private var remote: JSONValue { .string(Rclone.remote + path) }
 
     func prepare(_ directories: [String]) throws {
         _ = try rclone.call("operations/mkdir", ["fs": remote, "remote": ""])
@@ -53,7 +53,7 @@ struct RemoteStorage: BackupStorage {
     }
 
     /// Disables rclone's checksums, because each file already has its own digest.
-    private static let settings: AdminValue = ["IgnoreChecksum": true]
+    private static let settings: JSONValue = ["IgnoreChecksum": true]
 
     func put<Result>(
         _ name: String,
@@ -101,7 +101,7 @@ struct RemoteStorage: BackupStorage {
     private func download(_ name: String, bytesMax: Int) throws {
         // A remote can send more than it lists, and the spool is on the data disk. rclone counts
         // both attempts of a transfer.
-        let limit = AdminValue.integer(2 * Int64(bytesMax) + 1)
+        let limit = JSONValue.integer(2 * Int64(bytesMax) + 1)
         do {
             _ = try rclone.call(
                 "operations/copyfile",
@@ -156,7 +156,7 @@ struct RemoteStorage: BackupStorage {
     func removeLeftovers(in directories: [String]) {}
 
     func uncheckedFiles(in directory: String) throws -> [(name: String, bytes: Int)] {
-        let options: AdminValue = ["noModTime": true, "noMimeType": true, "filesOnly": true]
+        let options: JSONValue = ["noModTime": true, "noMimeType": true, "filesOnly": true]
         let found: JSONView
         do {
             found = try rclone.call(

@@ -118,7 +118,7 @@ struct ConsoleContext: Sendable {
     /// Checks that the user may run a command on the object that the query names. A denial is
     /// audited.
     func authorize(_ rule: CommandRule) throws(AdminFailure) {
-        let arguments = query.map { AdminValue.Member($0.name, .string($0.value)) }
+        let arguments = query.map { JSONValue.Member($0.name, .string($0.value)) }
         var request = AdminRequest(command: rule.name, arguments: .object(arguments))
         request.caller = .remote(userID: holder.userID.raw, address: clientAddress)
         try dispatcher.authorize(request)

@@ -173,9 +173,9 @@ private struct BackupsPage {
 
     private func result(of drill: DrillHistoryResponse.Drill) -> (text: String, tone: Tone) {
         switch drill.result {
-        case "passed": (c.t("Passed"), .good)
-        case "partial": (c.t("Partly tested"), .warning)
-        default: (c.t("Failed"), .bad)
+        case .passed: (c.t("Passed"), .good)
+        case .partial: (c.t("Partly tested"), .warning)
+        case .failed, .pending: (c.t("Failed"), .bad)
         }
     }
 

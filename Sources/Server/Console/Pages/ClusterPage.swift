@@ -1,6 +1,7 @@
 import AdminDefinitions
 import AdminProtocol
 import Localization
+import MatrixModel
 import WebUI
 
 extension ConsolePage {

@@ -37,7 +37,7 @@ extension ConsoleAction {
         let name = result.name
         return .done(
             c.t("“\(name)” is no longer paused."),
-            details: result.state == "stopped" ? c.notice(.warning, c.agentsAreStopped) : ""
+            details: result.state == .stopped ? c.notice(.warning, c.agentsAreStopped) : ""
         )
     }
 

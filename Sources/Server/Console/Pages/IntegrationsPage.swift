@@ -80,7 +80,7 @@ extension ConsoleContext {
         ]
         let name: KeyValuePairs<String, String?> = ["name": integration.name]
         let toggle =
-            integration.state == "paused"
+            integration.state == .paused
             ? button(.resumeIntegration, name, label: t("Resume"))
             : button(.pauseIntegration, name, label: t("Pause"))
         let remove = button(.removeIntegration, name, label: t("Remove"))
@@ -172,18 +172,18 @@ extension ConsoleContext {
 
     private func state(of integration: IntegrationResponse) -> HTML {
         switch integration.state {
-        case "active": badge(t("Active"), .good)
-        case "paused": badge(t("Paused"), .warning)
-        default: badge(t("Stopped"), .warning)
+        case .active: badge(t("Active"), .good)
+        case .paused: badge(t("Paused"), .warning)
+        case .stopped, .removed: badge(t("Stopped"), .warning)
         }
     }
 
     private func health(of integration: IntegrationResponse) -> HTML {
         var parts: [HTML]
         switch integration.health {
-        case "healthy": parts = [badge(t("Healthy"), .good)]
-        case "failing": parts = [badge(t("Failing", context: "integrations"), .bad)]
-        default: parts = [badge(t("Unknown"))]
+        case .healthy: parts = [badge(t("Healthy"), .good)]
+        case .failing: parts = [badge(t("Failing", context: "integrations"), .bad)]
+        case .unknown: parts = [badge(t("Unknown"))]
         }
         if let since = integration.failingSince.map({ time($0) }) {
             parts.append("\(t("Since \(since)", context: "integrations"))")

@@ -1,4 +1,5 @@
 import AdminDefinitions
+import Homeserver
 import Localization
 import WebUI
 
@@ -8,13 +9,13 @@ extension ConsoleContext {
         let label = t("Version")
         let version = status.members.compactMap(\.version).first ?? "–"
         switch status.upgrade.state {
-        case "mixed":
+        case .mixed:
             let note = t("Finish the upgrade")
             return stat(label, t("Mixed"), note, tone: .warning)
-        case "pending":
+        case .pending:
             let note = t("Not finalized")
             return stat(label, version, note, tone: .warning)
-        default:
+        case .idle:
             let level = number(status.upgrade.featureLevel)
             let note = t("Feature level \(level)")
             return stat(label, version, note)
@@ -23,10 +24,10 @@ extension ConsoleContext {
 
     /// Returns a card while an upgrade is in progress.
     func upgradeCard(_ upgrade: UpgradeResponse) -> HTML {
-        guard upgrade.state != "none" else { return "" }
+        guard upgrade.state != .idle else { return "" }
         let level = number(upgrade.featureLevel)
         var lines = [
-            upgrade.state == "mixed"
+            upgrade.state == .mixed
                 ? t("The nodes run different versions, at feature level \(level).")
                 : t(
                     "All nodes run the new version, but the cluster is still at feature level \(level)."

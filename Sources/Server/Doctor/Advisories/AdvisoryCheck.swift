@@ -1,5 +1,6 @@
 package import AdminDefinitions
-package import AdminProtocol
+import AdminProtocol
+package import MatrixModel
 
 /// The comparison of a CycloneDX software bill of materials (SBOM) with OSV advisories.
 ///
@@ -28,8 +29,8 @@ package struct AdvisoryCheck {
     private var components: [Component] = []
     private var uncovered: [String] = []
 
-    package init(sbom: AdminValue) throws(InvalidDocument) {
-        guard sbom["bomFormat"]?.string == "CycloneDX", let listed = sbom["components"]?.array
+    package init(sbom: JSONValue) throws(InvalidDocument) {
+        guard sbom["bomFormat"]?.string == "CycloneDX", let listed = sbom["components"]?.elements
         else { throw .init(description: "it is not a CycloneDX document with components") }
         guard listed.count <= Self.componentsMax else {
             throw .init(description: "it has more than \(Self.componentsMax) components")
@@ -53,13 +54,13 @@ package struct AdvisoryCheck {
     /// one, but cannot be evaluated, is reported as skipped.
     ///
     /// - Parameter advisories: One OSV record, an array of them, or an object with `vulns`.
-    package func report(on advisories: AdminValue) throws(InvalidDocument) -> DoctorResponse {
-        let records = advisories.array ?? advisories["vulns"]?.array ?? [advisories]
+    package func report(on advisories: JSONValue) throws(InvalidDocument) -> DoctorResponse {
+        let records = advisories.elements ?? advisories["vulns"]?.elements ?? [advisories]
         guard records.count <= Self.advisoriesMax else {
             throw .init(description: "it has more than \(Self.advisoriesMax) advisories")
         }
         // A pipeline produces an empty array if the download has failed.
-        guard advisories.array?.isEmpty != true else {
+        guard advisories.elements?.isEmpty != true else {
             throw .init(description: "it contains no advisories")
         }
         guard advisories["next_page_token"] == nil else {
@@ -85,7 +86,7 @@ package struct AdvisoryCheck {
                 notApplicable.append(.init(id: id, title: title, reason: "Withdrawn."))
                 continue
             }
-            let entries = (record["affected"]?.array ?? []).map(AffectedPackage.init)
+            let entries = (record["affected"]?.elements ?? []).map(AffectedPackage.init)
             let (affected, unknown) = evaluate(entries)
             if !affected.isEmpty {
                 let rating = record["database_specific"]?["severity"]?.string?.uppercased()

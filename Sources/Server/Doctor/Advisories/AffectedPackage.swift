@@ -1,4 +1,5 @@
 import AdminProtocol
+import MatrixModel
 
 /// An entry of the `affected` list of an OSV record: a package and its vulnerable versions.
 ///
@@ -16,11 +17,11 @@ struct AffectedPackage {
     /// Whether the entry names a package of any ecosystem, even one that `names` cannot express.
     let identifiesPackage: Bool
     private let versions: [String]
-    private let ranges: [AdminValue]
+    private let ranges: [JSONValue]
 
-    init(_ entry: AdminValue) {
-        versions = entry["versions"]?.array?.compactMap(\.string) ?? []
-        ranges = entry["ranges"]?.array ?? []
+    init(_ entry: JSONValue) {
+        versions = entry["versions"]?.elements?.compactMap(\.string) ?? []
+        ranges = entry["ranges"]?.elements ?? []
         let package = entry["package"]
         var repositories = ranges.compactMap { $0["repo"]?.string }
         if let name = package?["name"]?.string,
@@ -69,14 +70,14 @@ struct AffectedPackage {
         }
     }
 
-    private static func evaluate(_ version: SemanticVersion?, in range: AdminValue) -> Result {
+    private static func evaluate(_ version: SemanticVersion?, in range: JSONValue) -> Result {
         guard let version else { return notARelease }
         let malformed = Result.unknown("a version range of the advisory cannot be interpreted")
         guard ["SEMVER", "ECOSYSTEM"].contains(range["type"]?.string) else { return malformed }
         var events: [(at: SemanticVersion, kind: Event, text: String)] = []
         var isUnlimited = false
-        for member in (range["events"]?.array ?? []).flatMap({ $0.object ?? [] }) {
-            guard let kind = Event(member.name), let text = member.value.string,
+        for member in (range["events"]?.elements ?? []).flatMap({ $0.members ?? [] }) {
+            guard let kind = Event(member.key), let text = member.value.string,
                 text.utf8.count <= 256
             else {
                 return malformed

@@ -136,8 +136,8 @@ package final class AuditService: @unchecked Sendable {
             .merging(secretFingerprints()) { $1 }
         var before: [ByteString: String] = [:]
         let metadata = try node.view().reader(.audit).auditMetadata(name)
-        for one in try AdminValue(parsing: metadata ?? "{}").object ?? [] {
-            before[ByteString(one.name)] = one.value.string
+        for one in try JSONValue(adminText: metadata ?? "{}").members ?? [] {
+            before[ByteString(one.key)] = one.value.string
         }
         let changed = Set(now.keys).union(before.keys.map(\.raw)).filter {
             now[$0] != before[ByteString($0)]
@@ -156,7 +156,7 @@ package final class AuditService: @unchecked Sendable {
         let start = AuditEvent("node.start", details: [AuditDetail("version", BuildInfo.version)])
         try record([start.with(.begun)] + changes)
         if !changes.isEmpty {
-            let text = AdminValue.object(now.map { .init($0.key, .string($0.value)) }).json()
+            let text = JSONValue.object(now.map { .init($0.key, .string($0.value)) }).json()
             try perform(.setAuditMetadata(SetAuditMetadata(name, text)))
         }
         try record([start])

@@ -3,6 +3,7 @@ import AuditLog
 import Encryption
 package import Homeserver
 package import KeyFiles
+package import MatrixModel
 import Primitives
 import Synchronization
 import Platform
@@ -68,8 +69,8 @@ package struct AuditSpool: Sendable {
     /// Runs `body`, and records one event before it and one with its outcome.
     package func recording(
         _ event: AuditEvent,
-        _ body: () throws(AdminFailure) -> AdminValue
-    ) throws(AdminFailure) -> AdminValue {
+        _ body: () throws(AdminFailure) -> JSONValue
+    ) throws(AdminFailure) -> JSONValue {
         try add(event.with(.begun))
         var outcome = AuditEvent.Outcome.failed
         defer { try? add(event.with(outcome)) }

@@ -2,6 +2,7 @@ package import AdminDefinitions
 package import AdminProtocol
 package import Homeserver
 import Keyspace
+import MatrixModel
 package import Media
 import MultiRaft
 package import Partitions
@@ -142,7 +143,7 @@ package struct ClusterView: Sendable {
             placement: placement(clusterStatus),
             upgrade: upgrades.describe(upgrade, isQuick: isQuick),
             nodes: nodes.map { node in
-                let files = missing[node.id].map { AdminValue.integer(Int64($0)) } ?? "unknown"
+                let files = missing[node.id].map { JSONValue.integer(Int64($0)) } ?? "unknown"
                 return line(node, clusterStatus, filesMissing: isQuick ? .none : .some(files))
             }
         )
@@ -192,7 +193,7 @@ package struct ClusterView: Sendable {
     private func line(
         _ node: KnownNode,
         _ clusterStatus: ClusterStatus,
-        filesMissing: AdminValue? = nil
+        filesMissing: JSONValue? = nil
     ) -> NodeResponse {
         let seen = clusterStatus.nodes.first { $0.id == node.id }
         let downSeconds = seen?.silentTicks.map { $0 / Self.ticksPerSecond }

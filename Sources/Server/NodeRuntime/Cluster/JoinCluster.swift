@@ -1,10 +1,11 @@
-package import AdminProtocol
+import AdminProtocol
 import Backups
 package import Configuration
 import Encryption
 import Glibc
 import KeyFiles
 import LogFiles
+package import MatrixModel
 import Observability
 import PeerLinks
 import Primitives
@@ -77,14 +78,14 @@ package struct JoinCluster {
     // MARK: Join
 
     /// Locks the data directory and joins the cluster.
-    package func run() throws -> AdminValue {
+    package func run() throws -> JSONValue {
         try NodeFiles.claimDirectory(configuration.data.directory)
         return try join()
     }
 
     /// Joins the cluster. The data directory must be locked.
     @discardableResult
-    func join() throws -> AdminValue {
+    func join() throws -> JSONValue {
         let directory = configuration.data.directory
         let keys = directory + "/keys"
         let cluster = ClusterKeyRingFile(directory: keys)
@@ -182,7 +183,7 @@ package struct JoinCluster {
 
     /// Handles a repeated join. Any token of the same cluster succeeds. A token of another cluster
     /// is rejected, because the machine would remain in its current cluster.
-    private func repeatResult(_ file: PeersFile, _ own: NamedPeer) throws -> AdminValue {
+    private func repeatResult(_ file: PeersFile, _ own: NamedPeer) throws -> JSONValue {
         let directory = configuration.data.directory
         let token = try readToken()
         guard file.nodes.contains(where: { $0.peer.key == token.host }) else {
@@ -335,7 +336,7 @@ package struct JoinCluster {
         _ identity: DataDirectoryIdentity,
         _ own: NamedPeer,
         isNew: Bool
-    ) -> AdminValue {
+    ) -> JSONValue {
         [
             "server_name": .string(identity.serverName),
             "partitions": .integer(Int64(identity.partitions)),

@@ -1,6 +1,7 @@
 package import AdminDefinitions
 package import AdminProtocol
 package import HTTPService
+import MatrixModel
 package import MultiRaft
 package import Partitions
 import Primitives
@@ -142,7 +143,7 @@ package final class Health: Sendable {
         let isReady = self.isReady
         var response = HTTPResponse(
             status: isReady ? 200 : 503,
-            json: Array(AdminValue(encoding: report).json().utf8)
+            json: Array(JSONValue(encoding: report).json().utf8)
         )
         if !isReady { response.headers.append(HTTPHeader("Retry-After", "2")) }
         return response

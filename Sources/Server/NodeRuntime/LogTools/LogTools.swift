@@ -3,6 +3,7 @@ package import AdminProtocol
 import Glibc
 import Homeserver
 package import KeyValue
+package import MatrixModel
 import MessageLog
 package import MultiRaft
 package import Primitives
@@ -43,7 +44,7 @@ package struct LogTools<Log: KeyValueReader, Rows: KeyValueReader> {
     /// with the durability watermark.
     func examine(
         _ request: LogVerifyRequest,
-        _ progress: (AdminValue) -> Void
+        _ progress: (JSONValue) -> Void
     ) throws(AdminFailure) -> [LogExamination] {
         let all = try partitions(request)
         var found: [LogExamination] = []
@@ -71,7 +72,7 @@ package struct LogTools<Log: KeyValueReader, Rows: KeyValueReader> {
     /// - Parameter corruption: The corruption in the files from which this log was copied.
     package func verify(
         _ request: LogVerifyRequest,
-        _ progress: (AdminValue) -> Void,
+        _ progress: (JSONValue) -> Void,
         corruption: [DatabaseCopy.CorruptFile] = []
     ) throws(AdminFailure) -> LogVerifyResponse {
         let found = try examine(request, progress)
@@ -239,7 +240,7 @@ struct LossList {
 
 extension PartitionID {
     /// Parses a command-line argument: a partition number, `keys` or `audit`.
-    init?(argument: AdminValue) {
+    init?(argument: JSONValue) {
         if let number = argument.integer ?? argument.string.flatMap({ Int64($0) }) {
             guard let raw = UInt16(exactly: number) else { return nil }
             self.init(raw)

@@ -5,6 +5,7 @@ import Homeserver
 import KeyValue
 import LogFiles
 package import Logging
+package import MatrixModel
 import MessageLog
 import MultiRaft
 import Observability
@@ -30,7 +31,7 @@ package struct LossAcceptance {
 
     package func run(
         _ request: AcceptLossRequest,
-        _ progress: (AdminValue) -> Void
+        _ progress: (JSONValue) -> Void
     ) throws(AdminFailure) -> AcceptLossResponse {
         let copy = try files.salvagedLog()
         let recovery = LogRecovery(

@@ -1,10 +1,11 @@
 package import AdminDefinitions
-package import AdminProtocol
+import AdminProtocol
 package import Configuration
 import Glibc
 import Homeserver
 import KeyValue
 import Keyspace
+package import MatrixModel
 import MessageLog
 import MultiRaft
 import Observability
@@ -39,7 +40,7 @@ package struct RebuildCheck {
 
     package func run(
         _ configuration: Configuration,
-        _ progress: (AdminValue) -> Void
+        _ progress: (JSONValue) -> Void
     ) throws -> RebuildResponse {
         let map = PartitionMap(count: configuration.partitions.count)
         do {
@@ -88,7 +89,7 @@ package struct RebuildCheck {
         _ partitions: [PartitionID],
         backupEnds: [PartitionID: LogIndex]? = nil,
         backup: (inout RebuiltRows) throws -> Void = { _ in },
-        _ progress: (AdminValue) throws -> Void
+        _ progress: (JSONValue) throws -> Void
     ) throws -> RebuildResponse {
         let fresh = try makeStore()
         defer { try? fresh.close(flushing: false) }

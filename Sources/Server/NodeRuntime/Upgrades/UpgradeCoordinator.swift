@@ -74,7 +74,7 @@ package final class UpgradeCoordinator: Sendable {
     /// - Parameter isQuick: Whether to use the result of the last backup check.
     func describe(_ status: UpgradeStatus, isQuick: Bool) -> UpgradeResponse {
         var response = UpgradeResponse(
-            state: status.state.rawValue,
+            state: status.state,
             featureLevel: Int64(status.level.raw),
             availableLevel: Int64(status.availableLevel.raw),
             snapshotsPaused: status.snapshotsPaused

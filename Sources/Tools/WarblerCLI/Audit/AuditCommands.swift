@@ -3,6 +3,7 @@ import AdminProtocol
 import ArgumentParser
 import AuditLog
 import AuditTrail
+import MatrixModel
 
 /// The `warbler audit` command group.
 struct AuditCommands: ParsableCommand {
@@ -140,10 +141,10 @@ struct AuditList: ParsableCommand {
         }
     }
 
-    private static func row(_ response: AuditEntryResponse) -> AdminValue {
-        let entry = AdminValue(encoding: response)
+    private static func row(_ response: AuditEntryResponse) -> JSONValue {
+        let entry = JSONValue(encoding: response)
         let columns = ["number", "time", "action", "outcome", "actor", "address", "subject"]
-        let rest = (entry.object ?? []).filter { !columns.contains($0.name) && $0.name != "node" }
+        let rest = (entry.members ?? []).filter { !columns.contains($0.key) && $0.key != "node" }
         return .object(
             columns.map { .init($0, entry[$0] ?? .null) }
                 + [.init("details", .string(Report.oneLine(.object(rest))))]

@@ -3,6 +3,7 @@ import AdminProtocol
 import ArgumentParser
 import AuditLog
 import AuditTrail
+import MatrixModel
 
 /// The `warbler audit export` command.
 struct AuditExport: ParsableCommand {
@@ -107,7 +108,7 @@ struct AuditVerify: ParsableCommand {
                 + (checkpoint.isEmpty && witness == nil
                     ? "pass an earlier --checkpoint or a --witness to verify them"
                     : "no matching checkpoint covers them")
-        let response: AdminValue = [
+        let response: JSONValue = [
             "entries": .integer(Int64(result.entryCount)),
             "last_verified_entry": .integer(Int64(result.verifiedCount)),
             "unverified": unproven.map { .string($0) } ?? .null,

@@ -1,6 +1,7 @@
 import AdminDefinitions
 import AdminProtocol
 import ArgumentParser
+import MatrixModel
 
 /// The `warbler alert` command group.
 struct AlertCommands: ParsableCommand {
@@ -35,7 +36,7 @@ struct AlertList: ParsableCommand {
                 resolved ? "No alert has resolved recently.\n" : "No alerts are firing.\n"
             )
         }
-        for alert in alerts { Terminal.show(Report.text(AdminValue(encoding: alert)) + "\n") }
+        for alert in alerts { Terminal.show(Report.text(JSONValue(encoding: alert)) + "\n") }
         guard !resolved else { return }
         node.show(
             Delivery(

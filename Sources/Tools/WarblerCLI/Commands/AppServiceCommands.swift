@@ -1,6 +1,7 @@
 import AdminDefinitions
 import AdminProtocol
 import ArgumentParser
+import MatrixModel
 
 /// The `warbler appservice` command group.
 struct AppServiceCommands: ParsableCommand {

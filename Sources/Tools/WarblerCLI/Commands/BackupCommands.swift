@@ -3,6 +3,7 @@ import AdminProtocol
 import ArgumentParser
 import Backups
 import Glibc
+import MatrixModel
 import Primitives
 
 /// The `warbler backup` command group.
@@ -166,7 +167,7 @@ struct BackupVerify: ParsableCommand {
         }
     }
 
-    private static func verify(_ reader: inout BackupReader) throws -> AdminValue {
+    private static func verify(_ reader: inout BackupReader) throws -> JSONValue {
         let summary = try verifyContents(&reader)
         var problems: [String] = []
         let damaged = try reader.verifyRemainingObjects()
@@ -191,7 +192,7 @@ struct BackupVerify: ParsableCommand {
         }
         guard problems.isEmpty else { throw ArchiveError.corrupt(problems.joined(separator: "; ")) }
         return .object(
-            (summary.object ?? []) + [
+            (summary.members ?? []) + [
                 .init("files", .integer(Int64(count - files.missing))),
                 .init("pending_files", .integer(Int64(files.missing))),
                 .init("lost_objects", .integer(Int64(reader.newest.check.lostCount))),
@@ -240,7 +241,7 @@ struct BackupKeep: ParsableCommand {
         guard !deletes.isEmpty else { return }
         Terminal.note(
             "This change shortens the backup window. It permanently deletes these objects, and "
-                + "more as they age:\n\(Report.text(AdminValue(encoding: deletes)))\n"
+                + "more as they age:\n\(Report.text(JSONValue(encoding: deletes)))\n"
         )
         guard !yes else { return }
         try Terminal.confirm("Continue?", cancelled: "Cancelled. The backup window is unchanged.")
@@ -288,7 +289,7 @@ struct BackupStop: ParsableCommand {
 extension NodeOptions {
     /// Prints a backup status. The text omits `failed_drill`, which repeats the error.
     fileprivate func showBackupStatus(_ response: some Encodable) {
-        let status = AdminValue(encoding: response)
+        let status = JSONValue(encoding: response)
         show(json ? status : status.omitting(fields: ["failed_drill"]))
     }
 }

@@ -1,6 +1,7 @@
 import AdminDefinitions
 import AdminProtocol
 import ArgumentParser
+import MatrixModel
 
 /// The `warbler cluster` command group.
 struct ClusterCommands: ParsableCommand {
@@ -68,7 +69,7 @@ struct ClusterStatusCommand: ParsableCommand {
 
     func run() throws {
         let request = ClusterStatusRequest(quick: quick ? true : nil)
-        let status = AdminValue(encoding: try node.call(\.clusterStatus, request))
+        let status = JSONValue(encoding: try node.call(\.clusterStatus, request))
         node.show(node.json ? status : status.omitting(fields: Self.onlyInJSON))
     }
 }

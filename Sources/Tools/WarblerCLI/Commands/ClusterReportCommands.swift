@@ -1,6 +1,7 @@
 import AdminDefinitions
 import AdminProtocol
 import ArgumentParser
+import MatrixModel
 
 struct ClusterSettings: ParsableCommand {
     static let configuration = CommandConfiguration(
@@ -59,15 +60,15 @@ struct ClusterHistory: ParsableCommand {
     func run() throws { node.show(try node.call(\.historyShow)) }
 }
 
-extension AdminValue {
+extension JSONValue {
     /// Returns the value without the named fields, at any depth.
-    func omitting(fields names: [String]) -> AdminValue {
+    func omitting(fields names: [String]) -> JSONValue {
         switch self {
         case .array(let items): .array(items.map { $0.omitting(fields: names) })
         case .object(let members):
             .object(
-                members.filter { !names.contains($0.name) }
-                    .map { Member($0.name, $0.value.omitting(fields: names)) }
+                members.filter { !names.contains($0.key) }
+                    .map { Member($0.key, $0.value.omitting(fields: names)) }
             )
         default: self
         }

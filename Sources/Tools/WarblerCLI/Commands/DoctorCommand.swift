@@ -4,6 +4,7 @@ import ArgumentParser
 import Configuration
 import Doctor
 import Glibc
+import MatrixModel
 import Observability
 import Platform
 import Primitives
@@ -119,7 +120,7 @@ struct DoctorCommand: ParsableCommand {
     private func read<Value>(
         _ path: String,
         option: String,
-        _ use: (AdminValue) throws -> Value
+        _ use: (JSONValue) throws -> Value
     ) throws -> Value {
         let reason: String
         do {
@@ -127,7 +128,7 @@ struct DoctorCommand: ParsableCommand {
             if size > Self.documentBytesMax {
                 reason = "the file is too large"
             } else if size > 0, let bytes = try readSmallFile(path, limit: size) {
-                return try use(AdminValue(parsing: bytes, isReply: true))
+                return try use(JSONValue(adminText: bytes, isReply: true))
             } else {
                 reason = "the file does not exist, is empty or is a pipe"
             }
@@ -243,16 +244,16 @@ struct DoctorCommand: ParsableCommand {
 
     private func bundleText(_ report: DoctorResponse, _ stopped: StoppedNode?) -> String {
         var settings = stopped?.settings?.auditedSettings.map { (name: $0.key, value: $0.value) }
-        var (status, cluster) = (AdminValue.null, AdminValue.null)
+        var (status, cluster) = (JSONValue.null, JSONValue.null)
         if stopped == nil {
             // A node that is starting refuses some commands, and their sections stay null.
             settings = (try? node.call(\.settingsShow))?.settings.map { ($0.name, $0.value) }
-            status = (try? node.call(\.status)).map { AdminValue(encoding: $0) } ?? .null
+            status = (try? node.call(\.status)).map { JSONValue(encoding: $0) } ?? .null
             cluster =
                 (try? node.call(\.clusterStatus, ClusterStatusRequest()))
-                .map { AdminValue(encoding: $0) } ?? .null
+                .map { JSONValue(encoding: $0) } ?? .null
         }
-        let contents: AdminValue = [
+        let contents: JSONValue = [
             "format": .integer(SupportBundle.version),
             "created_at": .integer(Int64(WallTime.now.milliseconds)),
             "cli_version": .string(BuildInfo.versionLine(of: "warbler")),

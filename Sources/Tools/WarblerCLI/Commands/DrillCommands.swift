@@ -4,6 +4,7 @@ import ArgumentParser
 import Backups
 import Configuration
 import Glibc
+import MatrixModel
 import Primitives
 import Platform
 
@@ -116,7 +117,7 @@ struct BackupDrillCommand: ParsableCommand {
         on server: DrillServer,
         with recoveryFile: String,
         into result: inout DrillResultRequest
-    ) throws -> AdminValue {
+    ) throws -> JSONValue {
         let began = WallTime.now
         Terminal.note("Restoring the backup into a temporary directory in \(parent)\n")
         let restored = try server.restore(with: recoveryFile, from: location)

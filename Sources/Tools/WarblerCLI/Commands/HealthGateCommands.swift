@@ -3,6 +3,7 @@ import AdminProtocol
 import ArgumentParser
 import Doctor
 import Glibc
+import MatrixModel
 import Platform
 import Primitives
 
@@ -119,11 +120,11 @@ struct ClusterCheck: ParsableCommand {
                     reporting: "Observing the node for \(observe) seconds.\(exemption ?? "")"
                 )
             case .passed:
-                let version = AdminValue.string(latest?.version ?? "")
-                return node.show(["healthy": true, "version": version] as AdminValue)
+                let version = JSONValue.string(latest?.version ?? "")
+                return node.show(["healthy": true, "version": version] as JSONValue)
             case .failed(let reason):
                 if node.json {
-                    node.show(["healthy": false, "reason": .string(reason)] as AdminValue)
+                    node.show(["healthy": false, "reason": .string(reason)] as JSONValue)
                 }
                 throw Outcome.fail(
                     "The node is not healthy: \(reason). Check its server log. If you have just "

@@ -1,6 +1,7 @@
 import AdminDefinitions
 import AdminProtocol
 import ArgumentParser
+import MatrixModel
 import Platform
 import Primitives
 
@@ -124,7 +125,7 @@ struct HoldExport: ParsableCommand {
         var events = try FileDraft("\(directory)/events.jsonl")
         var (eventCount, fileCount): (Int64, Int64) = (0, 0)
         var seen: Set<String> = []
-        var missing: [AdminValue] = []
+        var missing: [JSONValue] = []
         var next: Int64? = 0
         while let from = next {
             let page = try node.call(\.holdRead, .init(roomID: room, ticket: ticket, from: from))
@@ -140,7 +141,7 @@ struct HoldExport: ParsableCommand {
         }
         try events.publish()
         progress.end()
-        let result: AdminValue = [
+        let result: JSONValue = [
             "room_id": .string(room), "events": .integer(eventCount), "files": .integer(fileCount),
             "missing_files": .array(missing),
         ]

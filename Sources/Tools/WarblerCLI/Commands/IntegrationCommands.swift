@@ -1,6 +1,7 @@
 import AdminDefinitions
 import AdminProtocol
 import ArgumentParser
+import MatrixModel
 
 /// The `warbler integration` command group.
 struct IntegrationCommands: ParsableCommand {
@@ -27,7 +28,9 @@ struct IntegrationList: ParsableCommand {
 
     /// The fields that fit into a table.
     private struct Row: Encodable {
-        let name, kind, owner, state, health: String
+        let name, kind, owner: String
+        let state: IntegrationState
+        let health: IntegrationResponse.Health
         @Nullable var backlog: Int64?
     }
 
@@ -110,7 +113,7 @@ struct IntegrationResume: ParsableCommand {
     func run() throws {
         let response = try node.call(\.integrationResume, .init(name: name))
         node.show(response)
-        if response.state == "stopped", !node.json {
+        if response.state == .stopped, !node.json {
             Terminal.note(AgentCommands.stoppedNotice + "\n")
         }
     }

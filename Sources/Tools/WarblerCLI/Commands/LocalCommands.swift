@@ -3,6 +3,7 @@ import AdminProtocol
 import ArgumentParser
 import Configuration
 import Glibc
+import MatrixModel
 import Observability
 import Primitives
 
@@ -22,10 +23,10 @@ struct ExplainCommand: ParsableCommand {
 
     func run() throws {
         guard let code else {
-            let rows = ErrorCatalogue.all.map { entry -> AdminValue in
+            let rows = ErrorCatalogue.all.map { entry -> JSONValue in
                 ["code": .string(entry.code.rawValue), "title": .string(entry.title)]
             }
-            Terminal.show(json ? AdminValue.array(rows).json(indented: true) : table(rows))
+            Terminal.show(json ? JSONValue.array(rows).json(indented: true) : table(rows))
             return
         }
         guard let entry = ErrorCatalogue.entry(for: code) else {
@@ -37,9 +38,9 @@ struct ExplainCommand: ParsableCommand {
         Terminal.show(json ? document(entry).json(indented: true) : page(entry))
     }
 
-    private func table(_ rows: [AdminValue]) -> String { Report.text(.array(rows)) }
+    private func table(_ rows: [JSONValue]) -> String { Report.text(.array(rows)) }
 
-    private func document(_ entry: ErrorCatalogue.Entry) -> AdminValue {
+    private func document(_ entry: ErrorCatalogue.Entry) -> JSONValue {
         [
             "code": .string(entry.code.rawValue), "title": .string(entry.title),
             "meaning": .string(entry.meaning), "remedy": .string(entry.remedy),
@@ -230,13 +231,13 @@ private func load(_ named: String?, _ node: NodeOptions) throws -> Configuration
         return try Configuration.load(file: file, environment: environment())
     } catch {
         if node.json {
-            let rows = error.errors.map { item -> AdminValue in
+            let rows = error.errors.map { item -> JSONValue in
                 [
                     "location": .string(item.location), "message": .string(item.message),
                     "suggestion": item.suggestion.map { .string($0) } ?? .null,
                 ]
             }
-            Terminal.show(AdminValue.object([.init("errors", .array(rows))]).json(indented: true))
+            Terminal.show(JSONValue.object([.init("errors", .array(rows))]).json(indented: true))
         } else {
             Terminal.note(error.description + "\n")
         }

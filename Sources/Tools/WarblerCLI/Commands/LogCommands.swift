@@ -1,6 +1,7 @@
 import AdminDefinitions
 import AdminProtocol
 import ArgumentParser
+import MatrixModel
 
 /// The `warbler log` command group.
 struct LogCommands: ParsableCommand {
@@ -66,7 +67,7 @@ struct LogVerify: ParsableCommand {
     @OptionGroup var node: NodeOptions
 
     func run() throws {
-        let request = LogVerifyRequest(partition: partition.map(AdminValue.string))
+        let request = LogVerifyRequest(partition: partition.map(JSONValue.string))
         let response = try node.callOrRunOffline(\.logVerify, request)
         node.show(response)
         if !response.corrupt.isEmpty || response.corruptSnapshots != nil {

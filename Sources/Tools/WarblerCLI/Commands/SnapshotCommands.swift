@@ -4,6 +4,7 @@ import ArgumentParser
 import Backups
 import Encryption
 import Glibc
+import MatrixModel
 import Primitives
 import Platform
 
@@ -115,14 +116,14 @@ struct SnapshotCheck: ParsableCommand {
 }
 
 /// Reads and discards all items of a backup or snapshot to verify them, and returns a summary.
-func verifyContents<Source: RestoreSource & ~Copyable>(_ source: inout Source) throws -> AdminValue
+func verifyContents<Source: RestoreSource & ~Copyable>(_ source: inout Source) throws -> JSONValue
 {
     var records = 0
     while let item = try source.next() {
         if case .records(_, let entries) = item { records += entries.count }
     }
     if let auditError = source.auditError { throw ArchiveError.corrupt(auditError) }
-    let summary: AdminValue = [
+    let summary: JSONValue = [
         "server_name": .string(source.manifest.serverName),
         "timestamp": .integer(Int64(source.manifest.clock.milliseconds)),
         "entries": .integer(Int64(records)),
@@ -130,12 +131,12 @@ func verifyContents<Source: RestoreSource & ~Copyable>(_ source: inout Source) t
     ]
     guard let stall = source.stall else { return summary }
     let warning = stall.describe(since: source.manifest.clock)
-    return .object((summary.object ?? []) + [.init("warning", .string(warning))])
+    return .object((summary.members ?? []) + [.init("warning", .string(warning))])
 }
 
 /// Runs a verification and prints its result. A failure exits with status 2.
-func checkBackup(at location: String, json: Bool, _ body: () throws -> AdminValue) throws {
-    let result: AdminValue
+func checkBackup(at location: String, json: Bool, _ body: () throws -> JSONValue) throws {
+    let result: JSONValue
     do { result = try body() } catch {
         let code = ArchiveError.versionCode(of: error).map { "\($0): " } ?? ""
         throw Outcome.fail(

@@ -1,6 +1,7 @@
 import AdminDefinitions
 import AdminProtocol
 import ArgumentParser
+import MatrixModel
 import Platform
 
 /// The `warbler status` command.
@@ -36,7 +37,7 @@ struct StatusCommand: ParsableCommand {
         guard !node.json else { return node.show(status) }
         node.show(StatusSummary(status: status).fields)
         if partitions, let table = status.node?.partitions {
-            Terminal.show("\n" + Report.text(AdminValue(encoding: table)))
+            Terminal.show("\n" + Report.text(JSONValue(encoding: table)))
         }
     }
 }
@@ -47,7 +48,7 @@ struct StatusCommand: ParsableCommand {
 struct StatusSummary {
     let status: StatusResponse
 
-    var fields: AdminValue {
+    var fields: JSONValue {
         let node = status.node
         let sections: [(label: String, lines: [String?])] = [
             ("Health", [health]),
@@ -68,7 +69,7 @@ struct StatusSummary {
         ]
         return .object(
             sections.flatMap { label, lines in
-                lines.compactMap { $0 }.map { AdminValue.Member(label, .string($0)) }
+                lines.compactMap { $0 }.map { JSONValue.Member(label, .string($0)) }
             }
         )
     }
@@ -166,7 +167,7 @@ struct StatusSummary {
 
     private func drill(_ drill: BackupStatusResponse.Drill) -> String {
         let result = drill.lastDrillAt.map {
-            "\(drill.result), last run at \(Report.time(milliseconds: $0))"
+            "\(drill.result.rawValue), last run at \(Report.time(milliseconds: $0))"
         }
         return "\(drill.target): \(result ?? "not run yet")"
     }

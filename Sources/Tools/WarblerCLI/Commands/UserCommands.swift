@@ -1,6 +1,7 @@
 import AdminDefinitions
 import AdminProtocol
 import ArgumentParser
+import MatrixModel
 
 /// The `warbler user` command group.
 struct UserCommands: ParsableCommand {
@@ -295,8 +296,8 @@ struct UserRecover: ParsableCommand {
         }
         // Each result is printed at once, so that a later failure loses no link.
         for user in users {
-            let recovery = AdminValue(encoding: try node.call(\.userRecover, .init(name: user)))
-            let result: AdminValue = ["user_id": .string(user), "recovery": recovery]
+            let recovery = JSONValue(encoding: try node.call(\.userRecover, .init(name: user)))
+            let result: JSONValue = ["user_id": .string(user), "recovery": recovery]
             node.show(result)
         }
     }

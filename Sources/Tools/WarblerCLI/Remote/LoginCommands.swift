@@ -1,6 +1,7 @@
 import AdminProtocol
 import ArgumentParser
 import AuditTrail
+import MatrixModel
 import Platform
 
 /// The `warbler login` command, which uses the OAuth device authorization grant (RFC 8628).
@@ -50,7 +51,7 @@ struct LoginCommand: ParsableCommand {
             )
         }
         let earlier = try RemoteLogin.current()
-        let granted: AdminValue?
+        let granted: JSONValue?
         do throws(RemoteServer.Problem) { granted = try grant(at: server) } catch {
             throw server.outcome(of: error)
         }
@@ -81,7 +82,7 @@ struct LoginCommand: ParsableCommand {
         }
     }
 
-    private func text(_ name: String, in value: AdminValue) -> String {
+    private func text(_ name: String, in value: JSONValue) -> String {
         Report.oneLine(value[name] ?? .null)
     }
 
@@ -102,7 +103,7 @@ struct LoginCommand: ParsableCommand {
 
     /// Runs the device authorization grant and returns the token response, or nil if standard input
     /// ends first.
-    private func grant(at server: RemoteServer) throws(RemoteServer.Problem) -> AdminValue? {
+    private func grant(at server: RemoteServer) throws(RemoteServer.Problem) -> JSONValue? {
         let codes = try server.post([], to: "device")
         Terminal.show(
             """

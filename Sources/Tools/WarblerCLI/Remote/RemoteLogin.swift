@@ -2,6 +2,7 @@ import AdminProtocol
 import ArgumentParser
 import Egress
 import Glibc
+import MatrixModel
 import Platform
 
 /// The saved login of this Unix user at one remote server, which lasts until `warbler logout`.
@@ -36,7 +37,7 @@ struct RemoteLogin {
             return nil
         }
         guard let bytes = try? readSmallFile(home + "/login"),
-            let saved = try? AdminValue(parsing: bytes),
+            let saved = try? JSONValue(adminText: bytes),
             saved["version"]?.integer == version, let token = saved["token"]?.string,
             let user = saved["person"]?.string,
             let server = RemoteServer(
@@ -68,7 +69,7 @@ struct RemoteLogin {
             )
         }
         let login = RemoteLogin(server: server, token: token, user: user, home: home)
-        let saved: AdminValue = [
+        let saved: JSONValue = [
             "version": .integer(version), "server": .string(server.address),
             "authorities": server.authorities.map { .string($0) } ?? .null,
             "person": .string(user), "token": .string(token),

@@ -1,5 +1,6 @@
 import AdminProtocol
 import Egress
+import MatrixModel
 import Primitives
 import Synchronization
 import Platform
@@ -40,14 +41,14 @@ struct RemoteServer {
     func post(
         _ fields: [(name: String, value: String)],
         to endpoint: String
-    ) throws(Problem) -> AdminValue {
+    ) throws(Problem) -> JSONValue {
         let form = Array(PercentEncoding.form(fields + [("client_id", "warbler")]).utf8)
         var body: [UInt8] = []
         try exchange(.post(form, type: "application/x-www-form-urlencoded"), endpoint) {
             body += $0
             return true
         }
-        guard let value = try? AdminValue(parsing: body, isReply: true) else {
+        guard let value = try? JSONValue(adminText: body, isReply: true) else {
             throw .unreachable("the response is not from a Warbler server. Check the address.")
         }
         return value
@@ -58,8 +59,8 @@ struct RemoteServer {
     func call(
         _ request: AdminRequest,
         token: String,
-        progress: (AdminValue) -> Void
-    ) throws(Problem) -> AdminValue {
+        progress: (JSONValue) -> Void
+    ) throws(Problem) -> JSONValue {
         var (line, last) = ([UInt8](), AdminReply?.none)
         try exchange(
             .post(Array(request.line.utf8), type: "application/json"),
@@ -142,7 +143,7 @@ struct RemoteServer {
     }
 
     private static func problem(_ response: EgressResponse) -> Problem {
-        let body = try? AdminValue(parsing: response.body)
+        let body = try? JSONValue(adminText: response.body)
         guard let error = body?["error"]?.string, let code = body?["errcode"]?.string else {
             // A proxy that gave up may already have forwarded the request.
             if [502, 504].contains(response.status) {

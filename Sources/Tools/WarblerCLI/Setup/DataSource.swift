@@ -2,6 +2,7 @@ import AdminProtocol
 import ArgumentParser
 import Backups
 import Glibc
+import MatrixModel
 import Platform
 
 /// The options of `warbler setup` that take a node's data from a cluster or from a backup.
@@ -144,11 +145,11 @@ struct DataSource: ParsableArguments {
         return readToEnd(output)
     }
 
-    private static func report(_ result: AdminValue, name: String, recoveryFile: String) -> String {
+    private static func report(_ result: JSONValue, name: String, recoveryFile: String) -> String {
         func time(_ key: String) -> String? {
             result[key]?.integer.map { Report.time(milliseconds: $0) }
         }
-        let keys = (result["restored_keys"]?.array ?? []).compactMap(\.string)
+        let keys = (result["restored_keys"]?.elements ?? []).compactMap(\.string)
         let entries = result["entries"]?.integer ?? 0
         let lines: [String?] = [
             "Restored \(name) to \(time("timestamp") ?? "") (\(entries) log entries).",

@@ -24,7 +24,7 @@ package struct UpgradeStatus: Sendable {
     }
 
     /// The stages of an upgrade. The raw values appear in `warbler cluster status`.
-    package enum State: String, Sendable {
+    package enum State: String, Sendable, CaseIterable {
         /// All nodes run one release at its highest level.
         case idle = "none"
         /// The nodes run different releases.

@@ -2,6 +2,7 @@ import AdminDefinitions
 import AdminProtocol
 import Homeserver
 import Localization
+import MatrixModel
 import WebUI
 
 /// The readable form of an audit entry. Specs/Reference/Formats/Audit.md defines its details.
@@ -88,13 +89,13 @@ struct AuditEntryView {
 
     /// One short line with the first few details.
     var summary: String {
-        let members = (entry.details.object ?? []).filter { member in
-            if isByDetector && member.name == "address" { return true }
+        let members = (entry.details.members ?? []).filter { member in
+            if isByDetector && member.key == "address" { return true }
             // A flag that was not set says nothing about the action.
-            return !Self.omittedFromSummary.contains(member.name)
-                && !(member.name.hasPrefix("arg_") && member.value.string == "false")
+            return !Self.omittedFromSummary.contains(member.key)
+                && !(member.key.hasPrefix("arg_") && member.value.string == "false")
         }
-        let line = members.prefix(3).map { "\(label(of: $0.name)): \(value(of: $0))" }
+        let line = members.prefix(3).map { "\(label(of: $0.key)): \(value(of: $0))" }
             .joined(separator: " · ")
         guard line.count > 100 else { return line }
         let start = line.prefix(100)
@@ -103,18 +104,18 @@ struct AuditEntryView {
 
     /// The action's name and all details that have no place in the overview.
     var details: HTML {
-        let members = (entry.details.object ?? []).filter {
-            $0.name != "actor" && $0.name != "subject"
+        let members = (entry.details.members ?? []).filter {
+            $0.key != "actor" && $0.key != "subject"
         }
         let facts = members.map { member -> (String, HTML) in
-            (label(of: member.name), "<bdi>\(value(of: member))</bdi>")
+            (label(of: member.key), "<bdi>\(value(of: member))</bdi>")
         }
         return c.facts([(c.t("Action ID"), c.code(entry.action))] + facts)
     }
 
-    private func value(of member: AdminValue.Member) -> String {
+    private func value(of member: JSONValue.Member) -> String {
         let text = member.value.string ?? ""
-        return switch member.name {
+        return switch member.key {
         case "node", "target_node": cluster.name(ofNode: text)
         case "role", "arg_role": Role(name: text).map(c.name(of:)) ?? text
         case "arg_listener": c.traffic(text)
@@ -122,7 +123,7 @@ struct AuditEntryView {
         case "arg_edit": ipRuleEdit(text)
         case "arg_survive": failureDomain(text)
         // The value is a JSON array, which a long list splits into several details.
-        case _ where member.name.hasPrefix("arg_networks"): networks(text)
+        case _ where member.key.hasPrefix("arg_networks"): networks(text)
         case _ where text == "true": c.t("yes")
         case _ where text == "false": c.t("no")
         default: text

@@ -112,7 +112,7 @@ extension ConsoleAction {
 
 extension ApprovalResponse {
     fileprivate var isAboutRoom: Bool { target.hasPrefix("!") }
-    fileprivate var isApproved: Bool { state == "approved" }
+    fileprivate var isApproved: Bool { state == .approved }
     fileprivate var isErasure: Bool { action == "erasure" || action == "self-service erasure" }
 }
 

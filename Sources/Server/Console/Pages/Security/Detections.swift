@@ -68,7 +68,7 @@ extension ConsoleAction {
 }
 
 extension DetectionSummary {
-    fileprivate var isOpen: Bool { state == "open" }
+    fileprivate var isOpen: Bool { state == .open }
 }
 
 extension ConsoleContext {
@@ -85,9 +85,9 @@ extension ConsoleContext {
         let items = detections.map { detection -> HTML in
             let state =
                 switch detection.state {
-                case "open": badge(t("Open"), .bad)
-                case "dismissed": badge(t("Dismissed"))
-                default: badge(t("Ended"))
+                case .open: badge(t("Open"), .bad)
+                case .dismissed: badge(t("Dismissed"))
+                case .ended: badge(t("Ended"))
                 }
             let dismiss = button(
                 .dismissDetection,

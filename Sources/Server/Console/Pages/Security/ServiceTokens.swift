@@ -122,9 +122,9 @@ extension ConsoleAction {
 extension ConsoleContext {
     fileprivate func state(of token: ServiceTokenSummary) -> HTML {
         switch token.state {
-        case "active": badge(t("Active", context: "service tokens"), .good)
-        case "suspended": badge(t("Suspended"), .warning)
-        default: badge(t("Ended", context: "service tokens"))
+        case .active: badge(t("Active", context: "service tokens"), .good)
+        case .suspended: badge(t("Suspended"), .warning)
+        case .ended: badge(t("Ended", context: "service tokens"))
         }
     }
 }
