@@ -199,7 +199,10 @@ let package = Package(
         effectful("System/AdminProtocol", ["MatrixModel"]),
         effectful("System/Observability", ["CBuildInfo", "Logging", "Primitives"]),
         effectful("System/Configuration", ["CLibYAML", "Platform"]),
-        effectful("System/AdminDefinitions", ["AdminProtocol", "Configuration", "Homeserver"]),
+        effectful(
+            "System/AdminDefinitions",
+            ["AdminProtocol", "Configuration", "Homeserver", "Localization"]
+        ),
 
         // MARK: Server
         library("Server/CCMark", linking: ["cmark"]),
@@ -224,8 +227,8 @@ let package = Package(
         ),
         effectful("Server/Providers", ["CLDAP", "Egress", "Encryption", "MatrixModel"]),
         effectful("Server/AuditTrail", ["AdminDefinitions"]),
-        effectful("Server/Doctor", ["AdminDefinitions", "NIOSSL"]),
         effectful("Server/URLPreviews", ["CICU", "Egress", "Media"]),
+        effectful("Server/Doctor", ["AdminDefinitions", "NIOSSL"]),
         effectful("Server/LogFiles", ["MultiRaft", "RocksKeyValue"]),
         effectful("Server/Queries", ["Configuration", "MultiRaft", "Sync", "UnicodeText"]),
         effectful("Server/Commands", ["Queries"]),

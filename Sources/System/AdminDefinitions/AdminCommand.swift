@@ -1,5 +1,6 @@
 package import AdminProtocol
 import Homeserver
+import Localization
 import MatrixModel
 
 /// The definition of an admin command: its rule, and the types of its request and its response.
@@ -9,7 +10,7 @@ package struct AdminCommand<Request: Codable, Response: Codable>: Sendable, Rule
     init(
         _ name: String,
         _ action: AccessAction,
-        _ audit: CommandRule.Audit,
+        _ auditing: Auditing,
         effect: CommandRule.Effect,
         about subjects: [CommandRule.Subject] = [],
         audited: [String] = [],
@@ -17,10 +18,12 @@ package struct AdminCommand<Request: Codable, Response: Codable>: Sendable, Rule
         opens: CommandRule.OpenedAccount? = nil,
         variant: CommandRule.Variant? = nil
     ) {
+        precondition(variant == nil || auditing.label != nil, "A variant needs a label.")
         rule = CommandRule(
             name: name,
             action: action,
-            audit: audit,
+            label: auditing.label,
+            audit: auditing.audit,
             auditedArguments: audited,
             concealedArguments: concealed,
             subjects: subjects,
@@ -29,6 +32,24 @@ package struct AdminCommand<Request: Codable, Response: Codable>: Sendable, Rule
             variant: variant
         )
     }
+}
+
+/// The audit rule of a command definition. An audited command cannot omit its label.
+struct Auditing {
+    let audit: CommandRule.Audit
+    let label: Text?
+
+    private init(_ audit: CommandRule.Audit, _ label: Text?) {
+        (self.audit, self.label) = (audit, label)
+    }
+
+    static let unaudited = Self(.unaudited, nil)
+    /// The command is audited only if its variant applies.
+    static func onlyVariant(_ label: Text) -> Self { Self(.unaudited, label) }
+    static func read(_ label: Text) -> Self { Self(.read, label) }
+    static func write(_ label: Text) -> Self { Self(.write, label) }
+    static func atomicWrite(_ label: Text) -> Self { Self(.atomicWrite, label) }
+    static func repair(_ label: Text) -> Self { Self(.repair, label) }
 }
 
 /// A command definition without its request and response types.

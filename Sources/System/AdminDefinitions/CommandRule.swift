@@ -1,6 +1,7 @@
 package import AdminProtocol
 package import Configuration
 package import Homeserver
+package import Localization
 import MatrixModel
 
 /// The name, the required permission, the effect and the audit rule of an admin command.
@@ -69,6 +70,8 @@ package struct CommandRule: Sendable {
 
     package let name: String
     package internal(set) var action: AccessAction
+    /// The name that the console shows, or nil if the command is not audited.
+    package let label: Text?
     package internal(set) var audit: Audit
     /// The arguments that the audit entry stores as `arg_NAME`. Never list a secret.
     package let auditedArguments: [String]

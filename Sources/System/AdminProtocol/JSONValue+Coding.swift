@@ -184,7 +184,8 @@ private struct ObjectDecoder: Decoder {
         case _ where type == JSONValue.self: field = value
         case .string("") where type == String.self && !isReply:
             throw AdminFailure.missingArgument(name)
-        case .string(let text): field = (type as? any AdminChoice.Type)?.init(wireName: text) ?? text
+        case .string(let text):
+            field = (type as? any AdminChoice.Type)?.init(wireName: text) ?? text
         case .integer(let number): field = number
         case .double(let number): field = number
         case .bool(let flag): field = flag
@@ -195,7 +196,8 @@ private struct ObjectDecoder: Decoder {
         case .object:
             // A scalar or an array would ask for a container that this decoder does not support.
             let isStruct =
-                !(type is any LosslessStringConvertible.Type || type is any AdminChoice.Type || type is any ListField.Type)
+                !(type is any LosslessStringConvertible.Type || type is any AdminChoice.Type
+                || type is any ListField.Type)
             field = isStruct ? try Field(from: self) : value
         }
         guard let field = field as? Field else {

@@ -14,7 +14,9 @@ extension JSONValue {
         var limits = JSONLimits(bytes: .max, depth: 64, values: text.count)
         limits.limitsCombiningMarks = !isReply
         limits.rejectsDuplicateKeys = !isReply
-        do { self.init(wideningIntegers: try JSONDocument(parsing: text, limits: limits).root) } catch {
+        do {
+            self.init(wideningIntegers: try JSONDocument(parsing: text, limits: limits).root)
+        } catch {
             throw AdminParseError(description: error.description)
         }
     }
@@ -31,7 +33,10 @@ extension JSONValue {
             self = integer.map(JSONValue.integer) ?? .double(view.double ?? 0)
         case .null, .bool, .string: self.init(view)
         case .array: self = .array(view.elements.map { JSONValue(wideningIntegers: $0) })
-        case .object: self = .object(view.members.map { Member($0.key, JSONValue(wideningIntegers: $0.value)) })
+        case .object:
+            self = .object(
+                view.members.map { Member($0.key, JSONValue(wideningIntegers: $0.value)) }
+            )
         }
     }
 }

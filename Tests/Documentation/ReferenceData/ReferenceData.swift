@@ -41,8 +41,7 @@ enum ReferenceData {
         return [self.section(section.name, section.documentation, settings)] + lists
     }
 
-    private static func section(_ name: String, _ text: String, _ keys: [JSONValue]) -> JSONValue
-    {
+    private static func section(_ name: String, _ text: String, _ keys: [JSONValue]) -> JSONValue {
         ["name": .string(name), "text": .string(text), "settings": .array(keys)]
     }
 

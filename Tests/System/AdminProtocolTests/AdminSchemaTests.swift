@@ -40,7 +40,9 @@ struct AdminSchemaTests {
     @Test("A request may omit Booleans and lists of strings, but a response always has them")
     func required() {
         let always: [JSONValue] = ["note", "room_id", "value", "colour", "totals", "tree"]
-        #expect(AdminSchema(of: Everything.self, isReply: false).value["required"]?.elements == always)
+        #expect(
+            AdminSchema(of: Everything.self, isReply: false).value["required"]?.elements == always
+        )
         #expect(
             AdminSchema(of: Everything.self, isReply: true).value["required"]?.elements
                 == ["flag", "names"] + always

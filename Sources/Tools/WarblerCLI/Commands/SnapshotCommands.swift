@@ -116,8 +116,7 @@ struct SnapshotCheck: ParsableCommand {
 }
 
 /// Reads and discards all items of a backup or snapshot to verify them, and returns a summary.
-func verifyContents<Source: RestoreSource & ~Copyable>(_ source: inout Source) throws -> JSONValue
-{
+func verifyContents<Source: RestoreSource & ~Copyable>(_ source: inout Source) throws -> JSONValue {
     var records = 0
     while let item = try source.next() {
         if case .records(_, let entries) = item { records += entries.count }
