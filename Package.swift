@@ -226,6 +226,7 @@ let package = Package(
             ]
         ),
         effectful("Server/Providers", ["CLDAP", "Egress", "Encryption", "MatrixModel"]),
+        effectful("Server/RoomEvents", ["Configuration", "Homeserver"]),
         effectful("Server/AuditTrail", ["AdminDefinitions"]),
         effectful("Server/URLPreviews", ["CICU", "Egress", "Media"]),
         effectful("Server/Doctor", ["AdminDefinitions", "NIOSSL"]),
