@@ -251,7 +251,7 @@ let package = Package(
             ["CRE2", "Commands", "HTTPService", "Identity", "Media", "Observability", "Providers"]
         ),
         effectful("Server/Agents", ["GatewayCore"]),
-        effectful("Server/Accounts", ["DataRemoval", "GatewayCore", "Localization"]),
+        effectful("Server/Accounts", ["DataRemoval", "GatewayCore", "Localization", "RoomEvents"]),
         effectful("Server/ClientAPI", ["Accounts", "URLPreviews"]),
         effectful("Server/Integrations", ["Accounts", "CCMark"]),
         effectful("Server/MCP", ["Accounts", "Agents"]),

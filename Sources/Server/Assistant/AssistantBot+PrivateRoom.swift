@@ -6,6 +6,7 @@ import MatrixModel
 import MatrixRules
 import Primitives
 import Queries
+import RoomEvents
 
 /// Creates the private room that one user shares with the assistant.
 ///

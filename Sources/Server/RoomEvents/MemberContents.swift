@@ -26,9 +26,9 @@ package struct MemberContents: Sendable {
         writer.object { writer in
             profile.write(into: &writer)
             if isDirect { writer.member("is_direct", true) }
-            writer.optional("join_authorised_via_users_server", authoriser?.raw)
+            if let authoriser { writer.member("join_authorised_via_users_server", authoriser.raw) }
             writer.member("membership", membership.name)
-            writer.optional("reason", reason)
+            if let reason { writer.member("reason", reason) }
         }
         return writer.finish()
     }

@@ -1,12 +1,12 @@
 package import Configuration
 package import MatrixModel
-import MatrixRules
+package import MatrixRules
 package import Primitives
 
 /// The parsed and validated body of a `createRoom` request.
 package struct NewRoomRequest: Sendable {
     package var version: RoomVersion
-    var preset: RoomPreset
+    package var preset: RoomPreset
     package var isPublished: Bool
     package var isDirect: Bool
     package var alias: RoomAlias?

@@ -6,6 +6,7 @@ import MatrixModel
 import MatrixRules
 package import Primitives
 import Queries
+import RoomEvents
 
 /// Delivery to the alerts room, a server notice room that the configured recipients share.
 extension ServerNotices {

@@ -9,6 +9,7 @@ package import MatrixModel
 import MatrixRules
 import Primitives
 import Queries
+import RoomEvents
 
 /// A service that delivers to a user's server notice room
 /// (<https://spec.matrix.org/v1.19/client-server-api/#server-notices>).

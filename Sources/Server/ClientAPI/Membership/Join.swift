@@ -5,6 +5,7 @@ import MatrixModel
 import MatrixRules
 import Primitives
 import Queries
+import RoomEvents
 
 /// `POST /_matrix/client/v3/join/{roomIdOrAlias}`
 /// <https://spec.matrix.org/v1.15/client-server-api/#post_matrixclientv3joinroomidoralias>

@@ -4,6 +4,7 @@ import Homeserver
 import MatrixModel
 import MatrixRules
 import Queries
+import RoomEvents
 
 /// `POST /_matrix/client/v3/knock/{roomIdOrAlias}`
 /// <https://spec.matrix.org/v1.15/client-server-api/#post_matrixclientv3knockroomidoralias>

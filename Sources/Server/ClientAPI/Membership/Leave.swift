@@ -2,6 +2,7 @@ import GatewayCore
 import HTTPService
 import MatrixModel
 import MatrixRules
+import RoomEvents
 
 /// `POST /_matrix/client/v3/rooms/{roomId}/leave`
 /// <https://spec.matrix.org/v1.15/client-server-api/#post_matrixclientv3roomsroomidleave>

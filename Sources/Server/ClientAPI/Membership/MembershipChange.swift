@@ -4,6 +4,7 @@ import Identity
 import MatrixModel
 import MatrixRules
 import Primitives
+import RoomEvents
 
 /// An `m.room.member` event that the caller sends, about the caller or another user.
 struct MembershipChange: Sendable {

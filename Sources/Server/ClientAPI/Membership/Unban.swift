@@ -1,6 +1,7 @@
 import GatewayCore
 import HTTPService
 import MatrixRules
+import RoomEvents
 
 /// `POST /_matrix/client/v3/rooms/{roomId}/unban`
 /// <https://spec.matrix.org/v1.15/client-server-api/#post_matrixclientv3roomsroomidunban>

@@ -7,6 +7,7 @@ import MatrixRules
 import Platform
 import Primitives
 import Queries
+import RoomEvents
 
 /// `POST /_matrix/client/v3/createRoom`
 /// <https://spec.matrix.org/v1.15/client-server-api/#post_matrixclientv3createroom>
@@ -160,5 +161,34 @@ extension Call {
 extension MatrixError {
     fileprivate static func dailyLimit(_ what: String) -> MatrixError {
         .limitReached("You have reached the daily limit on \(what). Try again later.")
+    }
+}
+
+extension NewRoomRequest {
+    /// Enables encryption if `policy` requires it and the client did not enable it. A space is not
+    /// a chat room and is left unchanged.
+    fileprivate mutating func encrypt(by policy: NewRoomEncryption) throws(MatrixError) {
+        func contents(_ type: ByteString) -> [JSONView?] {
+            initialState.filter { $0.type == type && $0.stateKey.isEmpty }
+                .map { try? JSONDocument(parsing: $0.content).root }
+        }
+        guard !initialState.contains(where: { policy.mayForbid($0.type) }) else {
+            throw .forbidden(
+                "initial_state must not contain unencrypted messages on this server (server.encrypt_new_rooms)"
+            )
+        }
+        let type: ByteString = "m.room.encryption"
+        let given = contents(type)
+        for content in given { try policy.checkAlgorithm(in: content) }
+        // Join rules in the initial state can make a room with the public preset private.
+        let isClosed = contents("m.room.join_rules").last.map { JoinRules($0).rule != .public }
+        let isForced =
+            policy.includes(preset) || isDirect && policy != .off
+            || isClosed == true && policy.includes(.privateChat)
+        guard isForced, given.isEmpty, !creationContent.contains(.init("type", "m.space"))
+        else { return }
+        initialState.append(
+            InitialState(type: type, stateKey: "", content: NewRoomEncryption.content)
+        )
     }
 }

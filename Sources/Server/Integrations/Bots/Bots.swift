@@ -7,6 +7,7 @@ package import MatrixModel
 import MatrixRules
 package import Primitives
 import Queries
+import RoomEvents
 
 /// A service that joins rooms and sends messages as the bot of an integration. The rooms apply the
 /// same authorization rules as for any other user.
