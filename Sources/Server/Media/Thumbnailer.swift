@@ -60,7 +60,6 @@ package final class Thumbnailer: Sendable {
 
     private struct State {
         var cached: [CacheKey: CacheEntry] = [:]
-        var failures: [CacheKey: (failure: Failure, until: MonotonicTime)] = [:]
         var bytes = 0
         var salt: UInt64 = 0
     }
@@ -68,6 +67,7 @@ package final class Thumbnailer: Sendable {
     private let directory: BlobDirectory
     private let key: SecretKey
     private let state = Mutex(State())
+    private let failures = ExpiringCache<CacheKey, Failure>(costMax: failuresMax)
     private let jobs = SharedJobs<CacheKey, Result<CacheEntry, Failure>>(
         threads: threads,
         waitingMax: waitingMax,
@@ -160,10 +160,8 @@ package final class Thumbnailer: Sendable {
     }
 
     private func lookUp(_ cacheKey: CacheKey) -> Result<CacheEntry, Failure>? {
-        state.withLock { state in
-            if let known = state.failures[cacheKey], MonotonicTime.now < known.until {
-                return .failure(known.failure)
-            }
+        if let failure = failures.value(for: cacheKey) { return .failure(failure) }
+        return state.withLock { state in
             state.cached[cacheKey]?.usedAt = .now
             return state.cached[cacheKey].map { .success($0) }
         }
@@ -171,11 +169,7 @@ package final class Thumbnailer: Sendable {
 
     /// Caches and returns a failure that the image itself caused.
     private func remember(_ failure: Failure, for cacheKey: CacheKey) -> Failure {
-        let until = MonotonicTime.now.adding(milliseconds: Self.failureMilliseconds)
-        state.withLock { state in
-            if state.failures.count >= Self.failuresMax { state.failures.removeAll() }
-            state.failures[cacheKey] = (failure, until)
-        }
+        failures.insert(failure, for: cacheKey, cost: 1, lifetime: Self.failureMilliseconds)
         return failure
     }
 

@@ -4,7 +4,6 @@ package import MatrixModel
 package import Media
 import Platform
 package import Primitives
-import Synchronization
 
 /// The preview of a web page or an image. A text that the page lacks is empty.
 package struct URLPreview: Sendable {
@@ -52,18 +51,13 @@ package final class URLPreviewer: Sendable {
     private static let previewMilliseconds: UInt64 = 3_600_000
     private static let failureMilliseconds: UInt64 = 60_000
 
-    private struct CacheEntry {
-        let outcome: Outcome
-        let until: MonotonicTime
-    }
-
     private let parser: PageParser
     /// Nil if libvips is not installed. Previews then have no images.
     private let decoder: ImageDecoder?
     private let fetcher: PageFetcher
     private let jobs: SharedJobs<EgressURL, Outcome>
     private let sandboxes = DispatchSemaphore(value: sandboxesMax)
-    private let cache = Mutex(CostBoundedCache<EgressURL, CacheEntry>(max: cacheBytesMax))
+    private let cache = ExpiringCache<EgressURL, Outcome>(costMax: cacheBytesMax)
 
     /// Creates the service and its threads.
     ///
@@ -99,10 +93,7 @@ package final class URLPreviewer: Sendable {
     package func stop() { jobs.stop() }
 
     /// Returns the cached outcome for a URL, if there is one.
-    package func cached(_ url: EgressURL) -> Outcome? {
-        let entry = cache.withLock { $0.find(url) }
-        return entry.flatMap { MonotonicTime.now < $0.until ? $0.outcome : nil }
-    }
+    package func cached(_ url: EgressURL) -> Outcome? { cache.value(for: url) }
 
     /// Returns the preview of a URL, and creates it if it is not cached.
     ///
@@ -127,8 +118,7 @@ package final class URLPreviewer: Sendable {
             cost += preview.byteCount
             lifetime = Self.previewMilliseconds
         }
-        let until = MonotonicTime.now.adding(milliseconds: lifetime)
-        cache.withLock { $0.keep(CacheEntry(outcome: outcome, until: until), url, cost: cost) }
+        cache.insert(outcome, for: url, cost: cost, lifetime: lifetime)
         return outcome
     }
 
