@@ -55,4 +55,21 @@ struct TypedValueTests {
             }
         }
     }
+
+    /// The admin messages are exempt, because they carry the text that an administrator entered.
+    @Test("No module declares a Matrix identifier as a String")
+    func identifiersInAllModules() throws {
+        let rule = try NSRegularExpression(
+            pattern: #"\b\w*(?i:user|room|event|device)IDs?: (inout )?\[?String\b(?!\.)"#
+        )
+        #expect(Self.violates("case remote(userID: String)", rule))
+        for module in try SourceTree.modules() where !module.hasSuffix("/AdminDefinitions") {
+            for file in SourceTree.swiftFiles(under: module) {
+                for line in try SourceTree.read(file).split(separator: "\n")
+                where line.contains("String") && Self.violates(line, rule) {
+                    Issue.record("\(file): use UserID, RoomID, EventID or DeviceID in `\(line)`")
+                }
+            }
+        }
+    }
 }

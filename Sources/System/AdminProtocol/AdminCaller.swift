@@ -1,4 +1,5 @@
 import Glibc
+package import MatrixModel
 
 /// The authenticated identity of the sender of an admin command. The receiver determines it; a
 /// request never states it.
@@ -7,7 +8,7 @@ package enum AdminCaller: Sendable, Equatable {
     /// switched to that account, if known.
     case local(unixUser: String)
     /// A user who logged in with `warbler login`, or a service token of that user.
-    case remote(userID: String, address: String, token: ServiceToken? = nil)
+    case remote(userID: UserID, address: String, token: ServiceToken? = nil)
 
     /// The service token of a remote caller. The caller has only the token's role.
     package struct ServiceToken: Sendable, Equatable {

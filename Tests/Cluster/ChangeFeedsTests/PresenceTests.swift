@@ -113,9 +113,8 @@ private struct SyncClient {
         }
         cursor = updates.cursor
         for entry in updates.events {
-            let user = UserID(trusted: entry.userID)
-            received[user] = entry.presence
-            status[user] = entry.status
+            received[entry.userID] = entry.presence
+            status[entry.userID] = entry.status
         }
         updateCount += updates.isUnseen ? 1 : 0
         return updates.isUnseen

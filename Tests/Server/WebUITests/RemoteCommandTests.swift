@@ -44,7 +44,7 @@ struct RemoteCommandTests {
             var router = Router<HTTPRoute>()
             RemoteAdminAPI(server.accounts) { request, progress in
                 if request.command != "slow", case .remote(let user, _, _) = request.caller {
-                    return .result(.string(user))
+                    return .result(.string(user.raw))
                 }
                 progress("half")
                 began.continuation.yield()

@@ -131,7 +131,7 @@ extension PresenceTable {
 
     func presenceEvent(_ userID: UserID, now: WallTime) -> PresenceEvent {
         guard let number = numbers[userID] else {
-            return PresenceEvent(userID.raw, .offline, activeAgo: nil, status: "")
+            return PresenceEvent(userID, .offline, activeAgo: nil, status: "")
         }
         return presenceEvent(number, as: users[number].presence(at: now), now)
     }
@@ -144,7 +144,7 @@ extension PresenceTable {
         let user = users[number]
         let active = presence == .offline ? user.publishedActive : user.active
         return PresenceEvent(
-            user.userID.raw,
+            user.userID,
             presence,
             activeAgo: active == .zero ? nil : now.milliseconds(since: active),
             status: user.status.text

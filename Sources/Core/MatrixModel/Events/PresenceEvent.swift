@@ -1,13 +1,13 @@
 /// An `m.presence` event. Its content is also the response to `GET /presence/{userId}/status`.
 package struct PresenceEvent: Hashable, Sendable {
-    package var userID: String
+    package var userID: UserID
     package var presence: Presence
     /// The milliseconds since the user's last activity, or nil if unknown.
     package var activeAgo: UInt64?
     /// The status message, or an empty string.
     package var status: String
 
-    package init(_ userID: String, _ presence: Presence, activeAgo: UInt64?, status: String) {
+    package init(_ userID: UserID, _ presence: Presence, activeAgo: UInt64?, status: String) {
         self.userID = userID
         self.presence = presence
         self.activeAgo = activeAgo

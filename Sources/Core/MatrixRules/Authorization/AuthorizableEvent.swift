@@ -22,7 +22,7 @@ package struct AuthorizableEvent: Sendable {
     package var content: JSONView?
     package var ancestry: Ancestry
     /// The event's `room_id` field. It is read only for create events.
-    package var roomID: String?
+    package var roomID: RoomID?
     /// Whether the server of `join_authorised_via_users_server` signed the event. This is always
     /// true for local events, because only one server is involved.
     package var isSignedByAuthoriser: Bool
@@ -33,7 +33,7 @@ package struct AuthorizableEvent: Sendable {
         sender: UserID,
         content: JSONView? = nil,
         ancestry: Ancestry = .more,
-        roomID: String? = nil,
+        roomID: RoomID? = nil,
         isSignedByAuthoriser: Bool = true
     ) {
         self.type = type

@@ -58,7 +58,7 @@ private func authorizeCreate(
     }
     if !version.roomIDIsCreateHash {
         // A room ID without a server name cannot match the sender's server.
-        guard let id = event.roomID, let colon = id.utf8.firstIndex(of: UInt8(ascii: ":")),
+        guard let id = event.roomID?.raw, let colon = id.utf8.firstIndex(of: UInt8(ascii: ":")),
             id[id.index(after: colon)...] == event.sender.serverName
         else { return .denied(.createRoomID) }
     } else if event.roomID != nil {

@@ -25,8 +25,8 @@ package struct RoomPower: Sendable {
 
     /// Decodes the contents of a room's create event and of its power levels event, if any. Returns
     /// nil if this server cannot support the room.
-    package init?(create: JSONView?, by creator: String, levels: JSONView?) {
-        guard let create = try? CreateContent(create, sender: UserID(trusted: creator)) else {
+    package init?(create: JSONView?, by creator: UserID, levels: JSONView?) {
+        guard let create = try? CreateContent(create, sender: creator) else {
             return nil
         }
         self.init(

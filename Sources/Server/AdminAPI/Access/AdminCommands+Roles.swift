@@ -17,7 +17,7 @@ struct CommandAuthorization: Sendable {
 extension AdminCaller {
     /// The user who sent a remote command, or nil on the local socket.
     var remoteUser: UserID? {
-        if case .remote(let userID, _, _) = self { UserID(trusted: userID) } else { nil }
+        if case .remote(let userID, _, _) = self { userID } else { nil }
     }
 
     /// The owner of the integrations that the caller adds: a user ID or `unix:NAME`.

@@ -169,7 +169,7 @@ package final class RemoteAdminAPI: Sendable {
         caller.call.runOnThread { [self] in
             var command = command
             command.caller = .remote(
-                userID: caller.userID.raw,
+                userID: caller.userID,
                 address: caller.call.request.remoteAddress.description,
                 token: caller.token
             )

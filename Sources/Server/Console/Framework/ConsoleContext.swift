@@ -111,7 +111,7 @@ struct ConsoleContext: Sendable {
             throw AdminFailure.badArgument("This request cannot run an audited command.")
         }
         var request = AdminRequest(key, arguments)
-        request.caller = .remote(userID: holder.userID.raw, address: clientAddress)
+        request.caller = .remote(userID: holder.userID, address: clientAddress)
         return try dispatcher.dispatch(request) { _ in }.decode(Response.self, isReply: true)
     }
 
@@ -120,7 +120,7 @@ struct ConsoleContext: Sendable {
     func authorize(_ rule: CommandRule) throws(AdminFailure) {
         let arguments = query.map { JSONValue.Member($0.name, .string($0.value)) }
         var request = AdminRequest(command: rule.name, arguments: .object(arguments))
-        request.caller = .remote(userID: holder.userID.raw, address: clientAddress)
+        request.caller = .remote(userID: holder.userID, address: clientAddress)
         try dispatcher.authorize(request)
     }
 

@@ -40,7 +40,7 @@ extension ReadView {
             }
             let seen =
                 service.presence?.currentPresence(userID)
-                ?? PresenceEvent(userID.raw, .offline, activeAgo: nil, status: "")
+                ?? PresenceEvent(userID, .offline, activeAgo: nil, status: "")
             var writer = JSONWriter()
             seen.writeContent(into: &writer)
             return writer.finish()
@@ -101,8 +101,7 @@ extension SyncFetch {
             }
         )
         let events = updates.events.filter {
-            let sender = UserID(trusted: $0.userID)
-            return wanted.permits(sender: sender) && !account.preferences.ignored.contains(sender)
+            wanted.permits(sender: $0.userID) && !account.preferences.ignored.contains($0.userID)
         }
         body.add(presence: wanted.limited(events).map(\.bytes), endsLongPoll: updates.isUnseen)
         return (updates.cursor, updates.hasMore)

@@ -73,7 +73,7 @@ package struct RoomView: Sendable {
         guard let create else { return nil }
         return RoomPower(
             create: try? JSONDocument(parsing: create.clear).root,
-            by: create.sender.raw,
+            by: create.sender,
             levels: try content("m.room.power_levels")
         )
     }

@@ -480,7 +480,7 @@ final class UnreadCounter: Sendable {
         let levels = try rows.currentState("m.room.power_levels")
         let create = try rows.currentState("m.room.create")
         let power = create.flatMap {
-            RoomPower(create: content($0), by: $0.sender.raw, levels: content(levels))
+            RoomPower(create: content($0), by: $0.sender, levels: content(levels))
         }
         let made = Room(
             push: PushRoom(memberCount: Int(head.counts.joined), power: power),

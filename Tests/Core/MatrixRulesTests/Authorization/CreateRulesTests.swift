@@ -19,7 +19,8 @@ struct CreateRulesTests {
                 content ?? #"{"creator":"\#(alice)","room_version":"\#(version.rawValue)"}"#
             ),
             ancestry: ancestry,
-            roomID: roomID ?? (version.roomIDIsCreateHash ? nil : "!room:example.org")
+            roomID: (roomID ?? (version.roomIDIsCreateHash ? nil : "!room:example.org"))
+                .map { RoomID(trusted: $0) }
         )
         return authorize(event, in: version, state: AuthorizationSnapshot()).denial
     }

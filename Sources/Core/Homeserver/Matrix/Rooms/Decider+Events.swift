@@ -70,7 +70,7 @@ extension Decider {
             sender: author.sender,
             content: content,
             ancestry: head.ancestry,
-            roomID: namesRoom ? nil : head.roomID.raw
+            roomID: namesRoom ? nil : head.roomID
         )
         let authSlots = authEventSlots(for: authorizable, in: head.version)
         head.evict(upTo: context.visible)
