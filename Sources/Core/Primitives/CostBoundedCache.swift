@@ -50,4 +50,4 @@ package struct CostBoundedCache<Key: Hashable & Sendable, Value: Sendable>: Send
 }
 
 /// Returns the approximate worst-case memory size of `bytes` bytes of JSON after parsing.
-func parsedCost(_ bytes: Int) -> Int { 2_048 + bytes * 12 }
+package func parsedCost(_ bytes: Int) -> Int { 2_048 + bytes * 12 }
