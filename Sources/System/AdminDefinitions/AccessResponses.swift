@@ -1,16 +1,17 @@
 package import AdminProtocol
+package import MatrixModel
 
 // The results of the role, access and approval commands.
 
 /// The role of an account. `provisionedBy` lists user IDs, separated by spaces, and `note` states
 /// why the role is restricted.
 package struct RoleResponse: Codable, Sendable {
-    package let userID: String
+    package let userID: UserID
     package let role: String
     @Nullable package var groupProvider: String?
     package let provisionedBy: String
     @Nullable package var note: String?
-    package init(userID: String, role: String, provisionedBy: String) {
+    package init(userID: UserID, role: String, provisionedBy: String) {
         (self.userID, self.role, self.provisionedBy) = (userID, role, provisionedBy)
     }
 }

@@ -1,9 +1,12 @@
+import AdminProtocol
+package import MatrixModel
+
 /// A room and its legal hold, in the results of `hold.place`, `hold.lift` and `hold.list`.
 package struct LegalHoldResponse: Codable, Sendable {
-    package let roomID: String
+    package let roomID: RoomID
     package let held: Bool
     package let placedAt: Int64?
-    package init(roomID: String, placedAt: Int64?) {
+    package init(roomID: RoomID, placedAt: Int64?) {
         (self.roomID, held, self.placedAt) = (roomID, placedAt != nil, placedAt)
     }
 }

@@ -1,12 +1,15 @@
+import AdminProtocol
+package import MatrixModel
+
 // The results of admin commands. The CLI prints the fields in the order of their declaration.
 
 /// The result of creating an account or resetting its password. `password` is present only if the
 /// server generated it.
 package struct AccountResponse: Codable, Sendable {
-    package let userID: String
+    package let userID: UserID
     package let password: String?
     package let phoneLink: String?
-    package init(userID: String, password: String? = nil, phoneLink: String? = nil) {
+    package init(userID: UserID, password: String? = nil, phoneLink: String? = nil) {
         (self.userID, self.password, self.phoneLink) = (userID, password, phoneLink)
     }
 }

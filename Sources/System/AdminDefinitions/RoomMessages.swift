@@ -1,4 +1,5 @@
 package import AdminProtocol
+package import MatrixModel
 
 // The arguments and results of the room commands. They never contain message content.
 
@@ -17,7 +18,7 @@ package struct RoomListRequest: Codable, Sendable {
 
 /// A room in the result of `room.list` or `room.show`.
 package struct RoomSummary: Codable, Sendable {
-    package let roomID: String
+    package let roomID: RoomID
     @Nullable package var name: String?
     /// The main alias, as the room's state names it.
     @Nullable package var alias: String?
@@ -34,7 +35,7 @@ package struct RoomSummary: Codable, Sendable {
     package var held = false
     /// Whether the room's key was destroyed.
     package var erased = false
-    package init(roomID: String) { self.roomID = roomID }
+    package init(roomID: RoomID) { self.roomID = roomID }
 }
 
 /// The result of `room.list`. A search examines a limited number of rooms, so a page can be short
@@ -61,9 +62,9 @@ package struct RoomShowRequest: Codable, Sendable {
 
 /// A member of a room. `membership` is `join`, `invite`, `knock` or `ban`.
 package struct RoomMemberSummary: Codable, Sendable {
-    package let userID: String
+    package let userID: UserID
     package let membership: String
-    package init(userID: String, membership: String) {
+    package init(userID: UserID, membership: String) {
         (self.userID, self.membership) = (userID, membership)
     }
 }

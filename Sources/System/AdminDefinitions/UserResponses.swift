@@ -1,10 +1,11 @@
 package import AdminProtocol
+package import MatrixModel
 
 // The results of the user, media and report commands. Times are milliseconds since the Unix epoch.
 
 /// An account in the result of `user.list` or `user.show`.
 package struct UserSummary: Codable, Sendable {
-    package let userID: String
+    package let userID: UserID
     @Nullable package var displayName: String?
     package let createdAt: Int64
     package let role: String
@@ -14,7 +15,7 @@ package struct UserSummary: Codable, Sendable {
     package let mfaEnabled: Bool
     package let note: String?
     package init(
-        userID: String,
+        userID: UserID,
         createdAt: Int64,
         role: String,
         deactivated: Bool,
@@ -55,9 +56,9 @@ package struct DeviceSummary: Codable, Sendable {
 
 /// The result of `user.logout`.
 package struct UserLogoutResponse: Codable, Sendable {
-    package let userID: String
+    package let userID: UserID
     package let devicesRemoved: Int64
-    package init(userID: String, devicesRemoved: Int64) {
+    package init(userID: UserID, devicesRemoved: Int64) {
         (self.userID, self.devicesRemoved) = (userID, devicesRemoved)
     }
 }
@@ -94,40 +95,40 @@ package struct UserResponse: Codable, Sendable {
 /// and a new password.
 package struct AccountRecoveryResponse: Codable, Sendable {
     package let link: String?
-    package let userID: String?
+    package let userID: UserID?
     package let password: String?
-    package init(link: String? = nil, userID: String? = nil, password: String? = nil) {
+    package init(link: String? = nil, userID: UserID? = nil, password: String? = nil) {
         (self.link, self.userID, self.password) = (link, userID, password)
     }
 }
 
 /// The result of `user.lock` and `user.unlock`.
 package struct UserLockResponse: Codable, Sendable {
-    package let userID: String
+    package let userID: UserID
     package let locked: Bool
     /// Whether LDAP or an OIDC provider keeps the account locked.
     package let lockedByProvider: Bool
-    package init(userID: String, locked: Bool, lockedByProvider: Bool) {
+    package init(userID: UserID, locked: Bool, lockedByProvider: Bool) {
         (self.userID, self.locked, self.lockedByProvider) = (userID, locked, lockedByProvider)
     }
 }
 
 /// The result of `user.suspend` and `user.unsuspend`.
 package struct UserSuspensionResponse: Codable, Sendable {
-    package let userID: String
+    package let userID: UserID
     package let suspended: Bool
-    package init(userID: String, suspended: Bool) {
+    package init(userID: UserID, suspended: Bool) {
         (self.userID, self.suspended) = (userID, suspended)
     }
 }
 
 /// An unused invitation link. `createdBy` is nil for the local admin socket.
 package struct InvitationSummary: Codable, Sendable {
-    package let userID: String
+    package let userID: UserID
     package let role: String
     @Nullable package var createdBy: String?
     package let expiresAt: Int64
-    package init(userID: String, role: String, createdBy: String?, expiresAt: Int64) {
+    package init(userID: UserID, role: String, createdBy: String?, expiresAt: Int64) {
         (self.userID, self.role, self.expiresAt) = (userID, role, expiresAt)
         self.createdBy = createdBy
     }
@@ -141,9 +142,9 @@ package struct InvitationListResponse: Codable, Sendable {
 
 /// The result of `user.link` and `user.unlink`. Each identity has the form `PROVIDER SUBJECT`.
 package struct UserLinkResponse: Codable, Sendable {
-    package let userID: String
+    package let userID: UserID
     package let linkedIdentities: [String]
-    package init(userID: String, linkedIdentities: [String]) {
+    package init(userID: UserID, linkedIdentities: [String]) {
         (self.userID, self.linkedIdentities) = (userID, linkedIdentities)
     }
 }
@@ -151,10 +152,10 @@ package struct UserLinkResponse: Codable, Sendable {
 /// The result of `user.deactivate`. Only an erasure sets `erasure` and `pendingNodes`, which have
 /// the same meaning as in `ApproveResponse`.
 package struct DeactivationResponse: Codable, Sendable {
-    package let userID: String
+    package let userID: UserID
     package let erasure: String?
     package let pendingNodes: [Int64]?
-    package init(userID: String, erasure: String? = nil, pendingNodes: [Int64]? = nil) {
+    package init(userID: UserID, erasure: String? = nil, pendingNodes: [Int64]? = nil) {
         (self.userID, self.erasure, self.pendingNodes) = (userID, erasure, pendingNodes)
     }
 }

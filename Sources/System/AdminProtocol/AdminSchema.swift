@@ -1,4 +1,5 @@
 package import MatrixModel
+import Primitives
 
 /// The JSON Schema of a request or response type in the wire form of `JSONValue`.
 ///
@@ -63,6 +64,7 @@ private final class Recording {
     func describe(_ type: any Decodable.Type) -> (schema: JSONValue, placeholder: Any?) {
         switch type {
         case is String.Type: return (["type": "string"], "")
+        case let id as any AdminIdentifier.Type: return (["type": "string"], id.init(trusted: ""))
         case is Int64.Type: return (["type": "integer", "format": "int64"], Int64(0))
         case is Double.Type: return (["type": "number"], Double(0))
         case is Bool.Type: return (["type": "boolean"], false)

@@ -1,4 +1,5 @@
 package import MatrixModel
+import Primitives
 
 /// Converts between `JSONValue` and the `Codable` structs of admin commands.
 extension JSONValue: Codable {
@@ -99,6 +100,24 @@ extension AdminChoice {
     fileprivate init?(wireName: String) { self.init(rawValue: wireName) }
 }
 
+/// A Matrix identifier in a message. Decoding rejects an invalid identifier.
+package protocol AdminIdentifier: MatrixIdentifier, Codable {}
+extension UserID: AdminIdentifier {}
+extension RoomID: AdminIdentifier {}
+
+extension AdminIdentifier {
+    package init(from decoder: any Decoder) throws {
+        guard let text = try JSONValue(from: decoder).string, let id = Self(text) else {
+            throw AdminFailure.badArgument("A Matrix identifier is invalid.")
+        }
+        self = id
+    }
+
+    package func encode(to encoder: any Encoder) throws {
+        try JSONValue.string(raw).encode(to: encoder)
+    }
+}
+
 private protocol NullableField {}
 extension Nullable: NullableField {}
 
@@ -182,6 +201,7 @@ private struct ObjectDecoder: Decoder {
         case .null where type == [String].self: field = [String]()
         case .null: throw AdminFailure.missingArgument(name)
         case _ where type == JSONValue.self: field = value
+        case _ where type is any AdminIdentifier.Type: field = try Field(from: self)
         case .string("") where type == String.self && !isReply:
             throw AdminFailure.missingArgument(name)
         case .string(let text):

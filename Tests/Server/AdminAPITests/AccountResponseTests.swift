@@ -54,3 +54,34 @@ struct AccountResponseTests {
         )
     }
 }
+
+@Suite("Typed fields of responses")
+struct TypedFieldTests {
+    private static let approval: JSONValue = [
+        "id": "1", "action": "erasure", "target": "@a:b", "state": "approved",
+        "requested_by": "@c:b", "requested_at": 1, "expires_at": nil,
+    ]
+
+    @Test("An enum is encoded as its raw value, and any other value is rejected")
+    func choice() throws {
+        let decoded = try Self.approval.decode(ApprovalResponse.self, isReply: true)
+        #expect(decoded.state == .approved && JSONValue(encoding: decoded) == Self.approval)
+        for state: JSONValue in ["other", 1, [], [:]] {
+            var value = Self.approval
+            value["state"] = state
+            #expect(throws: AdminFailure.self) {
+                try value.decode(ApprovalResponse.self, isReply: true)
+            }
+        }
+    }
+
+    @Test("An invalid Matrix identifier is rejected")
+    func identifier() {
+        for id: JSONValue in ["a", "", 1, [:]] {
+            let value: JSONValue = ["user_id": id]
+            #expect(throws: AdminFailure.self) {
+                try value.decode(DeactivationResponse.self, isReply: true)
+            }
+        }
+    }
+}

@@ -13,7 +13,7 @@ struct ArgumentTests {
                 == #"{"command":"log.accept-loss","arguments":{"loss_ids":["1:2-3"]}}"#
         )
         #expect(
-            JSONValue(encoding: AccountResponse(userID: "@a:b", phoneLink: "c"))
+            JSONValue(encoding: AccountResponse(userID: UserID(trusted: "@a:b"), phoneLink: "c"))
                 == ["user_id": "@a:b", "phone_link": "c"]
         )
         #expect(JSONValue(encoding: UserListRequest(withoutMFA: true)) == ["without_mfa": true])

@@ -124,7 +124,7 @@ extension AdminCommands {
 
     private static func response(for holder: RoleHolder) -> RoleResponse {
         var response = RoleResponse(
-            userID: holder.userID.raw,
+            userID: holder.userID,
             role: holder.role.name,
             provisionedBy: holder.row.provisioners.map(\.raw).joined(separator: " ")
         )

@@ -73,7 +73,7 @@ extension AdminCommands {
             )
         }
         return AccountResponse(
-            userID: user.raw,
+            userID: user,
             password: request.generatePassword ? password : nil,
             phoneLink: phoneLink
         )
@@ -99,7 +99,7 @@ extension AdminCommands {
             try await accounts.resetPassword(of: name, to: password)
         }
         return AccountResponse(
-            userID: user.raw,
+            userID: user,
             password: request.generatePassword ? password : nil
         )
     }
@@ -121,7 +121,7 @@ extension AdminCommands {
                 device: request.device.map { DeviceID(trusted: $0) }
             )
         }
-        return UserLogoutResponse(userID: user.raw, devicesRemoved: Int64(count))
+        return UserLogoutResponse(userID: user, devicesRemoved: Int64(count))
     }
 
     func deactivate(
@@ -134,14 +134,14 @@ extension AdminCommands {
             let user = try waiting { [accounts = administration(by: caller)] in
                 try await accounts.deactivate(name, erase: false)
             }
-            return DeactivationResponse(userID: user.raw)
+            return DeactivationResponse(userID: user)
         }
         let user = try waiting { [accounts] in try accounts.userID(name) }
         let erasure = try trackingErasure(progress) { [accounts] in
             _ = try await accounts.deactivate(name, erase: true)
         }
         return DeactivationResponse(
-            userID: user.raw,
+            userID: user,
             erasure: erasure?.state ?? Self.deferredErasure,
             pendingNodes: erasure?.pendingNodes
         )
@@ -172,7 +172,7 @@ extension AdminCommands {
         return InvitationListResponse(
             invitations: all.map {
                 InvitationSummary(
-                    userID: $0.userID.raw,
+                    userID: $0.userID,
                     role: $0.row.isOwner ? Role.owner.name : Role.user.name,
                     createdBy: $0.row.creator?.raw,
                     expiresAt: Int64($0.row.expiresAt.milliseconds)
@@ -193,7 +193,7 @@ extension AdminCommands {
         let account = try waiting { [accounts] in
             try await accounts.suspend(request.name, isSuspended)
         }
-        return UserSuspensionResponse(userID: account.userID.raw, suspended: account.isSuspended)
+        return UserSuspensionResponse(userID: account.userID, suspended: account.isSuspended)
     }
 
     func recoverAccount(
@@ -211,24 +211,24 @@ extension AdminCommands {
         }) {
             return AccountRecoveryResponse(link: link)
         }
-        let ssoUser = try waiting { [accounts] () -> String? in
+        let ssoUser = try waiting { [accounts] () -> UserID? in
             let account = try await accounts.find(name)
             return try LoginRules(accounts.gateway).mayResetPassword(of: account)
-                ? nil : account.userID.raw
+                ? nil : account.userID
         }
         if let ssoUser { return AccountRecoveryResponse(userID: ssoUser) }
         let password = generatedPassword()
         let user = try waiting { [accounts = administration(by: caller)] in
             try await accounts.resetPassword(of: name, to: password)
         }
-        return AccountRecoveryResponse(userID: user.raw, password: password)
+        return AccountRecoveryResponse(userID: user, password: password)
     }
 
     func lock(_ request: NameRequest, _ isLocked: Bool) throws(AdminFailure) -> UserLockResponse {
         let name = request.name
         let account = try waiting { [accounts] in try await accounts.lock(name, isLocked) }
         return UserLockResponse(
-            userID: account.userID.raw,
+            userID: account.userID,
             locked: !account.locks.subtracting(.integration).isEmpty,
             lockedByProvider: account.locks.contains(.byLDAP) || account.locks.contains(.byOIDC)
         )
@@ -246,7 +246,7 @@ extension AdminCommands {
             try await accounts.link(name, provider, subject, isLinked)
         }
         let factors = try waiting { try account.factors() }
-        return UserLinkResponse(userID: account.userID.raw, linkedIdentities: linked(factors))
+        return UserLinkResponse(userID: account.userID, linkedIdentities: linked(factors))
     }
 
     private func linked(_ factors: Factors) -> [String] {
@@ -303,7 +303,7 @@ extension AdminCommands {
 
     private func summary(of account: AccountView, _ factors: Factors) throws -> UserSummary {
         var summary = UserSummary(
-            userID: account.userID.raw,
+            userID: account.userID,
             createdAt: Int64(account.createdAt.milliseconds),
             role: gateway.role(of: account.userID).name,
             deactivated: account.isDeactivated,

@@ -62,7 +62,7 @@ extension AdminCommands {
 
     private static func response(_ roomID: RoomID, _ hold: LegalHoldRow?) -> LegalHoldResponse {
         LegalHoldResponse(
-            roomID: roomID.raw,
+            roomID: roomID,
             placedAt: hold.map { Int64(clamping: $0.placedAt.milliseconds) }
         )
     }

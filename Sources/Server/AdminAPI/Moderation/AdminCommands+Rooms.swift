@@ -48,7 +48,7 @@ extension AdminCommands {
             aliases: aliases.sorted().map(\.raw)
         )
         response.members = members.items.map {
-            RoomMemberSummary(userID: $0.userID.raw, membership: $0.membership)
+            RoomMemberSummary(userID: $0.userID, membership: $0.membership)
         }
         response.next = members.next?.raw
         return response
@@ -56,7 +56,7 @@ extension AdminCommands {
 
     private func summary(of room: RoomMetadata) -> RoomSummary {
         let partition = gateway.node.map.partition(of: room.roomID)
-        var summary = RoomSummary(roomID: room.roomID.raw)
+        var summary = RoomSummary(roomID: room.roomID)
         summary.name = room.name
         summary.alias = room.alias
         summary.joinedMembers = Int64(room.head.counts.joined)

@@ -1,6 +1,7 @@
 import AdminDefinitions
 import AdminProtocol
 import ArgumentParser
+import MatrixModel
 
 /// The `warbler room` command group.
 struct RoomCommands: ParsableCommand {
@@ -52,7 +53,7 @@ struct RoomShow: ParsableCommand {
     func run() throws {
         var details = try node.call(\.roomShow, .init(roomID: room, limit: pageItemsMax))
         while let after = details.next {
-            let id = details.summary.roomID
+            let id = details.summary.roomID.raw
             let page = try node.call(
                 \.roomShow,
                 .init(roomID: id, after: after, limit: pageItemsMax)

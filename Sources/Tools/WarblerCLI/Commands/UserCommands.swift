@@ -285,7 +285,7 @@ struct UserRecover: ParsableCommand {
 
     func run() throws {
         if let name { return node.show(try node.call(\.userRecover, .init(name: name))) }
-        let users = try node.users(exposed: true).map(\.userID)
+        let users = try node.users(exposed: true).map(\.userID.raw)
         guard !users.isEmpty else { return Terminal.note("No account is exposed.\n") }
         if !yes {
             try Terminal.confirm(

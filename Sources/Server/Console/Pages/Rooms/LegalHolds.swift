@@ -1,5 +1,6 @@
 import AdminDefinitions
 import Localization
+import MatrixModel
 import WebUI
 
 /// The pages that show which messages the server keeps: legal holds and the retention policy.
@@ -10,11 +11,11 @@ extension ConsolePage {
         isAllowed: { $0.can(\.holdList) }
     ) { c in
         let page = c.page(of: try c.run(\.holdList).holds)
-        let rooms = c.roomNames(page.items.map(\.roomID))
+        let rooms = c.roomNames(page.items.map(\.roomID.raw))
         let rows = page.items.map { hold -> [HTML] in
             [
-                rooms(hold.roomID), "\(hold.placedAt.map { c.time($0) } ?? "")",
-                c.button(.liftHold, ["room": hold.roomID]),
+                rooms(hold.roomID.raw), "\(hold.placedAt.map { c.time($0) } ?? "")",
+                c.button(.liftHold, ["room": hold.roomID.raw]),
             ]
         }
         let table = c.table(
@@ -136,7 +137,7 @@ extension ConsoleAction {
 extension ConsoleContext {
     fileprivate func identity(of room: RoomSummary) -> HTML {
         facts([
-            (roomLabel, titled("<bdi>\(title(of: room))</bdi>", room.roomID)),
+            (roomLabel, titled("<bdi>\(title(of: room))</bdi>", room.roomID.raw)),
             (t("Members"), "\(number(room.joinedMembers))"),
         ])
     }

@@ -1,5 +1,6 @@
 import AdminDefinitions
 import Localization
+import MatrixModel
 import WebUI
 
 /// The list of rooms and the page of one room. Neither shows message content.
@@ -20,8 +21,8 @@ extension ConsolePage {
         let rows = page.rooms.map { room -> [HTML] in
             let region: [HTML] = hasRegions ? ["\(room.region ?? "–")"] : []
             let name = c.titled(
-                c.roomLink(room.roomID, name: c.title(of: room)),
-                room.alias ?? room.roomID
+                c.roomLink(room.roomID.raw, name: c.title(of: room)),
+                room.alias ?? room.roomID.raw
             )
             let counts: [HTML] = ["\(c.number(room.joinedMembers))", "\(c.number(room.events))"]
             return [name] + counts + region + [c.lifetime(room.retention), c.badges(of: room)]
@@ -57,9 +58,9 @@ extension ConsolePage {
         let summary = room.summary
         let header = c.header(
             c.title(of: summary),
-            summary.roomID,
+            summary.roomID.raw,
             parent: (c.t("Rooms"), c.url("rooms")),
-            actions: [c.button(summary.held ? .liftHold : .placeHold, ["room": summary.roomID])]
+            actions: [c.button(summary.held ? .liftHold : .placeHold, ["room": summary.roomID.raw])]
         )
         let about = c.card(
             c.t("About this room"),
@@ -87,7 +88,7 @@ extension ConsolePage {
         ])
         let storage = c.card(c.t("Storage"), "\(storageFacts)\(erasure)")
         let rows = room.members.map { member -> [HTML] in
-            [c.userLink(member.userID), c.badge(ofMembership: member.membership)]
+            [c.userLink(member.userID.raw), c.badge(ofMembership: member.membership)]
         }
         let table = c.table(
             [c.userLabel, c.statusLabel],

@@ -1,5 +1,6 @@
 import AdminDefinitions
 import Localization
+import MatrixModel
 import WebUI
 
 /// The actions that lock, suspend and deactivate an account.
@@ -86,7 +87,7 @@ extension ConsoleAction {
                 ),
                 "<div class=\"if-erase\">\(warning)</div>",
             ],
-            typedConfirmation: user.userID,
+            typedConfirmation: user.userID.raw,
             buttonLabel: """
                 <span class="unless-erase">\(c.label(ofAction: "user.deactivate"))</span>\
                 <span class="if-erase">\(c.label(ofAction: "approval.request"))</span>
@@ -94,7 +95,7 @@ extension ConsoleAction {
         )
     } perform: { c in
         let request = UserDeactivateRequest(
-            name: try c.otherUser().userID,
+            name: try c.otherUser().userID.raw,
             erase: c.isChecked("erase")
         )
         return try c.run(\.userDeactivate, request).result {
@@ -117,11 +118,11 @@ extension ConsoleAction {
             c in
             let user = try c.otherUser()
             return ActionForm(
-                summary: effect(user.userID)[c.language],
+                summary: effect(user.userID.raw)[c.language],
                 details: c.identity(of: user)
             )
         } perform: { c in
-            let name = try c.otherUser().userID
+            let name = try c.otherUser().userID.raw
             let response = try c.run(command, NameRequest(name: name))
             return .done(outcome(name, response)[c.language])
         }

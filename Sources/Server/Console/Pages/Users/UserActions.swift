@@ -2,6 +2,7 @@ import AdminDefinitions
 import AdminProtocol
 import Homeserver
 import Localization
+import MatrixModel
 import WebUI
 
 /// The actions that invite users and change their accounts.
@@ -104,7 +105,7 @@ extension ConsoleAction {
             details: c.identity(of: user)
         )
     } perform: { c in
-        let name = try c.otherUser().userID
+        let name = try c.otherUser().userID.raw
         // The console requires the login pages, and with them the response always has a link.
         return try c.run(\.userRecover, NameRequest(name: name)).result {
             .secret(
@@ -123,7 +124,7 @@ extension ConsoleAction {
         back: toUser
     ) { c in
         let user = try c.requestedUser()
-        let name = user.summary.userID
+        let name = user.summary.userID.raw
         let device = c["device"].map { id in user.devices.first { $0.id == id }?.name ?? id }
         let scope =
             device.map {
@@ -137,7 +138,7 @@ extension ConsoleAction {
     } perform: { c in
         let request = UserLogoutRequest(name: try c.required("name"), device: c["device"])
         let result = try c.run(\.userLogout, request)
-        let (name, count) = (result.userID, c.number(result.devicesRemoved))
+        let (name, count) = (result.userID.raw, c.number(result.devicesRemoved))
         return .done(
             c.t("Devices of \(name) that were signed out: \(count).")
         )
@@ -167,7 +168,7 @@ extension ConsoleContext {
     /// Returns the facts by which an administrator recognises an account on a confirmation page.
     func identity(of user: UserSummary) -> HTML {
         facts([
-            (userLabel, titled("\(user.userID)", user.displayName ?? "")),
+            (userLabel, titled("\(user.userID.raw)", user.displayName ?? "")),
             (roleLabel, roleName(user.role)), (statusLabel, status(of: user)),
         ])
     }

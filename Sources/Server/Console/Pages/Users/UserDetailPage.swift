@@ -14,8 +14,8 @@ extension ConsolePage {
         let user = try c.requestedUser()
         let view = UserDetails(c: c, user: user)
         let header = c.header(
-            user.summary.displayName ?? user.summary.userID,
-            user.summary.displayName == nil ? "" : user.summary.userID,
+            user.summary.displayName ?? user.summary.userID.raw,
+            user.summary.displayName == nil ? "" : user.summary.userID.raw,
             parent: (c.t("Users"), c.url("users")),
             actions: view.links
         )
@@ -30,7 +30,7 @@ extension ConsoleContext {
         try run(\.userShow, NameRequest(name: required("name")))
     }
 
-    func isOwnAccount(_ user: UserResponse) -> Bool { user.summary.userID == holder.userID.raw }
+    func isOwnAccount(_ user: UserResponse) -> Bool { user.summary.userID == holder.userID }
 }
 
 /// The cards of the page of one account.
@@ -38,7 +38,7 @@ private struct UserDetails {
     let c: ConsoleContext
     let user: UserResponse
 
-    private var name: String { user.summary.userID }
+    private var name: String { user.summary.userID.raw }
 
     private func button(_ action: ConsoleAction, label: String? = nil) -> HTML {
         user.summary.deactivated

@@ -1,6 +1,7 @@
 import AdminDefinitions
 import Homeserver
 import Localization
+import MatrixModel
 import WebUI
 
 /// The lists of accounts, invitations and administrative roles.
@@ -20,7 +21,7 @@ extension ConsolePage {
         let page = try c.run(\.userList, request)
         let rows = page.users.map { user -> [HTML] in
             [
-                c.titled(c.userLink(user.userID), user.displayName ?? ""), c.roleName(user.role),
+                c.titled(c.userLink(user.userID.raw), user.displayName ?? ""), c.roleName(user.role),
                 c.status(of: user), c.mfaBadge(user.mfaEnabled), "\(c.time(user.createdAt))",
             ]
         }
@@ -60,12 +61,12 @@ extension ConsolePage {
         let page = c.page(of: try c.run(\.invitationList).invitations)
         let rows = page.items.map { invitation -> [HTML] in
             [
-                c.titled("\(invitation.userID)"), c.roleName(invitation.role),
+                c.titled("\(invitation.userID.raw)"), c.roleName(invitation.role),
                 c.titled("\(invitation.createdBy ?? c.commandLineLabel)"),
                 "\(c.time(invitation.expiresAt))",
                 c.button(
                     .revokeInvitation,
-                    ["name": invitation.userID],
+                    ["name": invitation.userID.raw],
                     on: Role(name: invitation.role),
                     label: c.revokeLabel
                 ),
@@ -103,8 +104,8 @@ extension ConsolePage {
                     "<p class=\"hint\">\(c.message("The user \($0)."))</p>"
                 } ?? ""
             return [
-                "\(c.userLink(holder.userID))\(note)", c.roleName(holder.role), "\(source)",
-                c.button(.assignRole, ["name": holder.userID], on: Role(name: holder.role)),
+                "\(c.userLink(holder.userID.raw))\(note)", c.roleName(holder.role), "\(source)",
+                c.button(.assignRole, ["name": holder.userID.raw], on: Role(name: holder.role)),
             ]
         }
         let holders = c.card(
