@@ -1,3 +1,5 @@
+// swift-format-ignore-file
+
 package import AdminProtocol
 package import MatrixModel
 
@@ -30,10 +32,7 @@ package struct AccessExplainResponse: Codable, Sendable {
     package let reason: String
     @Flattened package var holder: RoleResponse
     package init(
-        permission: String,
-        description: String,
-        allowed: String,
-        reason: String,
+        permission: String, description: String, allowed: String, reason: String,
         holder: RoleResponse
     ) {
         (self.permission, self.description, self.allowed) = (permission, description, allowed)
@@ -68,10 +67,7 @@ package struct AccessChangeResponse: Codable, Sendable {
     package let pendingConfirmation: Bool
     package let warning: String?
     package init(
-        scope: String,
-        summary: String? = nil,
-        pendingConfirmation: Bool,
-        warning: String? = nil
+        scope: String, summary: String? = nil, pendingConfirmation: Bool, warning: String? = nil
     ) {
         (self.scope, self.summary, self.pendingConfirmation) = (scope, summary, pendingConfirmation)
         self.warning = warning
@@ -100,13 +96,8 @@ package struct ApprovalResponse: Codable, Sendable {
     package var approvers: [String]?
     package var nextStep: String?
     package init(
-        id: String,
-        action: String,
-        target: String,
-        state: State,
-        requestedBy: String,
-        requestedAt: Int64,
-        expiresAt: Int64?
+        id: String, action: String, target: String, state: State, requestedBy: String,
+        requestedAt: Int64, expiresAt: Int64?
     ) {
         (self.id, self.target, self.state, self.requestedBy) = (id, target, state, requestedBy)
         (self.action, self.requestedAt) = (action, requestedAt)

@@ -1,3 +1,5 @@
+// swift-format-ignore-file
+
 /// One built-in alert. Times are milliseconds since the Unix epoch, and texts are in English.
 package struct AlertResponse: Codable, Sendable {
     /// The ID of this occurrence of the alert, which notifications also contain.
@@ -16,13 +18,8 @@ package struct AlertResponse: Codable, Sendable {
     package let remedy: String
 
     package init(
-        id: String,
-        kind: String,
-        target: String?,
-        severity: String,
-        startedAt: Int64,
-        evidence: String,
-        remedy: String
+        id: String, kind: String, target: String?, severity: String, startedAt: Int64,
+        evidence: String, remedy: String
     ) {
         (self.id, self.kind, self.target, self.severity) = (id, kind, target, severity)
         (self.startedAt, self.evidence, self.remedy) = (startedAt, evidence, remedy)
@@ -70,11 +67,8 @@ package struct AlertListResponse: Codable, Sendable {
     package let notifyingNode: String?
 
     package init(
-        alerts: [AlertResponse],
-        resolved: [AlertResponse],
-        silences: [AlertSilenceResponse],
-        channels: [Channel],
-        notifyingNode: String?
+        alerts: [AlertResponse], resolved: [AlertResponse], silences: [AlertSilenceResponse],
+        channels: [Channel], notifyingNode: String?
     ) {
         (self.alerts, self.resolved, self.silences) = (alerts, resolved, silences)
         (self.channels, self.notifyingNode) = (channels, notifyingNode)

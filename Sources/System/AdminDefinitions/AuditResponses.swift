@@ -1,3 +1,5 @@
+// swift-format-ignore-file
+
 package import AdminProtocol
 package import MatrixModel
 
@@ -11,11 +13,7 @@ package struct AuditEntryResponse: Codable, Sendable {
     package let outcome: String
     @Flattened package var details: JSONValue
     package init(
-        number: Int64,
-        time: String,
-        action: String,
-        outcome: String,
-        details: JSONValue
+        number: Int64, time: String, action: String, outcome: String, details: JSONValue
     ) {
         (self.number, self.time, self.action, self.outcome) = (number, time, action, outcome)
         self.details = details
@@ -49,11 +47,7 @@ package struct AuditPageResponse: Codable, Sendable {
     package let entryKeys: String
     package let signatures: String
     package init(
-        key: String,
-        checkpoint: String,
-        items: String,
-        entryKeys: String,
-        signatures: String
+        key: String, checkpoint: String, items: String, entryKeys: String, signatures: String
     ) {
         (self.key, self.checkpoint, self.items) = (key, checkpoint, items)
         (self.entryKeys, self.signatures) = (entryKeys, signatures)

@@ -1,3 +1,5 @@
+// swift-format-ignore-file
+
 import AdminProtocol
 
 // The arguments and results of the commands that control integrations. Times are milliseconds since
@@ -38,13 +40,8 @@ package struct IntegrationResponse: Codable, Sendable {
     /// What the integration may read and do, in English.
     package let rights: [String]
     package init(
-        name: String,
-        kind: String,
-        account: String,
-        owner: String,
-        createdAt: Int64,
-        state: IntegrationState,
-        rights: [String]
+        name: String, kind: String, account: String, owner: String, createdAt: Int64,
+        state: IntegrationState, rights: [String]
     ) {
         (self.name, self.kind, self.account, self.owner) = (name, kind, account, owner)
         (self.createdAt, self.state, self.rights) = (createdAt, state, rights)
@@ -69,9 +66,7 @@ package struct IntegrationListResponse: Codable, Sendable {
     /// The grants, or nil if a partition with accounts is unavailable.
     package let grants: [AgentGrantSummary]?
     package init(
-        agentsStopped: Bool,
-        integrations: [IntegrationResponse],
-        grants: [AgentGrantSummary]?
+        agentsStopped: Bool, integrations: [IntegrationResponse], grants: [AgentGrantSummary]?
     ) {
         (self.agentsStopped, self.integrations, self.grants) = (agentsStopped, integrations, grants)
     }
@@ -88,12 +83,7 @@ package struct AgentGrantSummary: Codable, Sendable {
     package let rooms: Int64
     package let expiresAt: Int64
     package init(
-        id: String,
-        user: String,
-        client: String,
-        scopes: [String],
-        rooms: Int64,
-        expiresAt: Int64
+        id: String, user: String, client: String, scopes: [String], rooms: Int64, expiresAt: Int64
     ) {
         (self.id, self.user, self.client) = (id, user, client)
         (self.scopes, self.rooms, self.expiresAt) = (scopes, rooms, expiresAt)

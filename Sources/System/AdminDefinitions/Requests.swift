@@ -1,3 +1,5 @@
+// swift-format-ignore-file
+
 import AdminProtocol
 package import MatrixModel
 
@@ -38,10 +40,7 @@ package struct UserListRequest: Codable, Sendable {
     /// The maximum number of accounts, from 1 to 1,000. The default is 100.
     package var limit: Int64?
     package init(
-        withoutMFA: Bool = false,
-        search: String? = nil,
-        after: String? = nil,
-        limit: Int64? = nil
+        withoutMFA: Bool = false, search: String? = nil, after: String? = nil, limit: Int64? = nil
     ) {
         (self.withoutMFA, self.search, self.after, self.limit) = (withoutMFA, search, after, limit)
     }
@@ -62,10 +61,7 @@ package struct UserCreateRequest: Codable, Sendable {
     package let password: String?
     package let generatePassword: Bool
     package init(
-        name: String,
-        admin: Bool = false,
-        displayName: String? = nil,
-        password: String? = nil,
+        name: String, admin: Bool = false, displayName: String? = nil, password: String? = nil,
         generatePassword: Bool = false
     ) {
         (self.name, self.admin, self.displayName) = (name, admin, displayName)
@@ -130,10 +126,7 @@ package struct AccessExplainRequest: Codable, Sendable {
     package let role: String?
     package let from: String?
     package init(
-        user: String,
-        permission: String,
-        target: String? = nil,
-        role: String? = nil,
+        user: String, permission: String, target: String? = nil, role: String? = nil,
         from: String? = nil
     ) {
         (self.user, self.permission, self.target) = (user, permission, target)
@@ -171,12 +164,8 @@ package struct AuditListRequest: Codable, Sendable {
     package let before: Int64?
     package let count: Int64?
     package init(
-        user: String? = nil,
-        action: String? = nil,
-        since: String? = nil,
-        until: String? = nil,
-        before: Int64? = nil,
-        count: Int64? = nil
+        user: String? = nil, action: String? = nil, since: String? = nil, until: String? = nil,
+        before: Int64? = nil, count: Int64? = nil
     ) {
         (self.user, self.action, self.since) = (user, action, since)
         (self.until, self.before, self.count) = (until, before, count)
@@ -197,10 +186,7 @@ package struct AuditPageRequest: Codable, Sendable {
     /// The size of the checkpoint that is being exported, if the log may have grown since.
     package let size: Int64?
     package init(
-        from: Int64? = nil,
-        sign: Bool = false,
-        identities: Bool = false,
-        size: Int64? = nil
+        from: Int64? = nil, sign: Bool = false, identities: Bool = false, size: Int64? = nil
     ) {
         (self.from, self.sign, self.identities, self.size) = (from, sign, identities, size)
     }

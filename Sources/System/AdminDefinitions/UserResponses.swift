@@ -1,3 +1,5 @@
+// swift-format-ignore-file
+
 package import AdminProtocol
 package import MatrixModel
 
@@ -15,14 +17,8 @@ package struct UserSummary: Codable, Sendable {
     package let mfaEnabled: Bool
     package let note: String?
     package init(
-        userID: UserID,
-        createdAt: Int64,
-        role: String,
-        deactivated: Bool,
-        locked: Bool,
-        suspended: Bool,
-        mfaEnabled: Bool,
-        note: String?
+        userID: UserID, createdAt: Int64, role: String, deactivated: Bool, locked: Bool,
+        suspended: Bool, mfaEnabled: Bool, note: String?
     ) {
         (self.userID, self.createdAt, self.role) = (userID, createdAt, role)
         (self.deactivated, self.locked, self.mfaEnabled) = (deactivated, locked, mfaEnabled)
@@ -75,13 +71,8 @@ package struct UserResponse: Codable, Sendable {
     package let roomsJoined: Int64
     package let devices: [DeviceSummary]
     package init(
-        summary: UserSummary,
-        authenticatorApp: Bool,
-        passkeys: Int64,
-        recoveryCodes: Int64,
-        appPasswords: [String],
-        linkedIdentities: [String],
-        devices: [DeviceSummary],
+        summary: UserSummary, authenticatorApp: Bool, passkeys: Int64, recoveryCodes: Int64,
+        appPasswords: [String], linkedIdentities: [String], devices: [DeviceSummary],
         roomsJoined: Int64
     ) {
         (self.authenticatorApp, self.passkeys) = (authenticatorApp, passkeys)

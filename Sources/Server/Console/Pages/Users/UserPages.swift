@@ -21,7 +21,8 @@ extension ConsolePage {
         let page = try c.run(\.userList, request)
         let rows = page.users.map { user -> [HTML] in
             [
-                c.titled(c.userLink(user.userID.raw), user.displayName ?? ""), c.roleName(user.role),
+                c.titled(c.userLink(user.userID.raw), user.displayName ?? ""),
+                c.roleName(user.role),
                 c.status(of: user), c.mfaBadge(user.mfaEnabled), "\(c.time(user.createdAt))",
             ]
         }
