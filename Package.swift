@@ -230,7 +230,6 @@ let package = Package(
         effectful("Server/AuditTrail", ["AdminDefinitions"]),
         effectful("Server/URLPreviews", ["CICU", "Egress", "Media"]),
         effectful("Server/Doctor", ["AdminDefinitions", "NIOSSL"]),
-        effectful("Server/LogFiles", ["MultiRaft", "RocksKeyValue"]),
         effectful("Server/Queries", ["Configuration", "MultiRaft", "Sync", "UnicodeText"]),
         effectful("Server/Commands", ["Queries"]),
         effectful("Server/DataRemoval", ["Commands"]),
@@ -247,6 +246,10 @@ let package = Package(
             ["Alerting", "Backups", "ClusterReports", "Detectors", "Media"]
         ),
         effectful(
+            "Server/BackupService",
+            ["AdminDefinitions", "Backups", "Queries", "RocksKeyValue"]
+        ),
+        effectful(
             "Server/GatewayCore",
             ["CRE2", "Commands", "HTTPService", "Identity", "Media", "Observability", "Providers"]
         ),
@@ -259,27 +262,35 @@ let package = Package(
         effectful("Server/Webhooks", ["Integrations"]),
         effectful("Server/Assistant", ["Agents", "Integrations"]),
         effectful(
-            "Server/NodeRuntime",
-            [
-                "Accounts", "AuditTrail", "Backups", "ClusterReports", "LogFiles", "PeerLinks",
-                "URLPreviews",
-            ]
-        ),
-        effectful("Server/BackupService", ["NodeRuntime"]),
-        effectful("Server/AlertService", ["Alerting", "NodeRuntime"]),
-        effectful("Server/DetectionService", ["Detectors", "NodeRuntime"]),
-        effectful(
             "Server/AdminAPI",
-            ["AlertService", "Assistant", "BackupService", "Doctor", "Webhooks"]
+            [
+                "Alerting", "Assistant", "AuditTrail", "BackupService", "Doctor", "PeerLinks",
+                "Webhooks",
+            ]
         ),
         effectful("Server/Console", ["AdminAPI", "WebUI"]),
         program(
             "Server/WarblerServer",
-            [
-                "ArgumentParser", "ClientAPI", "Console", "DetectionService", "MCP",
-                "PeerCatalogue", "PushDelivery",
-            ],
+            ["ArgumentParser", "ClientAPI", "Console", "MCP", "PeerCatalogue", "PushDelivery"],
             named: "warblerd"
+        ),
+
+        // MARK: Operations
+        effectful("Operations/AuditService", ["AuditTrail", "DataRemoval", "GatewayCore"]),
+        effectful(
+            "Operations/NodeStorage",
+            ["AdminDefinitions", "GatewayCore", "KeyFiles", "PeerLinks", "RocksKeyValue"]
+        ),
+        effectful(
+            "Operations/ClusterService",
+            [
+                "AdminDefinitions", "Backups", "ClusterReports", "DataRemoval", "GatewayCore",
+                "PeerLinks", "RocksKeyValue",
+            ]
+        ),
+        effectful(
+            "Operations/Monitoring",
+            ["Accounts", "Alerting", "AuditTrail", "ClusterReports", "Detectors", "KeyFiles"]
         ),
 
         // MARK: Tools
@@ -354,6 +365,7 @@ let package = Package(
             at: "Server/ClientAPITests",
             ["GatewayTestSupport", "TestLiterals"]
         ),
+        tests("ClusterServiceTests", at: "Server/ClusterServiceTests", ["ClusterReports"]),
         tests("CommandsTests", at: "Server/CommandsTests", ["Commands", "TestLiterals"]),
         tests(
             "ConfigurationTests",
@@ -381,7 +393,6 @@ let package = Package(
         tests("KeyFilesTests", at: "Store/KeyFilesTests", ["KeyFiles"]),
         tests("KeyValueConformanceTests", at: "Conformance/KeyValueConformance", ["RocksKeyValue"]),
         tests("LocalizationTests", at: "System/LocalizationTests", ["Localization"]),
-        tests("LogFilesTests", at: "Server/LogFilesTests", ["LogFiles", "TestLiterals"]),
         tests("MCPTests", at: "Server/MCPTests", ["MCP"]),
         tests("MatrixModelTests", at: "Core/MatrixModelTests", ["MatrixModel"]),
         tests("MatrixRulesTests", at: "Core/MatrixRulesTests", ["MatrixRules"]),
@@ -392,7 +403,11 @@ let package = Package(
             at: "Cluster/MultiRaftTests",
             ["MultiRaft", "RocksKeyValue", "TestLiterals"]
         ),
-        tests("NodeRuntimeTests", at: "Server/NodeRuntimeTests", ["NodeRuntime"]),
+        tests(
+            "NodeStorageTests",
+            at: "Server/NodeStorageTests",
+            ["MultiRaft", "PeerLinks", "RocksKeyValue", "TestLiterals"]
+        ),
         tests("ObservabilityTests", at: "System/ObservabilityTests", ["Observability"]),
         tests("PartitionsTests", at: "Cluster/PartitionsTests", ["MultiRaft", "TestLiterals"]),
         tests(
