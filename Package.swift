@@ -246,10 +246,6 @@ let package = Package(
             ["Alerting", "Backups", "ClusterReports", "Detectors", "Media"]
         ),
         effectful(
-            "Server/BackupService",
-            ["AdminDefinitions", "Backups", "Queries", "RocksKeyValue"]
-        ),
-        effectful(
             "Server/GatewayCore",
             ["CRE2", "Commands", "HTTPService", "Identity", "Media", "Observability", "Providers"]
         ),
@@ -261,12 +257,10 @@ let package = Package(
         effectful("Server/WebUI", ["Accounts", "Agents", "CQRCode"]),
         effectful("Server/Webhooks", ["Integrations"]),
         effectful("Server/Assistant", ["Agents", "Integrations"]),
+        effectful("Server/BackupService", ["ClusterService"]),
         effectful(
             "Server/AdminAPI",
-            [
-                "Alerting", "Assistant", "AuditTrail", "BackupService", "Doctor", "PeerLinks",
-                "Webhooks",
-            ]
+            ["Assistant", "AuditService", "BackupService", "Doctor", "Monitoring", "Webhooks"]
         ),
         effectful("Server/Console", ["AdminAPI", "WebUI"]),
         program(
@@ -276,21 +270,24 @@ let package = Package(
         ),
 
         // MARK: Operations
-        effectful("Operations/AuditService", ["AuditTrail", "DataRemoval", "GatewayCore"]),
         effectful(
             "Operations/NodeStorage",
-            ["AdminDefinitions", "GatewayCore", "KeyFiles", "PeerLinks", "RocksKeyValue"]
-        ),
-        effectful(
-            "Operations/ClusterService",
             [
-                "AdminDefinitions", "Backups", "ClusterReports", "DataRemoval", "GatewayCore",
-                "PeerLinks", "RocksKeyValue",
+                "AdminDefinitions", "KeyFiles", "Observability", "PeerLinks", "Queries",
+                "RocksKeyValue",
             ]
         ),
         effectful(
+            "Operations/AuditService",
+            ["AuditTrail", "DataRemoval", "Egress", "NodeStorage"]
+        ),
+        effectful(
+            "Operations/ClusterService",
+            ["Backups", "ClusterReports", "DataRemoval", "HTTPService", "Media", "NodeStorage"]
+        ),
+        effectful(
             "Operations/Monitoring",
-            ["Accounts", "Alerting", "AuditTrail", "ClusterReports", "Detectors", "KeyFiles"]
+            ["Accounts", "Alerting", "AuditTrail", "ClusterService", "Detectors"]
         ),
 
         // MARK: Tools
@@ -365,7 +362,7 @@ let package = Package(
             at: "Server/ClientAPITests",
             ["GatewayTestSupport", "TestLiterals"]
         ),
-        tests("ClusterServiceTests", at: "Server/ClusterServiceTests", ["ClusterReports"]),
+        tests("ClusterServiceTests", at: "Server/ClusterServiceTests", ["Monitoring"]),
         tests("CommandsTests", at: "Server/CommandsTests", ["Commands", "TestLiterals"]),
         tests(
             "ConfigurationTests",
@@ -403,11 +400,7 @@ let package = Package(
             at: "Cluster/MultiRaftTests",
             ["MultiRaft", "RocksKeyValue", "TestLiterals"]
         ),
-        tests(
-            "NodeStorageTests",
-            at: "Server/NodeStorageTests",
-            ["MultiRaft", "PeerLinks", "RocksKeyValue", "TestLiterals"]
-        ),
+        tests("NodeStorageTests", at: "Server/NodeStorageTests", ["NodeStorage", "TestLiterals"]),
         tests("ObservabilityTests", at: "System/ObservabilityTests", ["Observability"]),
         tests("PartitionsTests", at: "Cluster/PartitionsTests", ["MultiRaft", "TestLiterals"]),
         tests(

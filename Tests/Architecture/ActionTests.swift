@@ -4,9 +4,12 @@ import Testing
 /// Tests that no route is added without an action, and that every route passes admission.
 @Suite("Actions")
 struct ActionTests {
+    /// The groups whose modules can register routes.
+    private static let groups = ["Server", "Operations"]
+
     @Test("No route is added without its action")
     func routes() throws {
-        let files = SourceTree.swiftFiles(under: "Server")
+        let files = Self.groups.flatMap(SourceTree.swiftFiles)
         let third = try SourceTree.words(#"[rR]outer\.add\([^,]+,[^,]+,\s*(\w+:?)"#, in: files)
         #expect(third == ["for:"])
     }
@@ -14,15 +17,16 @@ struct ActionTests {
     /// The files that may register a route themselves. None of their routes takes a credential.
     private static let routesWithoutAdmission: Set = [
         // These routes must respond before the gateway exists.
-        "Server/NodeRuntime/Health/Probes.swift", "Server/WarblerServer/HTTPFrontend.swift",
+        "Operations/Monitoring/Health/Probes.swift", "Server/WarblerServer/HTTPFrontend.swift",
         "Server/Console/Framework/ConsoleServer+Startup.swift",
         // These routes exist only with `--bench`.
-        "Server/NodeRuntime/Benchmark/AppendRoute.swift",
-        "Server/NodeRuntime/Benchmark/MembersRoute.swift",
+        "Server/WarblerServer/Benchmark/AppendRoute.swift",
+        "Server/WarblerServer/Benchmark/MembersRoute.swift",
     ]
 
-    private func files(under directory: String, matching pattern: String) throws -> Set<String> {
-        let files = SourceTree.swiftFiles(under: directory).filter {
+    private func files(under directories: [String], matching pattern: String) throws -> Set<String>
+    {
+        let files = directories.flatMap(SourceTree.swiftFiles).filter {
             !$0.hasPrefix("Server/HTTPService/")
         }
         return Set(try files.filter { try !SourceTree.words("(\(pattern))", in: [$0]).isEmpty })
@@ -37,10 +41,10 @@ struct ActionTests {
             "Server/GatewayCore/Admission/Gateway+Routes.swift",
             "Server/GatewayCore/Access/Router+Actions.swift",
         ]
-        let found = try files(under: "Server", matching: pattern)
+        let found = try files(under: Self.groups, matching: pattern)
         #expect(found == Self.routesWithoutAdmission.union(admitting))
         let credentials = try files(
-            under: "Server",
+            under: Self.groups,
             matching: #"bearerToken|cookie\(|"authorization""#
         )
         #expect(credentials.isDisjoint(with: Self.routesWithoutAdmission))
@@ -50,7 +54,7 @@ struct ActionTests {
     func paths() throws {
         let pattern =
             #"\b(path|template)(\.(hasPrefix|hasSuffix|contains)| [=!]= )|switch \S*\b(path|template)\b"#
-        let found = try files(under: "Server/GatewayCore", matching: pattern)
+        let found = try files(under: ["Server/GatewayCore"], matching: pattern)
         #expect(found.isEmpty)
     }
 }

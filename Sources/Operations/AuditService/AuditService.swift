@@ -1,15 +1,15 @@
 package import AdminDefinitions
 import AdminProtocol
 package import AuditLog
-import Commands
+package import Commands
 package import Configuration
 import DataRemoval
 import Encryption
-package import GatewayCore
 package import Homeserver
 package import Logging
 import MatrixModel
 import MultiRaft
+package import NodeStorage
 import Observability
 import Partitions
 package import Platform
@@ -32,7 +32,7 @@ package final class AuditService: @unchecked Sendable {
     private static let hidden = "[hidden]"
 
     private let node: RocksNode
-    private let gateway: Gateway
+    private let commands: CommandClient
     private let configuration: Configuration
     private let spool: AuditSpool
     private let syslog: SyslogShipper?
@@ -44,19 +44,19 @@ package final class AuditService: @unchecked Sendable {
 
     package init(
         _ node: RocksNode,
-        _ gateway: Gateway,
+        _ commands: CommandClient,
         _ files: NodeFiles,
         _ configuration: Configuration,
-        _ maintenance: NodeMaintenance,
+        _ leadership: Leadership,
         _ logger: Logger
     ) {
         self.node = node
-        self.gateway = gateway
+        self.commands = commands
         spool = files.auditSpool
         self.configuration = configuration
         self.logger = logger
-        leads = { maintenance.partitions.contains { $0.partition == .audit && $0.isLeader } }
-        syslog = SyslogShipper(configuration.audit, node, gateway, leads: leads, logger)
+        leads = { leadership.leads(.audit) }
+        syslog = SyslogShipper(configuration.audit, node, commands, leads: leads, logger)
     }
 
     /// Records the node's start and returns the service's jobs. Call this before serving requests.
@@ -74,8 +74,8 @@ package final class AuditService: @unchecked Sendable {
                     [.code: LogValue(.auditUnavailable), .reason: LogValue("\(error)")]
                 )
             },
-            finish: { [gateway] in
-                try? gateway.waiting { try await gateway.commands.reportCountedEvents(all: true) }
+            finish: { [commands] in
+                try? commands.waiting { try await commands.reportCountedEvents(all: true) }
             }
         )
         return [job, syslog?.job].compactMap { $0 }
@@ -111,20 +111,20 @@ package final class AuditService: @unchecked Sendable {
         }
         // These steps come last because they fail when the disk is nearly full.
         let latest = try node.view().reader(.audit).uptimeSample()
-        if let sample = uptime.sample(after: latest, at: gateway.time), leads {
+        if let sample = uptime.sample(after: latest, at: commands.time), leads {
             try perform(sample.command)
             try destroyExpiredMonthKeys()
         }
-        try gateway.waiting { [gateway] in try await gateway.commands.reportCountedEvents() }
+        try commands.waiting { [commands] in try await commands.reportCountedEvents() }
         if hasPendingCounts { try perform(.countAuditEvents(CountAuditEvents([]))) }
     }
 
     private func record(_ events: [AuditEvent]) throws {
-        try gateway.waiting { [gateway] in try await gateway.commands.record(events) }
+        try commands.waiting { [commands] in try await commands.record(events) }
     }
 
     private func perform(_ action: Command.Action, in partition: PartitionID = .audit) throws {
-        _ = try gateway.waiting { [gateway] in try await gateway.perform(action, in: partition) }
+        _ = try commands.waiting { [commands] in try await commands.perform(action, in: partition) }
     }
 
     /// Records the node's start, and one entry for each setting that differs from the previous
@@ -173,7 +173,7 @@ package final class AuditService: @unchecked Sendable {
     }
 
     private func destroyExpiredMonthKeys() throws {
-        let (now, days) = (gateway.time, UInt64(configuration.audit.identityRetentionDays))
+        let (now, days) = (commands.time, UInt64(configuration.audit.identityRetentionDays))
         let rows = node.view().reader(.audit)
         let expired = try rows.monthKeys().flatMap { month in
             try month.expired(namesDays: days) { try rows.retentionCutoff(days: $0, now: now) }
@@ -181,8 +181,8 @@ package final class AuditService: @unchecked Sendable {
         guard !expired.isEmpty else { return }
         try AuditScope.recording(AuditEvent("audit.expire")) {
             // Audit entries are evidence too, so they do not expire while any room is held.
-            try gateway.waiting { [gateway] in
-                try await LegalHolds(gateway.commands).destroyKeys(expired) { $0.holds.isEmpty }
+            try commands.waiting { [commands] in
+                try await LegalHolds(commands).destroyKeys(expired) { $0.holds.isEmpty }
             }
         }
     }

@@ -1,16 +1,17 @@
 import AdminDefinitions
 import AuditLog
 import AuditTrail
+import Commands
 import Configuration
 import Egress
-import GatewayCore
 import Homeserver
 import Logging
 import MultiRaft
+import NodeStorage
 import Observability
+import Platform
 import Primitives
 import Projections
-import Platform
 
 /// A forwarder that sends the audit log to a syslog receiver from the leader of the audit
 /// partition. The audit log itself is the queue, so the receiver can be down indefinitely without
@@ -37,7 +38,7 @@ final class SyslogShipper: @unchecked Sendable {
 
     private let settings: TLSSender.Settings
     private let node: RocksNode
-    private let gateway: Gateway
+    private let commands: CommandClient
     private let leads: @Sendable () -> Bool
     private let logger: Logger
     private var connection: Connection?
@@ -50,7 +51,7 @@ final class SyslogShipper: @unchecked Sendable {
     init?(
         _ audit: Configuration.Audit,
         _ node: RocksNode,
-        _ gateway: Gateway,
+        _ commands: CommandClient,
         leads: @escaping @Sendable () -> Bool,
         _ logger: Logger
     ) {
@@ -60,7 +61,7 @@ final class SyslogShipper: @unchecked Sendable {
         settings.identityFile = audit.syslogIdentityFile
         self.settings = settings
         self.node = node
-        self.gateway = gateway
+        self.commands = commands
         self.leads = leads
         self.logger = logger
     }
@@ -92,8 +93,8 @@ final class SyslogShipper: @unchecked Sendable {
     }
 
     private func set(_ name: String, _ text: String) throws {
-        _ = try gateway.waiting { [gateway] in
-            try await gateway.perform(.setAuditMetadata(SetAuditMetadata(name, text)), in: .audit)
+        _ = try commands.waiting { [commands] in
+            try await commands.perform(.setAuditMetadata(SetAuditMetadata(name, text)), in: .audit)
         }
     }
 
@@ -142,7 +143,7 @@ final class SyslogShipper: @unchecked Sendable {
         if connection.next < size {
             // Without the barrier, a key that has not been replicated yet would appear to be
             // destroyed.
-            try gateway.waiting { [node] in try await node.readBarrier([.keys]) }
+            try commands.waiting { [node] in try await node.readBarrier([.keys]) }
         }
         while connection.next < size, !run.isCancelled {
             let end = Tiles.range(around: connection.next, in: size).upperBound

@@ -1,6 +1,5 @@
 package import ChangeFeeds
 package import Configuration
-package import GatewayCore
 import Glibc
 import Homeserver
 import KeyValue
@@ -8,7 +7,7 @@ package import Logging
 package import Observability
 package import Platform
 import Primitives
-import Queries
+package import Queries
 import RocksKeyValue
 import Synchronization
 
@@ -39,7 +38,7 @@ package final class SearchIndexService: @unchecked Sendable {
 
     /// Creates the service and registers its metrics.
     package init(
-        _ gateway: Gateway,
+        _ reading: ReadService,
         _ feed: ChangeFeed,
         _ files: NodeFiles,
         _ disk: DiskReserve,
@@ -55,7 +54,7 @@ package final class SearchIndexService: @unchecked Sendable {
         let quiet = UInt64(settings.searchIndexQuietSeconds) * 1_000
         let writer =
             settings.searchIndex
-            ? SearchIndexWriter(gateway.reading, feed: feed, quietMilliseconds: quiet) : nil
+            ? SearchIndexWriter(reading, feed: feed, quietMilliseconds: quiet) : nil
         metrics.gauge(.searchIndexPendingRooms) { Double(writer?.pendingRooms ?? 0) }
         metrics.gauge(.searchIndexBytes) { Double(writer?.index?.bytes ?? 0) }
         self.writer = writer

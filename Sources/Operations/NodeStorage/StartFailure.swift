@@ -1,6 +1,5 @@
 import Encryption
 package import KeyValue
-import LogFiles
 import MessageLog
 import MultiRaft
 import Observability

@@ -1,7 +1,9 @@
 package import Accounts
 import AdminDefinitions
 import AdminProtocol
+package import AuditService
 package import BackupService
+package import ClusterService
 package import Configuration
 import Encryption
 import GatewayCore
@@ -9,7 +11,7 @@ import KeyFiles
 import MatrixModel
 import MessageLog
 import MultiRaft
-package import NodeRuntime
+package import NodeStorage
 import Observability
 import Primitives
 import RocksKeyValue

@@ -1,13 +1,15 @@
 import Accounts
 import AdminDefinitions
 package import AdminProtocol
-package import AlertService
 package import BackupService
+package import ClusterService
 package import Configuration
 import GatewayCore
 import Homeserver
 package import MatrixModel
-package import NodeRuntime
+package import Monitoring
+import NodeStorage
+package import Platform
 import Primitives
 
 /// The entry point for all local and remote admin commands. It authorizes, audits and dispatches

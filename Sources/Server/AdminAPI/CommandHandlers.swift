@@ -1,10 +1,13 @@
 import AdminDefinitions
 package import AdminProtocol
-import AlertService
+import AuditService
 import BackupService
+import ClusterService
 import Homeserver
 package import MatrixModel
-import NodeRuntime
+import Monitoring
+import NodeStorage
+import Platform
 import Primitives
 
 /// The table that binds each command definition to its handler.

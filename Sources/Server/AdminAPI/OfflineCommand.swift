@@ -2,15 +2,15 @@ import AdminDefinitions
 import AdminProtocol
 package import Configuration
 import KeyValue
-import LogFiles
 package import MatrixModel
+import Monitoring
 import MultiRaft
-package import NodeRuntime
+package import NodeStorage
 import Observability
+import Platform
 import Primitives
 package import Providers
 import RocksKeyValue
-import Platform
 
 /// A runner for an admin command on the data of a stopped node. It prints the same lines as the
 /// admin socket would send.

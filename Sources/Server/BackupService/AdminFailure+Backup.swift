@@ -1,7 +1,7 @@
 package import AdminProtocol
 import Backups
 import MultiRaft
-import NodeRuntime
+import NodeStorage
 import Platform
 import Primitives
 

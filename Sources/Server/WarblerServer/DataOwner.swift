@@ -1,6 +1,6 @@
 import Configuration
 import Glibc
-import NodeRuntime
+import NodeStorage
 import Platform
 import Primitives
 

@@ -1,5 +1,6 @@
 import AdminProtocol
 import ClientAPI
+import ClusterService
 import Configuration
 import Console
 import Dispatch
@@ -7,11 +8,12 @@ import GatewayCore
 import HTTPService
 import Homeserver
 import Logging
-import NodeRuntime
+import Monitoring
+import NodeStorage
 import Observability
+import Platform
 import Primitives
 import Synchronization
-import Platform
 import WebUI
 
 /// The node's HTTP server. It listens from before the log is replayed until the last response is
@@ -42,7 +44,7 @@ final class HTTPFrontend: Sendable {
         probes = Probes(health: health, metrics: metrics, audience: configuration.metrics.serve)
         var router = Router<HTTPRoute>()
         probes.addRoutes(to: &router)
-        ConsoleServer.addStartupPage(to: &router, health)
+        ConsoleServer.addStartupPage(to: &router) { [health] in health.lacksQuorum }
         let text = "The server is starting and is replaying its log"
         let (starting, quiet) = (Self.unavailable(text), HTTPResponse.retryLater(text))
         for method in HTTPMethod.allCases where method != .options {

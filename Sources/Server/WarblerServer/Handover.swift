@@ -2,7 +2,7 @@ import Glibc
 import HTTPService
 import Logging
 import MultiRaft
-import NodeRuntime
+import NodeStorage
 import Observability
 import Partitions
 import Platform

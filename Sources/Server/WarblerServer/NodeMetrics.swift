@@ -1,11 +1,14 @@
 import AdminDefinitions
+import AuditService
+import ClusterService
 import Encryption
-package import GatewayCore
+import GatewayCore
+import Homeserver
 import Identity
 import KeyFiles
-package import MultiRaft
-package import Observability
-import Homeserver
+import MultiRaft
+import NodeStorage
+import Observability
 import Primitives
 import Queries
 
@@ -16,14 +19,14 @@ extension Metrics {
     private static let activeUserMilliseconds: UInt64 = 300_000
 
     /// Makes a node that starts with `settings` record its log sync and commit latencies.
-    package func observeLatencies(in settings: inout NodeSettings) {
+    func observeLatencies(in settings: inout NodeSettings) {
         let (syncs, commits) = (histogram(.logSyncDuration), histogram(.commitDuration))
         settings.observeLogSync = { syncs.observe(Double($0) / 1e9) }
         settings.observeCommit = { commits.observe(Double($0) / 1e9) }
     }
 
     /// Registers the metrics of the Raft log, the disk, the data key and the media files.
-    package func registerStorage(
+    func registerStorage(
         _ node: RocksNode,
         _ files: NodeFiles,
         _ disk: DiskReserve,
@@ -41,7 +44,7 @@ extension Metrics {
     }
 
     /// Registers the metrics of user activity, rejected requests and audit log forwarding.
-    package func registerActivity(_ gateway: Gateway, _ audit: AuditService) {
+    func registerActivity(_ gateway: Gateway, _ audit: AuditService) {
         counter(.messagesDropped) { Double(gateway.reading.messagesDropped) }
         gauge(.activeUsers) {
             let start = gateway.time.subtracting(milliseconds: Self.activeUserMilliseconds)

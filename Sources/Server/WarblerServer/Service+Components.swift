@@ -1,6 +1,7 @@
 import Blobs
 import ChangeFeeds
 import ClientAPI
+import ClusterService
 import Configuration
 import Dispatch
 import Egress
@@ -11,8 +12,9 @@ import Homeserver
 import KeyFiles
 import Logging
 import Media
+import Monitoring
 import MultiRaft
-import NodeRuntime
+import NodeStorage
 import Observability
 import Partitions
 import Platform
@@ -113,14 +115,14 @@ extension Service {
         _ node: RocksNode,
         _ feed: ChangeFeed,
         _ gateway: Gateway,
-        _ maintenance: NodeMaintenance
+        _ leadership: Leadership
     ) -> PushService {
         let pushing = PushService(
             PushService.Settings(configuration),
             readService: gateway.reading,
             feed: feed,
             client: EgressClient(EgressClient.Settings(configuration)),
-            leads: { Set(maintenance.partitions.filter(\.isLeader).map(\.partition)) },
+            leads: { Set(leadership.partitions) },
             isSingleNode: { node.isSingleNode },
             isExpired: gateway.isExpired,
             report: { gateway.reportError($0, "push delivery") },

@@ -2,22 +2,25 @@ import Accounts
 import AdminAPI
 import AdminProtocol
 import Assistant
+import AuditService
 import BackupService
 import Backups
 import ChangeFeeds
 import ClientAPI
+import ClusterService
 import Configuration
 import Console
-import DetectionService
 import Egress
 import GatewayCore
 import HTTPService
 import Homeserver
+import Identity
 import Integrations
 import Logging
 import MCP
+import Monitoring
 import MultiRaft
-import NodeRuntime
+import NodeStorage
 import Observability
 import Partitions
 import Platform
@@ -59,18 +62,25 @@ extension Service {
         _ frontend: HTTPFrontend,
         _ admin: AdminSocketServer
     ) throws -> ServiceList {
-        let (node, gateway, cluster, maintenance) = (
-            core.node, core.gateway, core.cluster, core.maintenance
+        let (node, gateway, cluster, leadership) = (
+            core.node, core.gateway, core.cluster, core.maintenance.leadership
         )
         let backups = makeBackups(core)
-        let audit = AuditService(node, gateway, core.files, configuration, maintenance, logger)
-        let directory = ProviderSync(.ldap, core.accounts, configuration, maintenance, logger)
-        let revalidation = ProviderSync(.oidc, core.accounts, configuration, maintenance, logger)
-        core.view.admission.recorder.withLock { $0 = gateway }
+        let audit = AuditService(
+            node,
+            gateway.commands,
+            core.files,
+            configuration,
+            leadership,
+            logger
+        )
+        let directory = ProviderSync(.ldap, core.accounts, configuration, leadership, logger)
+        let revalidation = ProviderSync(.oidc, core.accounts, configuration, leadership, logger)
+        core.view.admission.recorder.withLock { $0 = gateway.commands }
         let commands = try makeCommands(core, frontend, backups, audit, directory)
-        let pushing = makePushService(node, core.feed, gateway, maintenance)
+        let pushing = makePushService(node, core.feed, gateway, leadership)
         let index = SearchIndexService(
-            gateway,
+            gateway.reading,
             core.feed,
             core.files,
             core.disk,
@@ -78,7 +88,7 @@ extension Service {
             metrics,
             logger
         )
-        let anomalies = AnomalyMonitor(gateway, cluster, maintenance, configuration, logger)
+        let anomalies = AnomalyMonitor(gateway, cluster, leadership, configuration, logger)
         let seeds = SeedMembership(core.view, core.replicator, health, logger, reread: reread)
         let egress = EgressClient(EgressClient.Settings(configuration))
         let delivery = makeDelivery(core, egress)
@@ -88,15 +98,17 @@ extension Service {
         services.add(start: commands.startUpgradeCoordinator, stop: core.view.upgrades.stop)
         services.add(stop: egress.stop)
         services.add(start: { [pushing.job] }, stop: pushing.stop)
-        services.add(start: { core.replicator.start(gateway) })
+        services.add(start: { core.replicator.start(gateway.commands) })
         services.add(stop: core.replicator.stop)
         // The shipper's last pass includes everything that the later services have written.
         services.add(stop: backups.drills.stop)
         services.add(start: backups.shipper.start, stop: backups.shipper.stop)
         services.add(start: audit.start)
         services.add(jobs: [core.view.auditMonitor.job(node, cluster, logger)])
-        services.add(jobs: [ApprovalMonitor(core.accounts, maintenance, logger).job])
-        services.add(jobs: [ExpiryService(node, gateway, configuration.testing, logger).job])
+        services.add(jobs: [ApprovalMonitor(core.accounts, leadership, logger).job])
+        services.add(jobs: [
+            ExpiryService(node, gateway.commands, configuration.testing, logger).job
+        ])
         services.add(jobs: index.jobs)
         services.add(start: anomalies.start)
         services.add(jobs: [directory?.job, revalidation?.job].compactMap { $0 })
@@ -125,11 +137,12 @@ extension Service {
         services.add(start: { [metrics] in
             core.view.reports.start(
                 core.view,
-                core.gateway,
+                core.gateway.commands,
                 core.maintenance,
                 core.disk,
                 frontend.server,
-                metrics
+                metrics,
+                activeUsers: { core.gateway.lastSeen.users(since: $0) }
             )
         })
     }
@@ -171,7 +184,7 @@ extension Service {
         WebRoutes.add(to: &router, accounts: accounts)
         IncomingWebhooks(gateway).add(to: &router)
         MCPEndpoint(accounts).add(to: &router)
-        ConsoleServer(accounts, adminDispatcher, health).add(to: &router)
+        ConsoleServer(accounts, adminDispatcher) { [health] in health.lacksQuorum }.add(to: &router)
         adminDispatcher.remoteAPI(at: accounts).add(to: &router)
         if mode.isBench {
             AppendRoute(node).add(to: &router)

@@ -1,10 +1,10 @@
 import Accounts
 import AdminAPI
 import AdminProtocol
-import AlertService
 import BackupService
 import ChangeFeeds
 import ClientAPI
+import ClusterService
 import Configuration
 import Egress
 import Encryption
@@ -17,8 +17,9 @@ import KeyFiles
 import KeyValue
 import Keyspace
 import Logging
+import Monitoring
 import MultiRaft
-import NodeRuntime
+import NodeStorage
 import Observability
 import Partitions
 import PeerCatalogue

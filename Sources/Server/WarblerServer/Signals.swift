@@ -2,7 +2,7 @@ import Configuration
 import Dispatch
 import Glibc
 import Logging
-import NodeRuntime
+import Monitoring
 import Observability
 import Primitives
 import Synchronization

@@ -1,13 +1,14 @@
-package import Configuration
-package import Egress
+import Configuration
+import Egress
+import NodeStorage
 import Primitives
-package import URLPreviews
+import URLPreviews
 
 extension URLPreviewer {
     /// Starts the service, or returns nil if URL previews are disabled.
     ///
     /// - Throws: `StartFailure` if previews are enabled but pages cannot be parsed in the sandbox.
-    package static func start(
+    static func start(
         _ configuration: Configuration,
         _ policy: EgressPolicy
     ) throws -> URLPreviewer? {

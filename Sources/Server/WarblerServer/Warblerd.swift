@@ -2,12 +2,13 @@ import AdminAPI
 import AdminProtocol
 import ArgumentParser
 import BackupService
+import ClusterService
 import Configuration
 import Egress
 import Glibc
 import KeyFiles
 import MatrixModel
-import NodeRuntime
+import NodeStorage
 import Observability
 import Providers
 

@@ -5,7 +5,7 @@ import AuditLog
 import Configuration
 import Homeserver
 import MatrixModel
-import NodeRuntime
+import NodeStorage
 import Testing
 
 /// Tests the handlers, permissions and audit rules of admin commands.

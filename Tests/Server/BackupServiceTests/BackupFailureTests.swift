@@ -1,7 +1,7 @@
 import AdminProtocol
 import BackupService
 import MultiRaft
-import NodeRuntime
+import NodeStorage
 import Primitives
 import Testing
 

@@ -1,6 +1,7 @@
 import ClusterReports
+import ClusterService
 import MatrixModel
-import NodeRuntime
+import Monitoring
 import Primitives
 import Testing
 

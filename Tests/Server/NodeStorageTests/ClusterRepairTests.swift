@@ -1,8 +1,8 @@
 import Foundation
 import KeyValue
-import LogFiles
 import MessageLog
 import MultiRaft
+import NodeStorage
 import Partitions
 import Primitives
 import Projections

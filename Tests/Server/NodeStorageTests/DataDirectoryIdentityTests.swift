@@ -1,4 +1,4 @@
-import NodeRuntime
+import NodeStorage
 import Primitives
 import Testing
 

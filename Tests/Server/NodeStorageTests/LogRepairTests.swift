@@ -1,6 +1,6 @@
 import Foundation
-import LogFiles
 import MessageLog
+import NodeStorage
 import Primitives
 import RocksKeyValue
 import Synchronization

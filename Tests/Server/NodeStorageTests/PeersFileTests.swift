@@ -1,5 +1,5 @@
 import Glibc
-import NodeRuntime
+import NodeStorage
 import PeerLinks
 import Primitives
 import Testing

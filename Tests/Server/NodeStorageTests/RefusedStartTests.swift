@@ -1,5 +1,5 @@
 import KeyValue
-import LogFiles
+import NodeStorage
 import RocksKeyValue
 import Testing
 

@@ -3,10 +3,10 @@ import Foundation
 import Homeserver
 import KeyValue
 import Keyspace
-import LogFiles
 import MatrixModel
 import MessageLog
 import MultiRaft
+import NodeStorage
 import Partitions
 import Primitives
 import Projections

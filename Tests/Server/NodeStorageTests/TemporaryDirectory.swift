@@ -1,5 +1,5 @@
 import Foundation
-import NodeRuntime
+import NodeStorage
 import Primitives
 import Testing
 

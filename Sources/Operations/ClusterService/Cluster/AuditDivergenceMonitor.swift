@@ -3,6 +3,7 @@ import ClusterReports
 package import Logging
 package import MessageLog
 import MultiRaft
+package import NodeStorage
 import Observability
 import Partitions
 package import Platform

@@ -6,6 +6,7 @@ import Homeserver
 import Keyspace
 import MessageLog
 import MultiRaft
+import NodeStorage
 import Partitions
 import Primitives
 import Projections

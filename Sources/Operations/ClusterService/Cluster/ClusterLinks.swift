@@ -9,6 +9,7 @@ import Keyspace
 package import Logging
 import MatrixModel
 package import MultiRaft
+package import NodeStorage
 import Observability
 package import Partitions
 package import PeerLinks

@@ -4,6 +4,7 @@ import Keyspace
 import Media
 import MultiRaft
 package import Partitions
+import Platform
 package import Primitives
 
 /// Checks of media replication. Uploaded files reach a node later than the log, so a node that

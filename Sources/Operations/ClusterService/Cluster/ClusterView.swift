@@ -5,8 +5,10 @@ import Keyspace
 import MatrixModel
 package import Media
 import MultiRaft
+package import NodeStorage
 package import Partitions
 import PeerLinks
+package import Platform
 package import Primitives
 
 /// A handler for administrative queries about the cluster. It uses this node's local state, because

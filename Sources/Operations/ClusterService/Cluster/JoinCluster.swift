@@ -4,13 +4,13 @@ package import Configuration
 import Encryption
 import Glibc
 import KeyFiles
-import LogFiles
 package import MatrixModel
+package import NodeStorage
 import Observability
 import PeerLinks
+import Platform
 import Primitives
 import RocksKeyValue
-import Platform
 
 /// The operation that initialises an empty data directory as a new cluster node. It requests
 /// admission from a member and stores the response. The next start fetches all other data.
@@ -57,24 +57,6 @@ package struct JoinCluster {
 
     // MARK: Interrupted joins
 
-    private static func markerPath(in directory: String) -> String { directory + "/joining" }
-
-    static func isInterrupted(_ directory: String) -> Bool {
-        access(markerPath(in: directory), F_OK) == 0
-    }
-
-    /// Throws if an earlier join was interrupted, because a partly loaded snapshot would look like
-    /// a truncated log.
-    static func checkNotInterrupted(_ directory: String) throws {
-        guard !isInterrupted(directory) else {
-            throw StartFailure(
-                .joinInterrupted,
-                "An earlier attempt to join a cluster was interrupted. Run the same join "
-                    + "command again."
-            )
-        }
-    }
-
     // MARK: Join
 
     /// Locks the data directory and joins the cluster.
@@ -89,7 +71,7 @@ package struct JoinCluster {
         let directory = configuration.data.directory
         let keys = directory + "/keys"
         let cluster = ClusterKeyRingFile(directory: keys)
-        let isInterrupted = Self.isInterrupted(directory)
+        let isInterrupted = JoinMarker.isInterrupted(directory)
         if !isInterrupted, cluster.exists, let file = try PeersFile.readUnverified(in: directory),
             let own = file.nodes.first(where: { $0.peer.node == file.own })
         {
@@ -141,7 +123,7 @@ package struct JoinCluster {
         }
         try TextFile.write(
             "this machine is joining a cluster\n",
-            to: Self.markerPath(in: directory)
+            to: JoinMarker.path(in: directory)
         )
         // No readable log exists here, and leftover files would be mistaken for this node's data.
         for name in ["state", "log", "mark", "seeded"] {
@@ -163,8 +145,8 @@ package struct JoinCluster {
             ClusterKeyRing(joining: admission.keyRing, root: root.secret, random: Entropy.bytes)
         )
         if let snapshot { try fill(from: snapshot, admission, root) }
-        try removeFile(Self.markerPath(in: directory))
-        try NodeFiles.syncParentDirectory(of: Self.markerPath(in: directory))
+        try removeFile(JoinMarker.path(in: directory))
+        try NodeFiles.syncParentDirectory(of: JoinMarker.path(in: directory))
         return result(identity, own, isNew: true)
     }
 

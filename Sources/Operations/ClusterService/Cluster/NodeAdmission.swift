@@ -1,18 +1,19 @@
-import Commands
+package import Commands
 package import Configuration
 import Dispatch
 package import Encryption
-package import GatewayCore
+import HTTPService
 import Homeserver
 import KeyFiles
 import Keyspace
 import Logging
 import MatrixModel
 import MultiRaft
+package import NodeStorage
 import Observability
 import Partitions
 package import PeerLinks
-import Platform
+package import Platform
 import Primitives
 import Synchronization
 
@@ -21,8 +22,8 @@ package final class NodeAdmission: JoinHandler {
     package let links: ClusterLinks
     /// The monitor whose calls arrive as join requests.
     package let splitBrain: SplitBrainMonitor
-    /// The gateway that records joins in the audit log. It is nil until the node serves requests.
-    package let recorder = Shared<Gateway?>(nil)
+    /// The client that records joins in the audit log. It is nil until the node serves requests.
+    package let recorder = Shared<CommandClient?>(nil)
     /// The current list of seeds, or nil if nodes join with tokens.
     let seeds: Shared<SeedList?>
     /// Whether `SeedConflictMonitor` has found a competing cluster.
@@ -87,7 +88,11 @@ package final class NodeAdmission: JoinHandler {
     package func recordRefusedJoin(from host: String, reason: String) {
         guard .rejected(reason) != SplitBrainMonitor.acknowledgement else { return }
         recorder.withLock { $0 }?
-            .count(AuditEvent("cluster.join", .refused), of: nil, from: IPAddress(host))
+            .count(
+                AuditEvent("cluster.join", .refused),
+                of: nil,
+                network: IPAddress(host)?.site.description
+            )
         guard links.mayLogRejection() else { return }
         links.logger.log(
             .warning,
@@ -114,7 +119,7 @@ package final class NodeAdmission: JoinHandler {
             return reply(.retryLater("the node is still starting"))
         }
         let auditEvent = AuditEvent("cluster.join", address: admission.address)
-        recorder.commands.submit(.admitNode(admission), as: auditEvent) { [self] outcome in
+        recorder.submit(.admitNode(admission), as: auditEvent) { [self] outcome in
             switch outcome {
             case .completed(.text(let number), _):
                 node.readBarrier([.control]) { [self] barrierError in

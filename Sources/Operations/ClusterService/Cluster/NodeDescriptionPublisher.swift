@@ -2,6 +2,7 @@ import Configuration
 import Dispatch
 import Homeserver
 import MultiRaft
+import NodeStorage
 import Partitions
 import PeerLinks
 import Primitives

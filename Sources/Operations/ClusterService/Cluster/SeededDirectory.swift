@@ -4,6 +4,7 @@ import Glibc
 import KeyFiles
 import KeyValue
 import MessageLog
+import NodeStorage
 import Primitives
 import RaftSnapshots
 import RocksKeyValue

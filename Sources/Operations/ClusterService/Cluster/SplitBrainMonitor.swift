@@ -2,6 +2,7 @@ import Encryption
 import Homeserver
 package import Logging
 import MultiRaft
+import NodeStorage
 import Observability
 import PeerLinks
 package import Platform

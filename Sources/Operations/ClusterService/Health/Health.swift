@@ -3,6 +3,7 @@ package import AdminProtocol
 package import HTTPService
 import MatrixModel
 package import MultiRaft
+import NodeStorage
 package import Partitions
 import Primitives
 import Synchronization

@@ -2,6 +2,7 @@ import Homeserver
 import Keyspace
 package import Logging
 import MultiRaft
+package import NodeStorage
 import Observability
 import Partitions
 package import Platform

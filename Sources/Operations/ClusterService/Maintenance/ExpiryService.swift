@@ -1,10 +1,11 @@
+package import Commands
 package import Configuration
-package import GatewayCore
 import Homeserver
 import Keyspace
 package import Logging
 import MatrixModel
 import MultiRaft
+package import NodeStorage
 import Observability
 import Partitions
 package import Platform
@@ -22,7 +23,7 @@ package final class ExpiryService: @unchecked Sendable {
     private static let reminderMilliseconds: UInt64 = 3_600_000
 
     private let node: RocksNode
-    private let gateway: Gateway
+    private let commands: CommandClient
     private let logger: Logger
     private let intervalMilliseconds: UInt64
     /// The interval between searches for expired command results, which read a large table.
@@ -35,12 +36,12 @@ package final class ExpiryService: @unchecked Sendable {
 
     package init(
         _ node: RocksNode,
-        _ gateway: Gateway,
+        _ commands: CommandClient,
         _ settings: Configuration.Testing,
         _ logger: Logger
     ) {
         self.node = node
-        self.gateway = gateway
+        self.commands = commands
         self.logger = logger
         intervalMilliseconds = UInt64(settings.expiryIntervalSeconds) * 1_000
         delayMilliseconds = UInt64(settings.roomRetentionDelaySeconds) * 1_000
@@ -96,39 +97,39 @@ package final class ExpiryService: @unchecked Sendable {
     /// Submits one command for each room that has expired messages, and returns those rooms.
     private func expire(_ rooms: ArraySlice<RoomID>) throws -> [RoomID] {
         guard let planner = try planner() else { return [] }
-        let commands = try rooms.compactMap {
+        let due = try rooms.compactMap {
             try planner.command(for: $0, in: node.view().reader(node.map.partition(of: $0)))
         }
-        try gateway.waiting { [gateway, map = node.map] in
+        try commands.waiting { [commands, map = node.map] in
             try await withThrowingTaskGroup(of: Void.self) { group in
-                for command in commands {
+                for command in due {
                     let partition = map.partition(of: command.roomID)
                     group.addTask {
-                        _ = try await gateway.perform(.expireEvents(command), in: partition)
+                        _ = try await commands.perform(.expireEvents(command), in: partition)
                     }
                 }
                 try await group.waitForAll()
             }
         }
-        return commands.map(\.roomID)
+        return due.map(\.roomID)
     }
 
     /// Deletes the originals that lifted legal holds have left, unless expiry is paused.
     private func endGracePeriods(in partition: PartitionID) throws {
-        let now = clock.time(wall: gateway.time, monotonic: .now)
+        let now = clock.time(wall: commands.time, monotonic: .now)
         for command in try node.view().reader(partition).holdGraceCommands(at: now) {
             guard try planner() != nil else { return }
-            try gateway.waiting { [gateway] in
-                _ = try await gateway.perform(.setHoldGrace(command), in: partition)
+            try commands.waiting { [commands] in
+                _ = try await commands.perform(.setHoldGrace(command), in: partition)
             }
         }
     }
 
     /// Returns a planner for the latest policy, or nil if expiry is paused.
     private func planner() throws -> ExpiryPlanner? {
-        let now = clock.time(wall: gateway.time, monotonic: .now)
-        let (policy, isPaused) = try gateway.waiting { [gateway] in
-            try await gateway.reading.latestRetention()
+        let now = clock.time(wall: commands.time, monotonic: .now)
+        let (policy, isPaused) = try commands.waiting { [commands] in
+            try await commands.reading.latestRetention()
         }
         guard isPaused else {
             return ExpiryPlanner(
@@ -153,11 +154,11 @@ package final class ExpiryService: @unchecked Sendable {
 
     private func sweep(_ partition: PartitionID, _ run: JobRun) throws {
         let includesResults = MonotonicTime.now >= nextResultSweeps[partition] ?? .zero
-        let commands = try node.view().reader(partition)
-            .sweepCommands(at: gateway.time, includingResults: includesResults)
-        for command in commands where !run.isCancelled {
-            try gateway.waiting { [gateway] in
-                _ = try await gateway.perform(.sweepRows(command), in: partition)
+        let sweeps = try node.view().reader(partition)
+            .sweepCommands(at: commands.time, includingResults: includesResults)
+        for command in sweeps where !run.isCancelled {
+            try commands.waiting { [commands] in
+                _ = try await commands.perform(.sweepRows(command), in: partition)
             }
         }
         guard includesResults else { return }

@@ -5,12 +5,13 @@ package import KeyFiles
 import KeyValue
 package import Logging
 package import MultiRaft
+package import NodeStorage
 import Observability
 package import Partitions
+package import Platform
 package import Primitives
 import RocksKeyValue
 import Synchronization
-package import Platform
 
 /// A node's periodic maintenance, such as flushing the state store, rotating the data key and
 /// sweeping the change feed.
@@ -303,6 +304,11 @@ package final class NodeMaintenance: @unchecked Sendable {
     /// The status of all partitions, at most one second old. It is cached so that metrics do not
     /// wait for the scheduler.
     package var partitions: [PartitionStatus] { seen.withLock { $0 } }
+
+    /// The partitions that this node leads, at most one second ago.
+    package var leadership: Leadership {
+        Leadership { [self] in partitions.filter(\.isLeader).map(\.partition) }
+    }
 
     /// The status of the cluster, at most one second old. It is nil on a single node without a
     /// placement policy.

@@ -1,16 +1,17 @@
 package import AdminDefinitions
 package import Blobs
+package import Commands
 package import Configuration
 import DataRemoval
 import Dispatch
 package import Encryption
-package import GatewayCore
 import Homeserver
 import KeyValue
 import Keyspace
 package import Logging
 package import Media
 import MultiRaft
+package import NodeStorage
 import Observability
 import Partitions
 package import Platform
@@ -68,7 +69,7 @@ package final class BlobReplicator: @unchecked Sendable {
     private var round: UInt8 = 0
     private let keepDays: UInt64
     private let usage: DiskUsage
-    private let gateway = Mutex<Gateway?>(nil)
+    private let commands = Mutex<CommandClient?>(nil)
     private let missingBlobs = Mutex<[Digest: MissingBlob]>([:])
     private let others: @Sendable () -> [(node: NodeID, isUp: Bool)]
     private let isStopped = Atomic(false)
@@ -169,9 +170,9 @@ package final class BlobReplicator: @unchecked Sendable {
 
     /// Starts replication and returns its jobs. Call `stop` before they stop, to end long runs.
     ///
-    /// - Parameter gateway: The gateway through which expired media is deleted.
-    package func start(_ gateway: Gateway) -> [Job] {
-        self.gateway.withLock { $0 = gateway }
+    /// - Parameter commands: The client through which expired media is deleted.
+    package func start(_ commands: CommandClient) -> [Job] {
+        self.commands.withLock { $0 = commands }
         queue.async { [self] in
             _ = processAll()
             try? updateUsage()
@@ -321,7 +322,7 @@ package final class BlobReplicator: @unchecked Sendable {
 
     /// Deletes expired media. Each partition's leader handles the users of that partition.
     private func removeExpired(_ run: JobRun) {
-        guard let gateway = gateway.withLock({ $0 }) else { return }
+        guard let commands = commands.withLock({ $0 }) else { return }
         let led = node.partitions().filter(\.isLeader).map(\.partition)
             .filter(node.map.isShared)
         guard !led.isEmpty else { return }
@@ -331,19 +332,19 @@ package final class BlobReplicator: @unchecked Sendable {
         var cutoff: WallTime?
         run.attempt {
             guard keepDays > 0, try !node.view().reader(.control).isExpiryPaused() else { return }
-            roomAvatars = try gateway.waiting {
-                try await MediaRemoval(gateway.commands).roomAvatars()
+            roomAvatars = try commands.waiting {
+                try await MediaRemoval(commands).roomAvatars()
             }
             cutoff = try node.view().reader(.audit).retentionCutoff(
                 days: keepDays,
-                now: gateway.time
+                now: commands.time
             )
         }
         for partition in led {
             guard !isStopped.load(ordering: .relaxed) else { return }
             run.attempt {
-                try gateway.waiting { [cutoff, roomAvatars] in
-                    try await MediaRemoval(gateway.commands).removeExpiredMedia(
+                try commands.waiting { [cutoff, roomAvatars] in
+                    try await MediaRemoval(commands).removeExpiredMedia(
                         in: partition,
                         before: cutoff,
                         sparing: roomAvatars
@@ -362,11 +363,11 @@ package final class BlobReplicator: @unchecked Sendable {
                 directory.names(beginningWith: first, olderThan: Self.orphanAgeMilliseconds)
             )
         }
-        guard !orphans.isEmpty, let gateway = gateway.withLock({ $0 }) else { return }
+        guard !orphans.isEmpty, let commands = commands.withLock({ $0 }) else { return }
         // A lagging or rebuilt replica references too few files, and would treat the rest as
         // orphans.
         let node = node
-        try gateway.waiting { try await node.readBarrier(node.map.shared) }
+        try commands.waiting { try await node.readBarrier(node.map.shared) }
         for partition in node.map.shared {
             try node.readBlobChanges(of: partition) { notes, _ in
                 for note in notes where note.size != nil { orphans.remove(note.blob) }

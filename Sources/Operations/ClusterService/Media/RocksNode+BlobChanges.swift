@@ -1,5 +1,6 @@
 package import Homeserver
 import MultiRaft
+import NodeStorage
 package import Primitives
 
 /// Reads the changes to a partition's uploaded files in batches.

@@ -1,16 +1,16 @@
 import ClusterReports
+package import Commands
 package import Configuration
-package import GatewayCore
 package import HTTPService
 import Homeserver
-import Identity
 package import KeyFiles
 package import Logging
-import MatrixModel
+package import MatrixModel
+package import NodeStorage
 package import Observability
 import Partitions
 package import Platform
-import Primitives
+package import Primitives
 import Synchronization
 
 /// The latest report of every node, including this one, and the usage history that the reports add
@@ -77,11 +77,12 @@ package final class NodeReports: Sendable {
     /// history. Both do so once more when they stop.
     package func start(
         _ view: ClusterView,
-        _ gateway: Gateway,
+        _ commands: CommandClient,
         _ maintenance: NodeMaintenance,
         _ disk: DiskReserve,
         _ server: HTTPServer,
-        _ metrics: Metrics
+        _ metrics: Metrics,
+        activeUsers: @escaping @Sendable (_ since: WallTime) -> Set<UserID>
     ) -> [Job] {
         let links = view.links
         let send: @Sendable () -> Void = { [self] in
@@ -96,7 +97,7 @@ package final class NodeReports: Sendable {
             for peer in cluster?.nodes ?? [] where cluster?.isUp(peer.id) == true {
                 report.roundTripMilliseconds[peer.id] = peer.roundTripMilliseconds
             }
-            report.usage = sampleUsage(gateway, metrics)
+            report.usage = sampleUsage(commands, metrics)
             let (sent, received) = levels.withLock { ($0.sent, $0.received.take()) }
             report.upgrade = upgrade.withLock {
                 $0.update(
@@ -107,7 +108,7 @@ package final class NodeReports: Sendable {
                 )
             }
             report.upgrade.requestedLevel = sent
-            receive(report, from: gateway.node.number())
+            receive(report, from: commands.node.number())
             links.broadcast(report)
         }
         let save: @Sendable () throws -> Void = { [self] in
@@ -116,9 +117,9 @@ package final class NodeReports: Sendable {
         let report: @Sendable (JobRun) -> Void = { [self] _ in
             let age = seconds.add(1, ordering: .relaxed).oldValue
             if age.isMultiple(of: Self.activeUsersSeconds) {
-                let since = gateway.time.subtracting(milliseconds: UsageHistory.bucketMilliseconds)
+                let since = commands.time.subtracting(milliseconds: UsageHistory.bucketMilliseconds)
                 var sketch = NodeUsage(bucket: 0)
-                sketch.setActiveUsers(gateway.lastSeen.users(since: since))
+                sketch.setActiveUsers(activeUsers(since))
                 usage.withLock { $0.own.userSketch = sketch.userSketch }
             }
             let isFinalizing = levels.withLock { ($0.sent ?? $0.received) != nil }
@@ -136,8 +137,8 @@ package final class NodeReports: Sendable {
         ]
     }
 
-    private func sampleUsage(_ gateway: Gateway, _ metrics: Metrics) -> NodeUsage {
-        let now = gateway.time
+    private func sampleUsage(_ commands: CommandClient, _ metrics: Metrics) -> NodeUsage {
+        let now = commands.time
         let correction =
             Int64(clamping: now.milliseconds) - Int64(clamping: WallTime.now.milliseconds)
         clockCorrectionMilliseconds.store(correction, ordering: .relaxed)

@@ -1,6 +1,5 @@
 import Commands
 import Encryption
-import GatewayCore
 import Homeserver
 import Keyspace
 import Logging
@@ -101,10 +100,10 @@ extension NodeAdmission {
 
     /// Executes a command in the control partition, with an audit entry if `event` is given.
     func perform(_ action: Command.Action, as event: AuditEvent? = nil) async throws {
-        guard let gateway = recorder.withLock({ $0 }) else { throw Health.withoutQuorum }
-        guard let event else { return _ = try await gateway.perform(action, in: .control) }
-        _ = try await gateway.commands.submitWithRetries {
-            gateway.commands.submit(action, as: event, $0)
+        guard let commands = recorder.withLock({ $0 }) else { throw Health.withoutQuorum }
+        guard let event else { return _ = try await commands.perform(action, in: .control) }
+        _ = try await commands.submitWithRetries {
+            commands.submit(action, as: event, $0)
         }
     }
 }

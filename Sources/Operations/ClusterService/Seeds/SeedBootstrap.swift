@@ -3,6 +3,7 @@ import Encryption
 import Glibc
 import KeyFiles
 package import Logging
+package import NodeStorage
 import Observability
 import PeerLinks
 import Platform
@@ -60,7 +61,7 @@ package struct SeedBootstrap {
         // A node that was removed, or that was admitted, knows that a cluster exists.
         let isNew =
             try PeersFile.readUnverified(in: directory) == nil
-            && !JoinCluster.isInterrupted(directory)
+            && !JoinMarker.isInterrupted(directory)
         let listener = try JoinCluster.startListener(at: seeds.own, with: key) {
             [server = key.peerKey] request, client, reply in
             reply(

@@ -1,5 +1,4 @@
 package import Configuration
-import GatewayCore
 import Homeserver
 import Keyspace
 package import Logging

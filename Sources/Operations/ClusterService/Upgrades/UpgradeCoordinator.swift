@@ -2,10 +2,9 @@ package import AdminDefinitions
 import AdminProtocol
 import AuditLog
 import ClusterReports
-import Commands
+package import Commands
 package import Configuration
 import Dispatch
-package import GatewayCore
 import Homeserver
 package import Logging
 import MatrixModel
@@ -26,7 +25,7 @@ package final class UpgradeCoordinator: Sendable {
 
     private struct Services: Sendable {
         let view: ClusterView
-        let gateway: Gateway
+        let commands: CommandClient
         let hasRecentBackup: @Sendable () -> Bool
     }
 
@@ -52,10 +51,10 @@ package final class UpgradeCoordinator: Sendable {
     /// - Parameter hasRecentBackup: A check of the backup targets, which may block for seconds.
     package func start(
         _ view: ClusterView,
-        _ gateway: Gateway,
+        _ commands: CommandClient,
         hasRecentBackup: @escaping @Sendable () -> Bool
     ) -> [Job] {
-        let services = Services(view: view, gateway: gateway, hasRecentBackup: hasRecentBackup)
+        let services = Services(view: view, commands: commands, hasRecentBackup: hasRecentBackup)
         state.withLock { $0.services = services }
         return [
             Job("upgrade-finalization", every: .seconds(1)) { [self] in try check(services, $0) }
@@ -123,7 +122,7 @@ package final class UpgradeCoordinator: Sendable {
 
     /// Raises the cluster's feature level at an operator's request.
     ///
-    /// - Throws: `E-CLUSTER-UPGRADE` if a precondition does not hold, or the gateway's error.
+    /// - Throws: `E-CLUSTER-UPGRADE` if a precondition does not hold, or the error of the command.
     package func finalize(requiresBackup: Bool) throws -> FinalizeResponse {
         guard let services = state.withLock({ $0.services }) else {
             throw Self.refusal("This node is starting or stopping. Try again.")
@@ -143,9 +142,9 @@ package final class UpgradeCoordinator: Sendable {
     ) throws -> FinalizeResponse {
         turn.wait()
         defer { turn.signal() }
-        let (view, gateway) = (services.view, services.gateway)
+        let (view, commands) = (services.view, services.commands)
         let (node, reports) = (view.node, view.reports)
-        try gateway.waiting { try await node.readBarrier([.control]) }
+        try commands.waiting { try await node.readBarrier([.control]) }
         // An earlier report may come from a node that has been rolled back since.
         let earlier = reports.latest
         func isStale(_ member: UpgradeStatus.Member) -> Bool {
@@ -182,8 +181,8 @@ package final class UpgradeCoordinator: Sendable {
             + [AuditDetail("version", BuildInfo.version), AuditDetail("trigger", trigger)]
         do {
             try AuditScope.recording(AuditEvent("cluster.feature-level", details: details)) {
-                try gateway.waiting {
-                    _ = try await gateway.perform(.setFeatureLevel(command), in: .control)
+                try commands.waiting {
+                    _ = try await commands.perform(.setFeatureLevel(command), in: .control)
                     try await node.readBarrier([.control])
                 }
             }

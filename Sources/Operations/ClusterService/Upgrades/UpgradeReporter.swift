@@ -3,6 +3,7 @@ import Homeserver
 import KeyFiles
 import Logging
 import MultiRaft
+import NodeStorage
 import Observability
 import Platform
 import Primitives

@@ -1,8 +1,8 @@
 package import AdminDefinitions
 import AdminProtocol
 import Alerting
+package import ClusterService
 package import Homeserver
-package import NodeRuntime
 package import Primitives
 import Synchronization
 

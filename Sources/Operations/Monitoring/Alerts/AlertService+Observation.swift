@@ -1,9 +1,9 @@
 import Alerting
 import ClusterReports
+import ClusterService
 import GatewayCore
 import Homeserver
 import MultiRaft
-import NodeRuntime
 import Partitions
 import Platform
 import Primitives

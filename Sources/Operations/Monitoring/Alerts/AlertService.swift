@@ -1,5 +1,6 @@
 import Accounts
 package import Alerting
+package import ClusterService
 package import Configuration
 package import Egress
 package import GatewayCore
@@ -8,7 +9,7 @@ import KeyFiles
 package import Logging
 import MatrixModel
 import MultiRaft
-package import NodeRuntime
+import NodeStorage
 import Observability
 import Partitions
 package import Platform

@@ -1,6 +1,6 @@
 import Configuration
 import Egress
-import NodeRuntime
+import NodeStorage
 import Platform
 import Primitives
 

@@ -1,3 +1,4 @@
+package import ClusterService
 package import Configuration
 import Detectors
 package import GatewayCore
@@ -7,9 +8,7 @@ import Identity
 import Keyspace
 package import Logging
 import MatrixModel
-package import NodeRuntime
 import Observability
-import Partitions
 package import Platform
 import Primitives
 import Queries
@@ -31,7 +30,7 @@ package final class AnomalyMonitor: @unchecked Sendable {
 
     private let gateway: Gateway
     private let cluster: ClusterLinks
-    private let maintenance: NodeMaintenance
+    private let leadership: Leadership
     private let logger: Logger
     private let isEnabled: Bool
     private let usesBaselines: Bool
@@ -50,13 +49,13 @@ package final class AnomalyMonitor: @unchecked Sendable {
     package init(
         _ gateway: Gateway,
         _ cluster: ClusterLinks,
-        _ maintenance: NodeMaintenance,
+        _ leadership: Leadership,
         _ configuration: Configuration,
         _ logger: Logger
     ) {
         self.gateway = gateway
         self.cluster = cluster
-        self.maintenance = maintenance
+        self.leadership = leadership
         self.logger = logger
         let responses = configuration.detection.responses
         isEnabled = !responses.isEmpty
@@ -106,7 +105,7 @@ package final class AnomalyMonitor: @unchecked Sendable {
 
     private func tick(_ run: JobRun) {
         let now = gateway.time
-        let isLeader = maintenance.partitions.contains { $0.partition == .control && $0.isLeader }
+        let isLeader = leadership.leads(.control)
         let found = isEnabled ? detect(at: now, isLeader: isLeader) : []
         run.attempt {
             try responder.readStoredDetections(at: now)

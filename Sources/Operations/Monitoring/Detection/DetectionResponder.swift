@@ -7,8 +7,8 @@ import Identity
 import Keyspace
 import Logging
 import MatrixModel
-import NodeRuntime
 import Observability
+import Platform
 import Primitives
 import Queries
 

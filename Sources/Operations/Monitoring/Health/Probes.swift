@@ -1,3 +1,4 @@
+package import ClusterService
 package import Configuration
 package import GatewayCore
 package import HTTPService

@@ -2,6 +2,7 @@ package import AdminDefinitions
 package import Configuration
 package import Logging
 package import Media
+package import NodeStorage
 import Observability
 import Platform
 import Primitives

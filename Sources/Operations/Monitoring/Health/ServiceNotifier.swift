@@ -1,5 +1,7 @@
 import AdminDefinitions
+package import ClusterService
 import Glibc
+import NodeStorage
 package import Platform
 import Synchronization
 
@@ -8,13 +10,6 @@ import Synchronization
 ///
 /// - SeeAlso: The manual page sd_notify(3).
 package final class ServiceNotifier: Sendable {
-    private static let variable = "NOTIFY_SOCKET"
-    /// The path of the socket, or `@` and an abstract name. The variable is removed, so that child
-    /// processes do not inherit it.
-    private static let socketName: String? = {
-        defer { unsetenv(variable) }
-        return getenv(variable).map { String(cString: $0) }
-    }()
     /// The time for which each message during startup postpones the start timeout.
     private static let extensionMicroseconds = 30_000_000
 
@@ -32,12 +27,12 @@ package final class ServiceNotifier: Sendable {
     /// programs.
     package init(_ health: Health) {
         self.health = health
-        _ = Self.socketName
+        _ = NotificationSocket.name
     }
 
     /// The job that reports changes of the status, if systemd listens.
     package var jobs: [Job] {
-        guard Self.socketName != nil else { return [] }
+        guard NotificationSocket.name != nil else { return [] }
         return [
             Job("systemd-status", every: .seconds(1)) { [self] run in
                 if !update() { run.failWithoutLogging() }
@@ -58,11 +53,6 @@ package final class ServiceNotifier: Sendable {
         guard !RecoveredDirectory.isPending(in: dataDirectory) else { return }
         state.withLock { $0.isStopping = true }
         Self.send("STOPPING=1\nSTATUS=Stopping")
-    }
-
-    /// Sets `NOTIFY_SOCKET` again, before the process re-executes itself.
-    static func restoreEnvironment() {
-        if let socketName { setenv(variable, socketName, 1) }
     }
 
     /// Sends the status if necessary, and returns false if that failed.
@@ -102,7 +92,7 @@ package final class ServiceNotifier: Sendable {
     private static func send(_ message: String) -> Bool {
         var address = sockaddr_un()
         address.sun_family = sa_family_t(AF_UNIX)
-        guard var name = socketName.map({ Array($0.utf8) }), !name.isEmpty,
+        guard var name = NotificationSocket.name.map({ Array($0.utf8) }), !name.isEmpty,
             name.count < MemoryLayout.size(ofValue: address.sun_path)
         else { return false }
         if name[0] == UInt8(ascii: "@") { name[0] = 0 }

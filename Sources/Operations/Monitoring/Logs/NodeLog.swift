@@ -1,7 +1,9 @@
+import ClusterService
 package import Configuration
 package import GatewayCore
 package import HTTPService
 package import Logging
+import NodeStorage
 package import Observability
 package import Platform
 import Primitives

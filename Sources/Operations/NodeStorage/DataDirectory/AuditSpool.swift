@@ -4,9 +4,9 @@ import Encryption
 package import Homeserver
 package import KeyFiles
 package import MatrixModel
+import Platform
 import Primitives
 import Synchronization
-import Platform
 
 /// An on-disk queue of audit events that cannot be written to the audit log when they occur:
 /// actions on a stopped node, and actions that restore a quorum.
@@ -91,7 +91,7 @@ package struct AuditSpool: Sendable {
 
     /// Passes all queued events to `record` and deletes them after it returns. A crash between the
     /// two steps causes the events to be delivered again.
-    func drain(_ record: ([AuditEvent]) throws -> Void) throws {
+    package func drain(_ record: ([AuditEvent]) throws -> Void) throws {
         guard let bytes = try read() else { return }
         var reader = ByteReader(bytes)
         var events: [AuditEvent] = []

@@ -6,14 +6,14 @@ package import Primitives
 /// A periodically written file that stores the time up to which this node has all of the cluster's
 /// entries. Quorum loss recovery reads it if the node was offline and must continue alone.
 package struct ClosedTimestampFile {
-    let seal: DirectorySeal
+    package let seal: DirectorySeal
     /// The previous reading. The file lags by one reading because applied entries may not be on
     /// this disk yet.
     private var previous = HybridTimestamp.zero
 
-    init(_ seal: DirectorySeal) { self.seal = seal }
+    package init(_ seal: DirectorySeal) { self.seal = seal }
 
-    mutating func update(_ node: RocksNode) throws {
+    package mutating func update(_ node: RocksNode) throws {
         guard !node.isSingleNode else { return }
         let now = node.map.groups.map { node.closedTimestamp($0) }.min() ?? .zero
         defer { previous = now }

@@ -1,4 +1,4 @@
-import Configuration
+package import Configuration
 import Observability
 package import Primitives
 
@@ -142,7 +142,7 @@ package struct DataDirectoryIdentity {
 
 extension DataDirectoryIdentity {
     /// Creates the identity of a new server, which starts at the highest level of its release.
-    init(_ configuration: Configuration, _ mode: StoreMode) {
+    package init(_ configuration: Configuration, _ mode: StoreMode) {
         self.init(
             serverName: configuration.server.name,
             partitions: configuration.partitions.count,

@@ -34,7 +34,7 @@ package final class DiskReserve: Sendable {
 
     /// Measures the free space again. Returns the level and whether it changed.
     @discardableResult
-    func refresh() -> (changed: Bool, level: StorageSpace) {
+    package func refresh() -> (changed: Bool, level: StorageSpace) {
         // Hysteresis: leaving a low level needs extra space, otherwise leadership would move back
         // and forth.
         let free = freeBytes / 6 * (level == .enough ? 6 : 5)

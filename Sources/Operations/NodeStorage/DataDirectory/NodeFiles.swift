@@ -5,15 +5,14 @@ import Glibc
 package import KeyFiles
 package import KeyValue
 import Keyspace
-package import LogFiles
 package import Logging
 package import MessageLog
 package import MultiRaft
 import Observability
+import Platform
 package import Primitives
 package import RocksKeyValue
 import Synchronization
-import Platform
 
 /// The storage mode of a node. Only `--bench` differs from a normal start.
 package struct StoreMode: Sendable {
@@ -78,7 +77,7 @@ package struct NodeFiles: Sendable {
                     + "printed command on this machine."
             )
         }
-        try JoinCluster.checkNotInterrupted(configuration.data.directory)
+        try JoinMarker.checkNotInterrupted(configuration.data.directory)
         // Benchmarks routinely start with an emptied directory.
         try DataDirectoryIdentity(configuration, mode).check(in: configuration.data.directory) {
             guard !initialises, !mode.isBench else { return }
@@ -109,7 +108,7 @@ package struct NodeFiles: Sendable {
     ///
     /// The node's key ring is destroyed first, so a node key ring without a cluster key ring was
     /// created in order to rejoin.
-    static func isLeftOver(_ directory: String) throws -> Bool {
+    package static func isLeftOver(_ directory: String) throws -> Bool {
         let keys = directory + "/keys"
         return try PeersFile.readUnverified(in: directory)?.isRemoved == true
             && !(KeyRingFile(directory: keys).exists && ClusterKeyRingFile(directory: keys).exists)
@@ -117,7 +116,7 @@ package struct NodeFiles: Sendable {
 
     /// Returns whether a directory has neither data nor a membership through which to fetch data.
     private static func needsCluster(_ directory: String) throws -> Bool {
-        try isLeftOver(directory) || JoinCluster.isInterrupted(directory)
+        try isLeftOver(directory) || JoinMarker.isInterrupted(directory)
             || !hasLog(directory) && PeersFile.readUnverified(in: directory) == nil
     }
 

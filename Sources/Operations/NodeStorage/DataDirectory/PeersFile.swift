@@ -13,11 +13,11 @@ package import Primitives
 /// - `node 1 a 10.0.0.1:8449 5f0c… member`
 /// - `node 2 b 10.0.0.2:8449 91aa… member`
 package struct PeersFile: Equatable {
-    var own: NodeID
+    package var own: NodeID
     /// The port on which this node listens for peers.
-    var port: UInt16
+    package var port: UInt16
     /// All nodes, including this one, in ID order.
-    var nodes: [NamedPeer]
+    package var nodes: [NamedPeer]
 
     private static let title = "warbler peers 1"
 

@@ -1,11 +1,10 @@
 package import Encryption
 import Glibc
 import KeyFiles
-import LogFiles
-import PeerLinks
+package import PeerLinks
+import Platform
 import Primitives
 package import Synchronization
-import Platform
 
 /// The replacement of a data directory's contents by a recovered copy that was built inside it.
 ///
@@ -59,7 +58,7 @@ package enum RecoveredDirectory {
             if let open = Int32(name), open > STDERR_FILENO { _ = fcntl(open, F_SETFD, FD_CLOEXEC) }
         }
         if let (variable, key) = rootKey.withLock({ $0 }) { setenv(variable, key, 1) }
-        ServiceNotifier.restoreEnvironment()
+        NotificationSocket.restoreEnvironment()
         execv("/proc/self/exe", CommandLine.unsafeArgv)
     }
 
@@ -117,7 +116,7 @@ package enum RecoveredDirectory {
     }
 
     /// Returns the nodes that recoveries have excluded, for as long as the old data is kept.
-    static func formerPeers(in directory: String) -> [NamedPeer] {
+    package static func formerPeers(in directory: String) -> [NamedPeer] {
         ((try? oldNames(in: directory)) ?? [])
             .flatMap { (try? PeersFile.readUnverified(in: "\(directory)/\($0)"))?.others ?? [] }
     }
@@ -149,7 +148,7 @@ package enum RecoveredDirectory {
 
     /// Deletes pre-recovery data after its retention period. It contains old keys, and erased
     /// content must not stay readable indefinitely.
-    static func removeOld(in directory: String) throws {
+    package static func removeOld(in directory: String) throws {
         let now = WallTime.now
         var failure: (any Error)?
         for name in try oldNames(in: directory) {

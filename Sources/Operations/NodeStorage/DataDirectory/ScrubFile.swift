@@ -1,16 +1,16 @@
-import MultiRaft
+package import MultiRaft
 import Platform
 import Primitives
 
 /// The file that stores the position of the scrub, so that a node that restarts often still checks
 /// all of its data. It contains the partition, the chunk and the log index as decimal numbers.
-struct ScrubFile {
+package struct ScrubFile {
     private let path: String
 
-    init(directory: String) { path = directory + "/scrub" }
+    package init(directory: String) { path = directory + "/scrub" }
 
     /// Returns nil if the file is missing or unreadable. The scrub then begins a new round.
-    func read() -> LogScrub.Position? {
+    package func read() -> LogScrub.Position? {
         let text = String(decoding: (try? readSmallFile(path)) ?? [], as: UTF8.self)
         let fields = text.split(whereSeparator: \.isWhitespace)
         guard fields.count == 3, let partition = UInt16(fields[0]), let chunk = UInt32(fields[1]),
@@ -23,7 +23,7 @@ struct ScrubFile {
         )
     }
 
-    func write(_ position: LogScrub.Position?) throws {
+    package func write(_ position: LogScrub.Position?) throws {
         let text = position.map { "\($0.partition.raw) \($0.chunk) \($0.entry.raw)\n" } ?? ""
         try replaceFile(Array(text.utf8), at: path)
     }

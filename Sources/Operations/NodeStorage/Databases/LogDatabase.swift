@@ -2,9 +2,9 @@ import Glibc
 package import KeyValue
 package import MessageLog
 package import MultiRaft
+import Platform
 import Primitives
 package import RocksKeyValue
-import Platform
 
 /// The `log` database of a stopped node, with validation and repair before it is opened.
 ///

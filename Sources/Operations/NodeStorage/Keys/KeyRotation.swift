@@ -6,10 +6,10 @@ import KeyFiles
 package import Logging
 import MultiRaft
 import Observability
+import Platform
 package import Primitives
 import RocksKeyValue
 import Synchronization
-import Platform
 
 /// The rotation of a node's data key, on request or when the current key reaches its maximum age.
 /// Existing files keep the epoch with which they were written, and new files use the new epoch.
@@ -91,7 +91,7 @@ package final class KeyRotation: Sendable {
     /// retried at the next call.
     ///
     /// - Returns: False if the rotation failed, which is logged.
-    func rotateIfDue(now: WallTime) -> Bool {
+    package func rotateIfDue(now: WallTime) -> Bool {
         do {
             try lock.withLock { _ in
                 guard now >= due else { return }

@@ -6,10 +6,10 @@ package import KeyValue
 package import MatrixModel
 import MessageLog
 package import MultiRaft
+import Platform
 package import Primitives
 import Projections
 package import RocksKeyValue
-import Platform
 
 /// The commands that verify and inspect the log of a running or stopped node. They apply the same
 /// checks as startup.

@@ -3,16 +3,15 @@ package import AdminProtocol
 import Glibc
 import Homeserver
 import KeyValue
-import LogFiles
 package import Logging
 package import MatrixModel
 import MessageLog
 import MultiRaft
 import Observability
+import Platform
 import Primitives
 import Projections
 import RocksKeyValue
-import Platform
 
 /// The command `warbler log accept-loss`, which runs on the data of a stopped node. It records the
 /// losses in the log itself, so that the node can start without the lost entries.

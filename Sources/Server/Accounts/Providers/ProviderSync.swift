@@ -1,14 +1,12 @@
-package import Accounts
 package import Configuration
 import GatewayCore
 package import Logging
 package import MatrixModel
 import Observability
-import Partitions
+package import Platform
 import Primitives
 package import Providers
 import Synchronization
-package import Platform
 
 /// A service that locks the accounts of users whom LDAP or an OIDC provider no longer accepts, and
 /// unlocks those who return. A node has one instance for LDAP and one for all OIDC providers.
@@ -50,7 +48,7 @@ package final class ProviderSync: @unchecked Sendable {
         _ kind: Kind,
         _ service: AccountService,
         _ configuration: Configuration,
-        _ maintenance: NodeMaintenance,
+        _ leadership: Leadership,
         _ logger: Logger
     ) {
         guard kind == .ldap ? service.ldap != nil : !configuration.openIDProviders.isEmpty else {
@@ -62,7 +60,7 @@ package final class ProviderSync: @unchecked Sendable {
         pauseSeconds =
             kind == .ldap
             ? configuration.ldap.syncIntervalSeconds : configuration.login.revalidationSeconds
-        leads = { maintenance.partitions.contains { $0.partition == .control && $0.isLeader } }
+        leads = { leadership.leads(.control) }
     }
 
     /// The job that runs the sync.

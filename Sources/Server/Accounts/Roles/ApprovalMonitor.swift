@@ -1,11 +1,9 @@
-package import Accounts
 import DataRemoval
 import GatewayCore
 import Homeserver
 package import Logging
 import MatrixModel
 import Observability
-import Partitions
 package import Platform
 import Primitives
 import Queries
@@ -16,7 +14,7 @@ import Queries
 /// `@unchecked Sendable`: the mutable state is accessed only on the job's queue.
 package final class ApprovalMonitor: @unchecked Sendable {
     private let roles: RoleAdministration
-    private let maintenance: NodeMaintenance
+    private let leadership: Leadership
     private let logger: Logger
     private var hasReportedPause = false
     private var nextReminder = WallTime.zero
@@ -26,16 +24,16 @@ package final class ApprovalMonitor: @unchecked Sendable {
     /// The held room that each deferred erasure waits for, by request ID.
     private var deferredBy: [ByteString: RoomID] = [:]
 
-    package init(_ accounts: AccountService, _ maintenance: NodeMaintenance, _ logger: Logger) {
+    package init(_ accounts: AccountService, _ leadership: Leadership, _ logger: Logger) {
         roles = RoleAdministration(accounts, by: nil)
-        self.maintenance = maintenance
+        self.leadership = leadership
         self.logger = logger
     }
 
     /// The job that checks the pending approvals.
     package var job: Job {
-        let leads: @Sendable () -> Bool = { [maintenance] in
-            maintenance.partitions.contains { $0.partition == .control && $0.isLeader }
+        let leads: @Sendable () -> Bool = { [leadership] in
+            leadership.leads(.control)
         }
         return Job("approvals", every: .seconds(5), on: .leader(leads), work: check)
     }

@@ -6,7 +6,7 @@ import Encryption
 import Homeserver
 import MatrixModel
 import MultiRaft
-import NodeRuntime
+import NodeStorage
 import Platform
 import Primitives
 

@@ -4,7 +4,7 @@ import Dispatch
 import GatewayCore
 import MatrixModel
 import MultiRaft
-import NodeRuntime
+import NodeStorage
 import Primitives
 import RocksKeyValue
 import Synchronization

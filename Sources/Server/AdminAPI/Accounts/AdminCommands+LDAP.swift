@@ -1,7 +1,7 @@
+import Accounts
 import AdminDefinitions
 import AdminProtocol
 import MatrixModel
-import NodeRuntime
 import Primitives
 import Providers
 

@@ -1,6 +1,7 @@
 import Accounts
 import AdminDefinitions
 import AdminProtocol
+import ClusterService
 import Configuration
 import Encryption
 import GatewayCore
@@ -8,7 +9,7 @@ import Homeserver
 import KeyFiles
 import MatrixModel
 import MultiRaft
-import NodeRuntime
+import NodeStorage
 import Primitives
 import Queries
 

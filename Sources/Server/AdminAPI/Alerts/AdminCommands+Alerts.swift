@@ -1,13 +1,12 @@
 import Accounts
 import AdminDefinitions
 import AdminProtocol
-package import AlertService
 import Alerting
 import Dispatch
 import GatewayCore
 import Homeserver
+package import Monitoring
 import MultiRaft
-import NodeRuntime
 import Platform
 import Primitives
 

@@ -1,11 +1,11 @@
 import AdminDefinitions
 import AdminProtocol
 import AuditLog
+import AuditService
 import AuditTrail
 import Encryption
 import Homeserver
 import MultiRaft
-import NodeRuntime
 import Primitives
 import Projections
 

@@ -1,10 +1,11 @@
 import AdminProtocol
 import AuditLog
+import ClusterService
 import Commands
 import GatewayCore
 import Homeserver
 import MatrixModel
-import NodeRuntime
+import NodeStorage
 import Primitives
 
 /// Records admin commands, their outcomes and refused attempts in the audit log.

@@ -2,11 +2,11 @@ import AdminDefinitions
 import AdminProtocol
 import BackupService
 import Backups
+import ClusterService
 import Configuration
 import Dispatch
 import Homeserver
 import MultiRaft
-import NodeRuntime
 import Platform
 import Primitives
 

@@ -2,6 +2,7 @@ import AdminDefinitions
 import AdminProtocol
 import BackupService
 import Backups
+import ClusterService
 import Dispatch
 import Encryption
 import Glibc
@@ -9,11 +10,10 @@ import Homeserver
 import KeyFiles
 import Keyspace
 import MultiRaft
-import NodeRuntime
 import Partitions
+import Platform
 import Primitives
 import Projections
-import Platform
 
 /// The commands for continuous backups.
 extension AdminCommands {

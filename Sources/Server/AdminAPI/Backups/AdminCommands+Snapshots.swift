@@ -5,9 +5,9 @@ import Backups
 import Encryption
 import MatrixModel
 import MultiRaft
-import NodeRuntime
-import Primitives
+import NodeStorage
 import Platform
+import Primitives
 
 /// The commands for snapshots of the whole cluster.
 extension AdminCommands {

@@ -1,5 +1,6 @@
 import AdminDefinitions
 import AdminProtocol
+import ClusterService
 import Configuration
 import Encryption
 import Glibc
@@ -7,11 +8,11 @@ import Homeserver
 import KeyFiles
 import MatrixModel
 import MultiRaft
-import NodeRuntime
+import NodeStorage
 import Partitions
 import PeerLinks
-import Primitives
 import Platform
+import Primitives
 
 /// The commands that add, drain and remove nodes and transfer leadership.
 extension AdminCommands {

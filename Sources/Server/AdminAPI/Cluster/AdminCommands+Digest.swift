@@ -4,7 +4,7 @@ import Encryption
 import KeyValue
 import Keyspace
 import MultiRaft
-import NodeRuntime
+import NodeStorage
 import Primitives
 import Projections
 import RocksKeyValue

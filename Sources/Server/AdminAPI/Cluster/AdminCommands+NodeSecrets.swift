@@ -1,10 +1,11 @@
 import AdminDefinitions
 import AdminProtocol
+import ClusterService
 import Configuration
 import Encryption
 import KeyFiles
 import MultiRaft
-import NodeRuntime
+import NodeStorage
 import Primitives
 
 /// The rotation of the secrets that a node reads from its configuration and cannot write itself.

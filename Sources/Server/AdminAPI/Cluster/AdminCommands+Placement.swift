@@ -1,8 +1,8 @@
 import AdminDefinitions
 import AdminProtocol
+import ClusterService
 import Homeserver
 import MultiRaft
-import NodeRuntime
 import Partitions
 import Primitives
 

@@ -10,7 +10,7 @@ import Keyspace
 package import Logging
 import MatrixModel
 import MultiRaft
-import NodeRuntime
+import NodeStorage
 import Observability
 import Partitions
 import Primitives

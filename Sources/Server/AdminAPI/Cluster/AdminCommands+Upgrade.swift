@@ -1,13 +1,14 @@
 import AdminDefinitions
 import AdminProtocol
-import NodeRuntime
+import ClusterService
+import GatewayCore
 package import Platform
 
 /// The finalization of upgrades.
 extension AdminCommands {
     /// Starts automatic finalization, which needs the backup status.
     package func startUpgradeCoordinator() -> [Job] {
-        view.upgrades.start(view, gateway) {
+        view.upgrades.start(view, gateway.commands) {
             (try? backupStatus())?.targets.contains(where: \.healthy) ?? false
         }
     }

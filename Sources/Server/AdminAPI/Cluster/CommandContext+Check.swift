@@ -1,8 +1,8 @@
 import AdminDefinitions
+import ClusterService
 import GatewayCore
 import HTTPService
 import MultiRaft
-import NodeRuntime
 import Observability
 import Partitions
 import Primitives

@@ -1,4 +1,6 @@
+package import Accounts
 import AdminDefinitions
+package import ClusterService
 package import Configuration
 import Encryption
 package import HTTPService
@@ -6,14 +8,15 @@ import Homeserver
 import KeyFiles
 import KeyValue
 import Media
+import Monitoring
 import MultiRaft
-package import NodeRuntime
+package import NodeStorage
 package import Observability
 import Partitions
+import Platform
 import Primitives
 package import Queries
 import RocksKeyValue
-import Platform
 
 /// A collector of the figures that `warbler status` shows for a running node.
 package struct NodeStatusReporter: Sendable {

@@ -1,6 +1,7 @@
 import Accounts
 import AdminDefinitions
 import BackupService
+import ClusterService
 import Configuration
 import Doctor
 import GatewayCore
@@ -9,7 +10,7 @@ import Homeserver
 import KeyFiles
 import MatrixModel
 import MultiRaft
-import NodeRuntime
+import NodeStorage
 import Primitives
 import Queries
 

@@ -2,6 +2,7 @@ import AdminDefinitions
 import AdminProtocol
 import AuditLog
 import Blobs
+import ClusterService
 import Commands
 import DataRemoval
 import Encryption
@@ -11,7 +12,6 @@ import Keyspace
 import MatrixModel
 import Media
 import MultiRaft
-import NodeRuntime
 import Primitives
 import Queries
 

@@ -5,7 +5,6 @@ import Homeserver
 import Keyspace
 import MatrixModel
 import MultiRaft
-import NodeRuntime
 import Platform
 import Primitives
 import Projections

@@ -8,12 +8,12 @@ import Keyspace
 package import Logging
 package import MatrixModel
 import MultiRaft
-package import NodeRuntime
+package import NodeStorage
 import Observability
 import Partitions
+import Platform
 import Primitives
 import Synchronization
-import Platform
 
 /// A service that runs restore drills. A drill rebuilds the state store from a backup target in a
 /// temporary directory and compares every row with the live data.

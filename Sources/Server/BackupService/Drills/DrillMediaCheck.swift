@@ -1,12 +1,12 @@
 import Backups
 import Blobs
+import ClusterService
 import Encryption
 import Homeserver
 import Keyspace
 import MultiRaft
-import NodeRuntime
-import Primitives
 import Platform
+import Primitives
 
 /// The media check of a restore drill. It verifies the name and size of every referenced file in
 /// the backup, and the contents of a sample.

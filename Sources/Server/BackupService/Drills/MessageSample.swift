@@ -4,7 +4,7 @@ import Homeserver
 import Keyspace
 import MatrixModel
 import MultiRaft
-package import NodeRuntime
+package import NodeStorage
 import Partitions
 package import Projections
 import Queries

@@ -1,9 +1,10 @@
 import Backups
+import ClusterService
 import Dispatch
 import Encryption
 import Homeserver
 import MultiRaft
-import NodeRuntime
+import NodeStorage
 import Partitions
 import Platform
 import Primitives

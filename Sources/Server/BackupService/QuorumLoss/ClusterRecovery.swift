@@ -1,18 +1,19 @@
 package import AdminDefinitions
 package import AdminProtocol
 import Backups
+package import ClusterService
 package import Configuration
 import Encryption
 import Glibc
 import KeyFiles
 package import MatrixModel
 import MultiRaft
-package import NodeRuntime
+package import NodeStorage
 import Partitions
-import Primitives
-import Synchronization
-import RocksKeyValue
 import Platform
+import Primitives
+import RocksKeyValue
+import Synchronization
 
 /// The quorum loss recovery command, which rebuilds a cluster from its surviving nodes. It runs on
 /// a node that may never become ready.

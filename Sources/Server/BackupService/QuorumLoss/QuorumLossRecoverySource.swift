@@ -1,10 +1,11 @@
 import Backups
+import ClusterService
 import Homeserver
 import KeyValue
 import Keyspace
 import MessageLog
 import MultiRaft
-import NodeRuntime
+import NodeStorage
 import Partitions
 import Primitives
 import Projections

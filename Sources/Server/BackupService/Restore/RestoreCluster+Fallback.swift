@@ -1,7 +1,7 @@
 import AdminProtocol
 import Backups
 import MatrixModel
-import NodeRuntime
+import NodeStorage
 import Platform
 import Primitives
 

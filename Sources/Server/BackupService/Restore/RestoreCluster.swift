@@ -8,11 +8,11 @@ import KeyFiles
 import KeyValue
 import MatrixModel
 import MessageLog
-package import NodeRuntime
+package import NodeStorage
 import Partitions
+import Platform
 import Primitives
 import RocksKeyValue
-import Platform
 
 /// The operation that restores a backup or snapshot into an empty data directory. The result is a
 /// single-node cluster that other nodes can join. The next start replays the logs.

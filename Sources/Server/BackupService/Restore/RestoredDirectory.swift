@@ -5,12 +5,12 @@ import Homeserver
 import KeyFiles
 import KeyValue
 import MessageLog
-import NodeRuntime
+import NodeStorage
 import Observability
 import Partitions
+import Platform
 import Primitives
 import RocksKeyValue
-import Platform
 
 /// A writer that fills an empty data directory from a restore source. The result is a single-node
 /// cluster that other nodes can join.

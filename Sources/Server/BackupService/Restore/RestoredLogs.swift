@@ -5,13 +5,13 @@ import KeyFiles
 import KeyValue
 import Keyspace
 import MessageLog
-import NodeRuntime
+import NodeStorage
 import Partitions
+import Platform
 import Primitives
 import Projections
 import RaftSnapshots
 import RocksKeyValue
-import Platform
 
 /// A writer that copies a backup into the logs of a new node, up to a point in time.
 ///

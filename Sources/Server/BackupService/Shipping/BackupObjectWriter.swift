@@ -2,7 +2,6 @@ import Backups
 import Encryption
 import MessageLog
 import MultiRaft
-import NodeRuntime
 import Platform
 import Primitives
 import RocksKeyValue

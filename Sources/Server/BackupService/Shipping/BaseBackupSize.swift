@@ -1,7 +1,6 @@
 import Backups
 import MessageLog
 import MultiRaft
-import NodeRuntime
 import Primitives
 import RaftSnapshots
 import RocksKeyValue

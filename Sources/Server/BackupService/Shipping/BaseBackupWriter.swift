@@ -1,6 +1,5 @@
 import Backups
 import MultiRaft
-import NodeRuntime
 import Primitives
 import RocksKeyValue
 

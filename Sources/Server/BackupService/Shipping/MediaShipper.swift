@@ -1,12 +1,12 @@
 import Backups
 import Blobs
+import ClusterService
 import Encryption
 import Homeserver
 import Keyspace
 import MultiRaft
-import NodeRuntime
-import Primitives
 import Platform
+import Primitives
 
 /// A shipper that makes one backup target hold the uploaded files that its log entries reference.
 /// It is used only on that target's queue.

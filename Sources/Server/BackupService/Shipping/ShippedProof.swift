@@ -2,12 +2,12 @@ package import Backups
 import Homeserver
 import KeyValue
 package import MultiRaft
-import NodeRuntime
+import NodeStorage
 import Partitions
+import Platform
 import Primitives
 import Projections
 package import RocksKeyValue
-import Platform
 
 /// The check that a server has everything in a backup before it continues that backup. If the
 /// server has lost data or was rolled back, the backup is more valuable than what would replace it.

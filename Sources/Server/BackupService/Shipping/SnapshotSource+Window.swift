@@ -1,7 +1,6 @@
 package import Backups
 import Homeserver
 import MultiRaft
-import NodeRuntime
 import Partitions
 import Platform
 package import Primitives

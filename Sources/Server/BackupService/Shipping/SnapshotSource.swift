@@ -1,12 +1,13 @@
 package import Backups
 import Blobs
+package import ClusterService
 import Encryption
 package import Homeserver
 import KeyValue
 import Keyspace
 import MessageLog
 package import MultiRaft
-package import NodeRuntime
+package import NodeStorage
 import Partitions
 import Platform
 package import Primitives

@@ -1,11 +1,11 @@
 import Backups
 import Blobs
+import ClusterService
 import Dispatch
 import Encryption
 import Homeserver
 import Keyspace
 import MultiRaft
-import NodeRuntime
 import Platform
 import Primitives
 import Synchronization

@@ -7,12 +7,12 @@ import KeyValue
 import Keyspace
 import MessageLog
 import MultiRaft
-import NodeRuntime
+import NodeStorage
 import Partitions
+import Platform
 import Primitives
 import RocksKeyValue
 import Synchronization
-import Platform
 
 /// A shipper for one backup target, valid for one term in which this node leads the control
 /// partition, and for one server key generation.

@@ -3,13 +3,15 @@ import GatewayCore
 package import HTTPService
 import Homeserver
 import Localization
-package import NodeRuntime
 
 extension ConsoleServer {
     /// Adds the page that a node serves until it is ready, which it never becomes without a quorum.
-    package static func addStartupPage(to router: inout Router<HTTPRoute>, _ health: Health) {
+    package static func addStartupPage(
+        to router: inout Router<HTTPRoute>,
+        lacksQuorum: @escaping @Sendable () -> Bool
+    ) {
         let route = HTTPRoute(handle: { request, responder in
-            let outage: Outage = health.lacksQuorum ? .noQuorum : .starting
+            let outage: Outage = lacksQuorum() ? .noQuorum : .starting
             responder.respond(outage.response(in: PageLanguage(request), branding: nil))
         })
         for template in templates { router.add(.get, template, for: .discover, route) }

@@ -5,7 +5,6 @@ package import HTTPService
 import Homeserver
 import Localization
 import MatrixModel
-package import NodeRuntime
 import Platform
 import Primitives
 import Synchronization
@@ -32,23 +31,27 @@ package final class ConsoleServer: Sendable {
 
     private let accounts: AccountService
     private let dispatcher: AdminDispatcher
-    private let health: Health
+    private let lacksQuorum: @Sendable () -> Bool
     private var gateway: Gateway { accounts.gateway }
     /// The user of each running request.
     private let inFlight = Mutex<[UserID]>([])
 
-    package init(_ accounts: AccountService, _ dispatcher: AdminDispatcher, _ health: Health) {
+    package init(
+        _ accounts: AccountService,
+        _ dispatcher: AdminDispatcher,
+        lacksQuorum: @escaping @Sendable () -> Bool
+    ) {
         self.accounts = accounts
         self.dispatcher = dispatcher
-        self.health = health
+        self.lacksQuorum = lacksQuorum
     }
 
     /// Adds the routes. They need only a login, because each command has its own permission.
     package func add(to router: inout Router<HTTPRoute>) {
         let session = CredentialVerifier<AccountService>(
             secret: { AccountCall($0, $1).cookie("person") },
-            verify: { [health] call, accounts in
-                guard call.settings.oauth != nil, !health.lacksQuorum else { return nil }
+            verify: { [lacksQuorum] call, accounts in
+                guard call.settings.oauth != nil, !lacksQuorum() else { return nil }
                 return try await AccountCall(call, accounts).consoleUser()
             }
         )
@@ -77,7 +80,7 @@ package final class ConsoleServer: Sendable {
     {
         guard call.settings.oauth != nil else { return call.response(.disabled) }
         // Sessions cannot be verified now, so every visitor receives the same text.
-        guard !health.lacksQuorum else { return call.response(.noQuorum) }
+        guard !lacksQuorum() else { return call.response(.noQuorum) }
         let request = call.request
         let form = request.method == .post ? (try? request.formItems) ?? [] : nil
         if let form, !call.isConsoleForm(token: form.first { $0.name == "csrf" }?.value ?? "") {
@@ -137,9 +140,9 @@ package final class ConsoleServer: Sendable {
 
     private func response(to error: MatrixError, of call: AccountCall) -> HTTPResponse {
         if error == .addressNotAllowed { return call.response(.addressBlocked) }
-        if error.status == 401, !health.lacksQuorum { return call.consoleLoginRedirect }
+        if error.status == 401, !lacksQuorum() { return call.consoleLoginRedirect }
         if error.status == 429 { return call.response(.tooManyRequests) }
-        return call.response(health.lacksQuorum ? .noQuorum : .unavailable)
+        return call.response(lacksQuorum() ? .noQuorum : .unavailable)
     }
 }
 

@@ -5,7 +5,6 @@ import GatewayCore
 import HTTPService
 import Homeserver
 import Localization
-import NodeRuntime
 import Primitives
 import WebUI
 
@@ -31,7 +30,7 @@ struct RequestHandler: Sendable {
             return layout(page.title[context.language], try page.render(context), page.isLive)
         } catch {
             let failure = error as? AdminFailure ?? .badArgument("\(error)")
-            if failure.code == Health.withoutQuorum.code { return call.response(.noQuorum) }
+            if failure.errorCode == .clusterQuorum { return call.response(.noQuorum) }
             let title = context.t("This page cannot be shown")
             return problem(title, context.message(failure.message), status: failure.status)
         }
@@ -68,7 +67,7 @@ struct RequestHandler: Sendable {
                 return call.consoleLoginRedirect
             }
             return resultPage(of: action, result)
-        } catch let failure as AdminFailure where failure.code != Health.withoutQuorum.code {
+        } catch let failure as AdminFailure where failure.errorCode != .clusterQuorum {
             let problem = context.message(failure.message)
             return try formPage(of: action, problem: problem, status: failure.status)
         }

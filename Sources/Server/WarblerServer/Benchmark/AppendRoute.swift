@@ -1,9 +1,10 @@
 import GatewayCore
-package import HTTPService
+import HTTPService
 import Homeserver
 import Keyspace
 import MatrixModel
 import MultiRaft
+import NodeStorage
 import Partitions
 import Primitives
 
@@ -13,14 +14,14 @@ import Primitives
 /// entry is durable on a majority. This allows one partition's log to be compared with other
 /// replicated logs, over the whole path of a message: scheduler, hash chain, encryption, disks,
 /// replication and state store.
-package struct AppendRoute: Sendable {
+struct AppendRoute: Sendable {
     static let template = "/_warbler/bench/append/{userId}"
 
     private let node: RocksNode
 
-    package init(_ node: RocksNode) { self.node = node }
+    init(_ node: RocksNode) { self.node = node }
 
-    package func add(to router: inout Router<HTTPRoute>) {
+    func add(to router: inout Router<HTTPRoute>) {
         router.add(.post, Self.template, for: .bench, HTTPRoute { append($0, $1) })
     }
 

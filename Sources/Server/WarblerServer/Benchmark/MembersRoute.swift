@@ -1,6 +1,6 @@
-package import Accounts
+import Accounts
 import GatewayCore
-package import HTTPService
+import HTTPService
 import Homeserver
 import Keyspace
 import MatrixModel
@@ -12,15 +12,15 @@ import Queries
 /// It creates the accounts named in the body (separated by spaces) and joins them to the room,
 /// using the same commands as a client. The accounts have no usable password, so no hashing is
 /// needed and 100,000 members can join within a minute.
-package struct MembersRoute: Sendable {
+struct MembersRoute: Sendable {
     static let template = "/_warbler/bench/members/{roomId}"
 
     private let accountService: AccountService
     private var gateway: Gateway { accountService.gateway }
 
-    package init(_ accountService: AccountService) { self.accountService = accountService }
+    init(_ accountService: AccountService) { self.accountService = accountService }
 
-    package func add(to router: inout Router<HTTPRoute>) {
+    func add(to router: inout Router<HTTPRoute>) {
         router.add(
             .post,
             Self.template,
