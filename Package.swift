@@ -362,7 +362,11 @@ let package = Package(
             at: "Server/ClientAPITests",
             ["GatewayTestSupport", "TestLiterals"]
         ),
-        tests("ClusterServiceTests", at: "Server/ClusterServiceTests", ["Monitoring"]),
+        tests(
+            "ClusterServiceTests",
+            at: "Server/ClusterServiceTests",
+            ["GatewayTestSupport", "Monitoring"]
+        ),
         tests("CommandsTests", at: "Server/CommandsTests", ["Commands", "TestLiterals"]),
         tests(
             "ConfigurationTests",

@@ -1,8 +1,8 @@
 import Homeserver
+package import KeyValue
 import Keyspace
 package import Logging
-import MultiRaft
-package import NodeStorage
+package import MultiRaft
 import Observability
 import Partitions
 package import Platform
@@ -15,8 +15,8 @@ import Primitives
 /// without a quorum stays ready for as long as it accepts access tokens.
 ///
 /// `@unchecked Sendable`: `lost` is accessed only on the job's queue.
-package final class QuorumMonitor: @unchecked Sendable {
-    private let node: RocksNode
+package final class QuorumMonitor<Store: KeyValueStore>: @unchecked Sendable {
+    private let node: Node<Store>
     private let health: Health
     private let logger: Logger
     private let authStalenessMillisecondsMax: UInt64
@@ -27,7 +27,7 @@ package final class QuorumMonitor: @unchecked Sendable {
     /// - Parameter authStalenessMillisecondsMax: The time for which a node of a multi-region
     ///   cluster accepts access tokens without contact.
     package init(
-        _ node: RocksNode,
+        _ node: Node<Store>,
         _ health: Health,
         _ logger: Logger,
         authStalenessMillisecondsMax: UInt64

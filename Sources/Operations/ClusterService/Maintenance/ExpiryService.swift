@@ -1,11 +1,11 @@
 package import Commands
 package import Configuration
 import Homeserver
+package import KeyValue
 import Keyspace
 package import Logging
 import MatrixModel
-import MultiRaft
-package import NodeStorage
+package import MultiRaft
 import Observability
 import Partitions
 package import Platform
@@ -17,12 +17,12 @@ import Queries
 /// this node leads. `ExpiryPlanner` and the partition's leader make the decisions.
 ///
 /// `@unchecked Sendable`: the mutable state is accessed only on the job's queue.
-package final class ExpiryService: @unchecked Sendable {
+package final class ExpiryService<Store: KeyValueStore>: @unchecked Sendable {
     /// The number of rooms whose commands are in flight together.
-    private static let concurrentRooms = 8
-    private static let reminderMilliseconds: UInt64 = 3_600_000
+    private static var concurrentRooms: Int { 8 }
+    private static var reminderMilliseconds: UInt64 { 3_600_000 }
 
-    private let node: RocksNode
+    private let node: Node<Store>
     private let commands: CommandClient
     private let logger: Logger
     private let intervalMilliseconds: UInt64
@@ -35,7 +35,7 @@ package final class ExpiryService: @unchecked Sendable {
     private var nextReminder = MonotonicTime.zero
 
     package init(
-        _ node: RocksNode,
+        _ node: Node<Store>,
         _ commands: CommandClient,
         _ settings: Configuration.Testing,
         _ logger: Logger
