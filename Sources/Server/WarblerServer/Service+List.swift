@@ -79,15 +79,6 @@ extension Service {
         core.view.admission.recorder.withLock { $0 = gateway.commands }
         let commands = try makeCommands(core, frontend, backups, audit, directory)
         let pushing = makePushService(node, core.feed, gateway, leadership)
-        let index = SearchIndexService(
-            gateway.reading,
-            core.feed,
-            core.files,
-            core.disk,
-            configuration,
-            metrics,
-            logger
-        )
         let anomalies = AnomalyMonitor(gateway, cluster, leadership, configuration, logger)
         let seeds = SeedMembership(core.view, core.replicator, health, logger, reread: reread)
         let egress = EgressClient(EgressClient.Settings(configuration))
@@ -109,7 +100,7 @@ extension Service {
         services.add(jobs: [
             ExpiryService(node, gateway.commands, configuration.testing, logger).job
         ])
-        services.add(jobs: index.jobs)
+        services.add(jobs: makeSearchIndex(core).jobs)
         services.add(start: anomalies.start)
         services.add(jobs: [directory?.job, revalidation?.job].compactMap { $0 })
         services.add(start: { seeds?.start() ?? [] })
@@ -214,6 +205,18 @@ extension Service {
         BackupMetrics(source: source, shipper: shipper).register(with: metrics)
         keysErased.withLock { $0 = { shipper.noteErasure() } }
         return (source, drills, shipper)
+    }
+
+    private func makeSearchIndex(_ core: Core) -> SearchIndexService {
+        SearchIndexService(
+            core.gateway.reading,
+            core.feed,
+            core.files,
+            core.disk,
+            configuration,
+            metrics,
+            logger
+        )
     }
 
     private func makeDelivery(_ core: Core, _ egress: EgressClient) -> DeliveryService {

@@ -203,32 +203,8 @@ final class Service: Sendable {
             batchScope: HTTPServer.batchingResponses
         )
         let feed = ChangeFeed { batch in pool.submit(all: batch) }
-        let cluster = try ClusterLinks(
-            files,
-            configuration,
-            logger,
-            services: PeerCatalogue.services
-        )
-        let reports = try NodeReports(cluster, files.keyRings, configuration, logger)
-        let admission = NodeAdmission(cluster, SplitBrainMonitor(), configuration)
-        let conflicts = SeedConflictMonitor(admission, health, logger)?.start() ?? []
-        jobs.start(conflicts)
-        let node = makeNode(files, feed, cluster)
-        // The node may need wrap keys from its peers before it can decrypt its keys and serve.
-        let keyRings = makeKeyRings(node, files, cluster)
-        keyRings.thread.start()
-        let view = ClusterView(
-            node: node,
-            admission: admission,
-            reports: reports,
-            upgrades: UpgradeCoordinator(configuration, logger),
-            auditMonitor: AuditDivergenceMonitor(cluster)
-        )
-        try cluster.connect(node, joins: admission)
-        let monitors = startMonitors(view, files)
-        let alertJobs = alerts.start(view, health)
-        jobs.start(monitors + alertJobs)
-        try startNode(view, files, feed)
+        let (view, keyRings, monitorJobs, alertJobs) = try startCluster(files, feed)
+        let node = view.node
         let disk = DiskReserve(configuration)
         let replicator = try makeReplicator(view, disk)
         let gateway = makeGateway(node, feed, pool)
@@ -259,9 +235,44 @@ final class Service: Sendable {
             client: client,
             rotation: rotation,
             maintenance: maintenance,
-            monitorJobs: conflicts + monitors,
+            monitorJobs: monitorJobs,
             alertJobs: alertJobs
         )
+    }
+
+    /// Connects to the peers and starts the partitions, together with the jobs that must run while
+    /// the node waits for its peers.
+    private func startCluster(
+        _ files: NodeFiles,
+        _ feed: ChangeFeed
+    ) throws -> (ClusterView, ClusterKeyRingService, monitorJobs: [Job], alertJobs: [Job]) {
+        let cluster = try ClusterLinks(
+            files,
+            configuration,
+            logger,
+            services: PeerCatalogue.services
+        )
+        let reports = try NodeReports(cluster, files.keyRings, configuration, logger)
+        let admission = NodeAdmission(cluster, SplitBrainMonitor(), configuration)
+        let conflicts = SeedConflictMonitor(admission, health, logger)?.start() ?? []
+        jobs.start(conflicts)
+        let node = makeNode(files, feed, cluster)
+        // The node may need wrap keys from its peers before it can decrypt its keys and serve.
+        let keyRings = makeKeyRings(node, files, cluster)
+        keyRings.thread.start()
+        let view = ClusterView(
+            node: node,
+            admission: admission,
+            reports: reports,
+            upgrades: UpgradeCoordinator(configuration, logger),
+            auditMonitor: AuditDivergenceMonitor(cluster)
+        )
+        try cluster.connect(node, joins: admission)
+        let monitors = startMonitors(view, files)
+        let alertJobs = alerts.start(view, health)
+        jobs.start(monitors + alertJobs)
+        try startNode(view, files, feed)
+        return (view, keyRings, conflicts + monitors, alertJobs)
     }
 
     private func makeNode(
