@@ -84,9 +84,9 @@ func embeddingCatalogues(_ target: Target) -> Target {
     return target
 }
 
-func program(_ path: String, _ names: [String], named: String? = nil) -> Target {
+func program(_ path: String, _ names: [String]) -> Target {
     .executableTarget(
-        name: named ?? name(at: path),
+        name: name(at: path),
         dependencies: dependencies(names),
         path: "Sources/\(path)",
         swiftSettings: settings
@@ -153,8 +153,6 @@ let package = Package(
     ],
     targets: [
         // MARK: Core
-        library("Core/CICU", linking: ["icuuc", "icui18n"]),
-        library("Core/CStemmer", linking: ["stemmer"]),
         pure("Core/Primitives", []),
         pure("Core/Raft", ["Primitives"]),
         pure("Core/MatrixModel", ["Crypto", "Primitives"]),
@@ -168,8 +166,6 @@ let package = Package(
         pure("Core/Detectors", ["Homeserver"]),
 
         // MARK: Store
-        library("Store/CCipher", linking: ["crypto", "argon2"]),
-        library("Store/CRocksDB", linking: ["rocksdb", "crypto"]),
         pure("Store/KeyValue", ["Primitives"]),
         pure("Store/Keyspace", ["Primitives"]),
         pure("Store/Encryption", ["CCipher", "Primitives"]),
@@ -181,7 +177,6 @@ let package = Package(
         pure("Store/RaftSnapshots", ["MessageLog", "Projections"]),
 
         // MARK: Cluster
-        library("Cluster/CLZ4", linking: ["lz4"]),
         pure("Cluster/Partitions", ["Homeserver", "Raft", "RaftSnapshots"]),
         pure("Cluster/ChangeFeeds", ["Partitions"]),
         effectful("Cluster/MultiRaft", ["ChangeFeeds", "Platform"]),
@@ -191,9 +186,6 @@ let package = Package(
         ),
 
         // MARK: System
-        library("System/CBuildInfo"),
-        library("System/CLibYAML", linking: ["yaml"]),
-        library("System/CSemaphore"),
         embeddingCatalogues(pure("System/Localization", [])),
         effectful("System/Platform", ["CSemaphore", "Primitives"]),
         effectful("System/AdminProtocol", ["MatrixModel"]),
@@ -204,72 +196,61 @@ let package = Package(
             ["AdminProtocol", "Configuration", "Homeserver", "Localization"]
         ),
 
-        // MARK: Server
-        library("Server/CCMark", linking: ["cmark"]),
-        library("Server/CFido", linking: ["fido2", "crypto"]),
-        library("Server/CLDAP", linking: ["ldap", "lber"]),
-        library("Server/CQRCode", linking: ["qrencode"]),
-        library("Server/CRE2", linking: ["re2"]),
-        library("Server/CSandbox", linking: ["seccomp"]),
-        library("Server/CZlib", linking: ["z"]),
-        effectful("Server/Egress", ["Configuration", "NIOCore", "NIOHTTP1", "NIOPosix", "NIOSSL"]),
-        effectful("Server/Media", ["Blobs", "CSandbox", "MatrixModel"]),
+        // MARK: Network
         effectful(
-            "Server/Identity",
-            ["CFido", "Encryption", "MatrixModel", "Platform", "UnicodeText"]
+            "Network/Egress",
+            ["Configuration", "NIOCore", "NIOHTTP1", "NIOPosix", "NIOSSL"]
         ),
         effectful(
-            "Server/HTTPService",
+            "Network/HTTPService",
             [
                 "CZlib", "Configuration", "Logging", "NIOCore", "NIOHPACK", "NIOHTTP2", "NIOPosix",
                 "NIOSSL", "NIOTLS",
             ]
         ),
-        effectful("Server/Providers", ["CLDAP", "Egress", "Encryption", "MatrixModel"]),
-        effectful("Server/RoomEvents", ["Configuration", "Homeserver"]),
-        effectful("Server/AuditTrail", ["AdminDefinitions"]),
-        effectful("Server/URLPreviews", ["CICU", "Egress", "Media"]),
-        effectful("Server/Doctor", ["AdminDefinitions", "NIOSSL"]),
-        effectful("Server/Queries", ["Configuration", "MultiRaft", "Sync", "UnicodeText"]),
-        effectful("Server/Commands", ["Queries"]),
-        effectful("Server/DataRemoval", ["Commands"]),
+
+        // MARK: Chat
+        effectful("Chat/Media", ["Blobs", "CSandbox", "MatrixModel"]),
+        effectful("Chat/RoomEvents", ["Configuration", "Homeserver"]),
+        effectful("Chat/URLPreviews", ["CICU", "Egress", "Media"]),
+        effectful("Chat/Queries", ["Configuration", "MultiRaft", "Sync", "UnicodeText"]),
+        effectful("Chat/Commands", ["Queries"]),
+        effectful("Chat/DataRemoval", ["Commands"]),
+        effectful("Chat/PushDelivery", ["Egress", "Queries"]),
         effectful(
-            "Server/Backups",
+            "Chat/GatewayCore",
+            ["CRE2", "Commands", "HTTPService", "Identity", "Media", "Observability", "Providers"]
+        ),
+        effectful("Chat/Agents", ["GatewayCore"]),
+        effectful("Chat/ClientAPI", ["Accounts", "URLPreviews"]),
+        effectful("Chat/Integrations", ["Accounts", "CCMark"]),
+        effectful("Chat/MCP", ["Accounts", "Agents"]),
+        effectful("Chat/Webhooks", ["Integrations"]),
+        effectful("Chat/Assistant", ["Agents", "Integrations"]),
+
+        // MARK: Login
+        effectful(
+            "Login/Identity",
+            ["CFido", "Encryption", "MatrixModel", "Platform", "UnicodeText"]
+        ),
+        effectful("Login/Providers", ["CLDAP", "Egress", "Encryption", "MatrixModel"]),
+        effectful("Login/Accounts", ["DataRemoval", "GatewayCore", "Localization", "RoomEvents"]),
+        effectful("Login/WebUI", ["Accounts", "Agents", "CQRCode"]),
+
+        // MARK: Operations
+        effectful("Operations/AuditTrail", ["AdminDefinitions"]),
+        effectful("Operations/Doctor", ["AdminDefinitions", "NIOSSL"]),
+        effectful(
+            "Operations/Backups",
             [
                 "AdminProtocol", "Blobs", "Egress", "Homeserver", "KeyFiles", "Observability",
                 "RaftSnapshots",
             ]
         ),
-        effectful("Server/PushDelivery", ["Egress", "Queries"]),
         effectful(
-            "Server/PeerCatalogue",
+            "Operations/PeerCatalogue",
             ["Alerting", "Backups", "ClusterReports", "Detectors", "Media"]
         ),
-        effectful(
-            "Server/GatewayCore",
-            ["CRE2", "Commands", "HTTPService", "Identity", "Media", "Observability", "Providers"]
-        ),
-        effectful("Server/Agents", ["GatewayCore"]),
-        effectful("Server/Accounts", ["DataRemoval", "GatewayCore", "Localization", "RoomEvents"]),
-        effectful("Server/ClientAPI", ["Accounts", "URLPreviews"]),
-        effectful("Server/Integrations", ["Accounts", "CCMark"]),
-        effectful("Server/MCP", ["Accounts", "Agents"]),
-        effectful("Server/WebUI", ["Accounts", "Agents", "CQRCode"]),
-        effectful("Server/Webhooks", ["Integrations"]),
-        effectful("Server/Assistant", ["Agents", "Integrations"]),
-        effectful("Server/BackupService", ["ClusterService"]),
-        effectful(
-            "Server/AdminAPI",
-            ["Assistant", "AuditService", "BackupService", "Doctor", "Monitoring", "Webhooks"]
-        ),
-        effectful("Server/Console", ["AdminAPI", "WebUI"]),
-        program(
-            "Server/WarblerServer",
-            ["ArgumentParser", "ClientAPI", "Console", "MCP", "PeerCatalogue", "PushDelivery"],
-            named: "warblerd"
-        ),
-
-        // MARK: Operations
         effectful(
             "Operations/NodeStorage",
             [
@@ -285,25 +266,44 @@ let package = Package(
             "Operations/ClusterService",
             ["Backups", "ClusterReports", "DataRemoval", "HTTPService", "Media", "NodeStorage"]
         ),
+        effectful("Operations/BackupService", ["ClusterService"]),
         effectful(
             "Operations/Monitoring",
             ["Accounts", "Alerting", "AuditTrail", "ClusterService", "Detectors"]
         ),
+        effectful(
+            "Operations/AdminAPI",
+            ["Assistant", "AuditService", "BackupService", "Doctor", "Monitoring", "Webhooks"]
+        ),
+        effectful("Operations/Console", ["AdminAPI", "WebUI"]),
 
-        // MARK: Tools
-        plugin("Tools/EmbedCatalogues"),
-        pure("Tools/DetectionSimulator", ["Detectors"]),
-        pure("Tools/Simulator", ["Identity", "Queries"]),
+        // MARK: Programs
+        plugin("Programs/EmbedCatalogues"),
+        pure("Programs/DetectionSimulator", ["Detectors"]),
+        pure("Programs/Simulator", ["Identity", "Queries"]),
+        program("Programs/warbler-sim", ["ArgumentParser", "DetectionSimulator", "Simulator"]),
+        program("Programs/warbler", ["ArgumentParser", "AuditTrail", "Backups", "Doctor"]),
         program(
-            "Tools/WarblerSim",
-            ["ArgumentParser", "DetectionSimulator", "Simulator"],
-            named: "warbler-sim"
+            "Programs/warblerd",
+            ["ArgumentParser", "ClientAPI", "Console", "MCP", "PeerCatalogue", "PushDelivery"]
         ),
-        program(
-            "Tools/WarblerCLI",
-            ["ArgumentParser", "AuditTrail", "Backups", "Doctor"],
-            named: "warbler"
-        ),
+
+        // MARK: CLibraries
+        library("CLibraries/CBuildInfo"),
+        library("CLibraries/CCMark", linking: ["cmark"]),
+        library("CLibraries/CCipher", linking: ["crypto", "argon2"]),
+        library("CLibraries/CFido", linking: ["fido2", "crypto"]),
+        library("CLibraries/CICU", linking: ["icuuc", "icui18n"]),
+        library("CLibraries/CLDAP", linking: ["ldap", "lber"]),
+        library("CLibraries/CLZ4", linking: ["lz4"]),
+        library("CLibraries/CLibYAML", linking: ["yaml"]),
+        library("CLibraries/CQRCode", linking: ["qrencode"]),
+        library("CLibraries/CRE2", linking: ["re2"]),
+        library("CLibraries/CRocksDB", linking: ["rocksdb", "crypto"]),
+        library("CLibraries/CSandbox", linking: ["seccomp"]),
+        library("CLibraries/CSemaphore"),
+        library("CLibraries/CStemmer", linking: ["stemmer"]),
+        library("CLibraries/CZlib", linking: ["z"]),
 
         // MARK: Test support
         .target(name: "CTestParallelism", path: "Tests/Parallelism", publicHeadersPath: "."),

@@ -5,7 +5,7 @@ import Testing
 @Suite("Actions")
 struct ActionTests {
     /// The groups whose modules can register routes.
-    private static let groups = ["Server", "Operations"]
+    private static let groups = ["Network", "Chat", "Login", "Operations", "Programs"]
 
     @Test("No route is added without its action")
     func routes() throws {
@@ -17,17 +17,17 @@ struct ActionTests {
     /// The files that may register a route themselves. None of their routes takes a credential.
     private static let routesWithoutAdmission: Set = [
         // These routes must respond before the gateway exists.
-        "Operations/Monitoring/Health/Probes.swift", "Server/WarblerServer/HTTPFrontend.swift",
-        "Server/Console/Framework/ConsoleServer+Startup.swift",
+        "Operations/Monitoring/Health/Probes.swift", "Programs/warblerd/HTTPFrontend.swift",
+        "Operations/Console/Framework/ConsoleServer+Startup.swift",
         // These routes exist only with `--bench`.
-        "Server/WarblerServer/Benchmark/AppendRoute.swift",
-        "Server/WarblerServer/Benchmark/MembersRoute.swift",
+        "Programs/warblerd/Benchmark/AppendRoute.swift",
+        "Programs/warblerd/Benchmark/MembersRoute.swift",
     ]
 
     private func files(under directories: [String], matching pattern: String) throws -> Set<String>
     {
         let files = directories.flatMap(SourceTree.swiftFiles).filter {
-            !$0.hasPrefix("Server/HTTPService/")
+            !$0.hasPrefix("Network/HTTPService/")
         }
         return Set(try files.filter { try !SourceTree.words("(\(pattern))", in: [$0]).isEmpty })
     }
@@ -38,8 +38,8 @@ struct ActionTests {
         let pattern =
             #"(?<!Router<)\bHTTPRoute\b|[rR]outer\.add\(|\.add\(\s*\.(get|put|post|delete)\b"#
         let admitting = [
-            "Server/GatewayCore/Admission/Gateway+Routes.swift",
-            "Server/GatewayCore/Access/Router+Actions.swift",
+            "Chat/GatewayCore/Admission/Gateway+Routes.swift",
+            "Chat/GatewayCore/Access/Router+Actions.swift",
         ]
         let found = try files(under: Self.groups, matching: pattern)
         #expect(found == Self.routesWithoutAdmission.union(admitting))
@@ -54,7 +54,7 @@ struct ActionTests {
     func paths() throws {
         let pattern =
             #"\b(path|template)(\.(hasPrefix|hasSuffix|contains)| [=!]= )|switch \S*\b(path|template)\b"#
-        let found = try files(under: ["Server/GatewayCore"], matching: pattern)
+        let found = try files(under: ["Chat/GatewayCore"], matching: pattern)
         #expect(found.isEmpty)
     }
 }

@@ -116,7 +116,7 @@ struct BoundaryRulesTests {
 
     @Test("Effectful modules may await and print")
     func effectfulMayWait() {
-        let gateway = ModuleTable.Module("Server/GatewayCore", .effectful)
+        let gateway = ModuleTable.Module("Chat/GatewayCore", .effectful)
         #expect(BoundaryRules.purityViolations("await f(); print(1)", in: gateway).isEmpty)
     }
 

@@ -17,11 +17,11 @@ struct TypedValueTests {
     /// The modules that handle identifiers and keys from clients.
     private static let modules = [
         "Core/Homeserver", "Core/Sync", "Cluster/ChangeFeeds", "Cluster/MultiRaft",
-        "Cluster/Partitions", "Server/Queries",
-        "Server/GatewayCore", "Server/Accounts", "Server/ClientAPI", "Server/WebUI",
-        "Server/Identity", "Server/PushDelivery", "Server/Integrations", "Server/Webhooks",
-        "Server/Assistant",
-        "Server/MCP",
+        "Cluster/Partitions", "Chat/Queries",
+        "Chat/GatewayCore", "Login/Accounts", "Chat/ClientAPI", "Login/WebUI",
+        "Login/Identity", "Chat/PushDelivery", "Chat/Integrations", "Chat/Webhooks",
+        "Chat/Assistant",
+        "Chat/MCP",
     ]
 
     /// Returns whether a line breaks a rule. Comments and constant tables are exempt.

@@ -82,7 +82,7 @@ def _has(role, permission):
 
 def _registered(kind):
     """Returns the number of pages or actions that the console has."""
-    source = (ROOT / "Sources/Server/Console/Framework/Registry.swift").read_text()
+    source = (ROOT / "Sources/Operations/Console/Framework/Registry.swift").read_text()
     return len(re.findall(r"\w+", re.search(rf"(?s)all: \[{kind}\] = \[(.*?)\]", source)[1]))
 
 

@@ -23,7 +23,7 @@ MAIN = '#include <stdio.h>\n#include "CBuildInfo.h"\nint main(void) { puts(warbl
 
 def test_build_writes_the_commit_and_compiles_only_changed_sources(tmp_path):
     shutil.copytree(ROOT / "Deploy", tmp_path / "Deploy")
-    shutil.copytree(ROOT / "Sources/System/CBuildInfo", tmp_path / "Sources")
+    shutil.copytree(ROOT / "Sources/CLibraries/CBuildInfo", tmp_path / "Sources")
     (tmp_path / "Sources/main.c").write_text(MAIN)
     (tmp_path / "Package.swift").touch()
     (tmp_path / "Tests").mkdir()

@@ -9,9 +9,9 @@ from . import openapi
 ROOT = Path(__file__).resolve().parents[3]
 PAGE = ROOT / "Specs/Reference/MatrixCoverage.md"
 COMMAND = "Tests/Support/write-coverage"
-SERVER = ROOT / "Sources/Server"
+SOURCES = ROOT / "Sources"
 #: The modules that declare endpoints or their path prefixes.
-MODULES = ("GatewayCore", "ClientAPI", "WebUI")
+MODULES = ("Chat/GatewayCore", "Chat/ClientAPI", "Login/WebUI")
 TESTS = ROOT / "Tests/Server"
 #: The test targets that call endpoints.
 TEST_TARGETS = ("AccountsTests", "ClientAPITests", "GatewayCoreTests", "WebUITests")
@@ -64,7 +64,7 @@ on a supported path, it returns status 405.
 
 - **Operation** is the method and the path after `/_matrix/client/<version>`. If the version is "—",
   the path is complete.
-- **File** is the source file of the endpoint, relative to `Sources/Server`.
+- **File** is the source file of the endpoint, relative to `Sources`.
 - **Test** is a test file that calls the operation, relative to `Tests/Server`. "—"
   means that the generator found no direct call there.
 
@@ -120,9 +120,9 @@ _STRING = r'"((?:[^"\\]|\\.)*)"'
 def served():
     """Every endpoint that a file of the gateway declares, in the order of files."""
     sources = {
-        str(file.relative_to(SERVER)): file.read_text()
+        str(file.relative_to(SOURCES)): file.read_text()
         for module in MODULES
-        for file in sorted((SERVER / module).rglob("*.swift"))
+        for file in sorted((SOURCES / module).rglob("*.swift"))
     }
     lists = {}
     for text in sources.values():
