@@ -306,7 +306,11 @@ let package = Package(
         library("CLibraries/CZlib", linking: ["z"]),
 
         // MARK: Test support
-        .target(name: "CTestParallelism", path: "Tests/Parallelism", publicHeadersPath: "."),
+        .target(
+            name: "CTestParallelism",
+            path: "Tests/Support/Parallelism",
+            publicHeadersPath: "."
+        ),
         support(
             "FuzzTargets",
             at: "Fuzz/Targets",
@@ -321,12 +325,12 @@ let package = Package(
             at: "Support/GatewayTestSupport",
             ["ClientAPI", "PushDelivery", "WebUI"]
         ),
-        support("Programs", at: "Programs", ["Platform"], optimized: true),
+        support("Programs", at: "Support/Programs", ["Platform"], optimized: true),
         support("ReleasedKinds", at: "Support/ReleasedKinds", []),
         support("TestLiterals", at: "Support/TestLiterals", ["MatrixModel"], optimized: true),
         supportProgram(
             "audit-forger",
-            at: "Integration/AuditForger",
+            at: "Support/AuditForger",
             ["ArgumentParser", "KeyFiles", "MultiRaft", "RocksKeyValue"]
         ),
         supportProgram(
@@ -337,118 +341,77 @@ let package = Package(
         ),
         supportProgram(
             "reference-data",
-            at: "Documentation/ReferenceData",
+            at: "Support/ReferenceData",
             ["AdminDefinitions", "Observability"]
         ),
 
         // MARK: Tests
-        tests(
-            "AccountsTests",
-            at: "Server/AccountsTests",
-            ["AdminAPI", "GatewayTestSupport", "TestLiterals"]
-        ),
-        tests("AdminAPITests", at: "Server/AdminAPITests", ["AdminAPI"]),
-        tests("AdminProtocolTests", at: "System/AdminProtocolTests", ["AdminProtocol"]),
-        tests("AlertingTests", at: "Core/AlertingTests", ["Alerting"]),
+        tests("AccountsTests", ["AdminAPI", "GatewayTestSupport", "TestLiterals"]),
+        tests("AdminAPITests", ["AdminAPI"]),
+        tests("AdminProtocolTests", ["AdminProtocol"]),
+        tests("AlertingTests", ["Alerting"]),
         tests("ArchitectureTests", at: "Architecture", []),
-        tests("AssistantTests", at: "Server/AssistantTests", ["Assistant"]),
-        tests("AuditTrailTests", at: "Server/AuditTrailTests", ["AuditTrail", "KeyFiles"]),
-        tests("BackupServiceTests", at: "Server/BackupServiceTests", ["BackupService"]),
-        tests("BackupsTests", at: "Server/BackupsTests", ["Backups", "TestLiterals"]),
-        tests("BlobsTests", at: "Store/BlobsTests", ["Blobs"]),
-        tests("ChangeFeedsTests", at: "Cluster/ChangeFeedsTests", ["ChangeFeeds", "TestLiterals"]),
-        tests(
-            "ClientAPITests",
-            at: "Server/ClientAPITests",
-            ["GatewayTestSupport", "TestLiterals"]
-        ),
-        tests(
-            "ClusterServiceTests",
-            at: "Server/ClusterServiceTests",
-            ["GatewayTestSupport", "Monitoring"]
-        ),
-        tests("CommandsTests", at: "Server/CommandsTests", ["Commands", "TestLiterals"]),
-        tests(
-            "ConfigurationTests",
-            at: "System/ConfigurationTests",
-            ["Configuration", "Keyspace", "UnicodeText"]
-        ),
-        tests("DetectorsTests", at: "Core/DetectorsTests", ["DetectionSimulator", "TestLiterals"]),
-        tests("DoctorTests", at: "Server/DoctorTests", ["Doctor"]),
-        tests("EgressTests", at: "Server/EgressTests", ["Egress", "HTTPService"]),
-        tests("EncryptionTests", at: "Store/EncryptionTests", ["Encryption"]),
+        tests("AssistantTests", ["Assistant"]),
+        tests("AuditTrailTests", ["AuditTrail", "KeyFiles"]),
+        tests("BackupServiceTests", ["BackupService"]),
+        tests("BackupsTests", ["Backups", "TestLiterals"]),
+        tests("BlobsTests", ["Blobs"]),
+        tests("ChangeFeedsTests", ["ChangeFeeds", "TestLiterals"]),
+        tests("ClientAPITests", ["GatewayTestSupport", "TestLiterals"]),
+        tests("ClusterServiceTests", ["GatewayTestSupport", "Monitoring"]),
+        tests("CommandsTests", ["Commands", "TestLiterals"]),
+        tests("ConfigurationTests", ["Configuration", "Keyspace", "UnicodeText"]),
+        tests("DetectorsTests", ["DetectionSimulator", "TestLiterals"]),
+        tests("DoctorTests", ["Doctor"]),
+        tests("EgressTests", ["Egress", "HTTPService"]),
+        tests("EncryptionTests", ["Encryption"]),
         tests("FuzzCorpusTests", at: "Fuzz/Replay", ["FuzzTargets"]),
-        tests("GatewayCoreTests", at: "Server/GatewayCoreTests", ["GatewayTestSupport"]),
-        tests("HTTPServiceTests", at: "Server/HTTPServiceTests", ["HTTPService", "Programs"]),
-        tests(
-            "HomeserverTests",
-            at: "Core/HomeserverTests",
-            ["Homeserver", "ReleasedKinds", "TestLiterals"]
-        ),
-        tests("IdentityTests", at: "Server/IdentityTests", ["GatewayTestSupport", "TestLiterals"]),
-        tests(
-            "IntegrationsTests",
-            at: "Server/IntegrationsTests",
-            ["GatewayTestSupport", "Integrations"]
-        ),
-        tests("KeyFilesTests", at: "Store/KeyFilesTests", ["KeyFiles"]),
+        tests("GatewayCoreTests", ["GatewayTestSupport"]),
+        tests("HTTPServiceTests", ["HTTPService", "Programs"]),
+        tests("HomeserverTests", ["Homeserver", "ReleasedKinds", "TestLiterals"]),
+        tests("IdentityTests", ["GatewayTestSupport", "TestLiterals"]),
+        tests("IntegrationsTests", ["GatewayTestSupport", "Integrations"]),
+        tests("KeyFilesTests", ["KeyFiles"]),
         tests("KeyValueConformanceTests", at: "Conformance/KeyValueConformance", ["RocksKeyValue"]),
-        tests("LocalizationTests", at: "System/LocalizationTests", ["Localization"]),
-        tests("MCPTests", at: "Server/MCPTests", ["MCP"]),
-        tests("MatrixModelTests", at: "Core/MatrixModelTests", ["MatrixModel"]),
-        tests("MatrixRulesTests", at: "Core/MatrixRulesTests", ["MatrixRules"]),
-        tests("MediaTests", at: "Server/MediaTests", ["Media", "TestLiterals"]),
-        tests("MessageLogTests", at: "Store/MessageLogTests", ["MessageLog"]),
-        tests(
-            "MultiRaftTests",
-            at: "Cluster/MultiRaftTests",
-            ["MultiRaft", "RocksKeyValue", "TestLiterals"]
-        ),
-        tests("NodeStorageTests", at: "Server/NodeStorageTests", ["NodeStorage", "TestLiterals"]),
-        tests("ObservabilityTests", at: "System/ObservabilityTests", ["Observability"]),
-        tests("PartitionsTests", at: "Cluster/PartitionsTests", ["MultiRaft", "TestLiterals"]),
+        tests("LocalizationTests", ["Localization"]),
+        tests("MCPTests", ["MCP"]),
+        tests("MatrixModelTests", ["MatrixModel"]),
+        tests("MatrixRulesTests", ["MatrixRules"]),
+        tests("MediaTests", ["Media", "TestLiterals"]),
+        tests("MessageLogTests", ["MessageLog"]),
+        tests("MultiRaftTests", ["MultiRaft", "RocksKeyValue", "TestLiterals"]),
+        tests("NodeStorageTests", ["NodeStorage", "TestLiterals"]),
+        tests("ObservabilityTests", ["Observability"]),
+        tests("PartitionsTests", ["MultiRaft", "TestLiterals"]),
         tests(
             "PeerCatalogueTests",
-            at: "Server/PeerCatalogueTests",
             ["PeerCatalogue", "PeerLinks", "ReleasedKinds", "TestLiterals"]
         ),
-        tests(
-            "PeerLinksTests",
-            at: "Cluster/PeerLinksTests",
-            ["MultiRaft", "PeerLinks", "RocksKeyValue", "TestLiterals"]
-        ),
-        tests("PlatformTests", at: "System/PlatformTests", ["Platform"]),
-        tests("PrimitivesTests", at: "Core/PrimitivesTests", ["Primitives"]),
-        tests(
-            "ProvidersTests",
-            at: "Server/ProvidersTests",
-            ["HTTPService", "Providers", "TestLiterals"]
-        ),
-        tests("QueriesTests", at: "Server/QueriesTests", ["Queries", "TestLiterals"]),
-        tests("RaftClusterTests", at: "Cluster/RaftClusterTests", ["Partitions"]),
+        tests("PeerLinksTests", ["MultiRaft", "PeerLinks", "RocksKeyValue", "TestLiterals"]),
+        tests("PlatformTests", ["Platform"]),
+        tests("PrimitivesTests", ["Primitives"]),
+        tests("ProvidersTests", ["HTTPService", "Providers", "TestLiterals"]),
+        tests("QueriesTests", ["Queries", "TestLiterals"]),
+        tests("RaftClusterTests", ["Partitions"]),
         tests(
             "RaftInteractionTests",
             at: "Conformance/RaftInteraction",
             ["Raft"],
             excluding: ["Scenarios"]
         ),
-        tests("RaftTests", at: "Core/RaftTests", ["Raft"]),
-        tests("RocksKeyValueTests", at: "Store/RocksKeyValueTests", ["Programs", "RocksKeyValue"]),
+        tests("RaftTests", ["Raft"]),
+        tests("RocksKeyValueTests", ["Programs", "RocksKeyValue"]),
         tests(
             "SimulationTests",
             at: "Simulation",
             ["Simulator"],
             excluding: ["test_simulation.py"]
         ),
-        tests("SyncTests", at: "Core/SyncTests", ["Sync", "TestLiterals"]),
-        tests("URLPreviewsTests", at: "Server/URLPreviewsTests", ["URLPreviews"]),
-        tests("UnicodeTextTests", at: "Core/UnicodeTextTests", ["Primitives", "UnicodeText"]),
-        tests(
-            "WebUITests",
-            at: "Server/WebUITests",
-            ["AdminAPI", "GatewayTestSupport", "TestLiterals"]
-        ),
-        tests("WebhooksTests", at: "Server/WebhooksTests", ["Webhooks"]),
+        tests("SyncTests", ["Sync", "TestLiterals"]),
+        tests("URLPreviewsTests", ["URLPreviews"]),
+        tests("UnicodeTextTests", ["Primitives", "UnicodeText"]),
+        tests("WebUITests", ["AdminAPI", "GatewayTestSupport", "TestLiterals"]),
+        tests("WebhooksTests", ["Webhooks"]),
     ],
     cxxLanguageStandard: .cxx17
 )

@@ -1,6 +1,6 @@
 """Tests in which an attacker with root keys rewrites the audit log on disk.
 
-The forgery tool is in Tests/Integration/AuditForger.
+The forgery tool is in Tests/Support/AuditForger.
 """
 
 import json

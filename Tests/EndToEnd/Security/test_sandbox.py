@@ -12,7 +12,7 @@ from harness.media import download, png, png_of, png_size, thumbnail, upload
 from harness.prerequisites import program
 from harness.sandbox import WITHOUT_LANDLOCK
 
-_PROBE = Path(__file__).resolve().parents[2] / "Integration/harness/sandbox_probe.c"
+_PROBE = Path(__file__).resolve().with_name("sandbox_probe.c")
 
 
 def _start(context, wrapper):

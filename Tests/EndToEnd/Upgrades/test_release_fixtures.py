@@ -1,4 +1,4 @@
-"""The data directory, backup and snapshot of every release, which `Tests/Fixtures/create` saved, stay readable."""
+"""The data directory, backup and snapshot of every release, which `Tests/Support/Fixtures/create` saved, stay readable."""
 
 import json
 import os
@@ -16,7 +16,7 @@ from harness.matrix import Client
 from harness.node import Release, binary
 
 API = "/_matrix/client/v3"
-FIXTURES = Path(__file__).resolve().parents[2] / "Fixtures"
+FIXTURES = Path(__file__).resolve().parents[2] / "Support/Fixtures"
 VERSIONS = sorted({"0.9.0", *(path.name.removesuffix(".tar.xz") for path in FIXTURES.glob("*.tar.xz"))})
 SOURCES = ("data", "backup", "snapshot")
 YEAR_SECONDS = 365 * 86_400

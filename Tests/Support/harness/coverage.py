@@ -12,7 +12,7 @@ COMMAND = "Tests/Support/write-coverage"
 SOURCES = ROOT / "Sources"
 #: The modules that declare endpoints or their path prefixes.
 MODULES = ("Chat/GatewayCore", "Chat/ClientAPI", "Login/WebUI")
-TESTS = ROOT / "Tests/Server"
+TESTS = ROOT / "Tests/Unit"
 #: The test targets that call endpoints.
 TEST_TARGETS = ("AccountsTests", "ClientAPITests", "GatewayCoreTests", "WebUITests")
 #: These tests call every endpoint, so the page does not name them for any one operation.
@@ -65,7 +65,7 @@ on a supported path, it returns status 405.
 - **Operation** is the method and the path after `/_matrix/client/<version>`. If the version is "—",
   the path is complete.
 - **File** is the source file of the endpoint, relative to `Sources`.
-- **Test** is a test file that calls the operation, relative to `Tests/Server`. "—"
+- **Test** is a test file that calls the operation, relative to `Tests/Unit`. "—"
   means that the generator found no direct call there.
 
 Further tests cover many endpoints at once. `BadInputTests` sends invalid field values,

@@ -1,7 +1,7 @@
 import GatewayTestSupport
 import Testing
 
-/// `Tests/Integration/tests/test_url_previews.py` tests enabled previews, which need a network.
+/// `Tests/EndToEnd/Media/test_url_previews.py` tests enabled previews, which need a network.
 @Suite("URL previews")
 struct URLPreviewTests {
     @Test("Both paths require an access token, and return 404 while previews are disabled")

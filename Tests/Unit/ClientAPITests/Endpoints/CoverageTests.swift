@@ -29,7 +29,7 @@ struct CoverageTests {
     /// Parses the page into the rows of the implemented and the unimplemented endpoints.
     private func rows() throws -> (served: [Row], missing: [Row]) {
         let page = try contents(
-            of: #filePath.text(before: "/Tests/Server/") + "/Specs/Reference/MatrixCoverage.md"
+            of: #filePath.text(before: "/Tests/Unit/") + "/Specs/Reference/MatrixCoverage.md"
         )
         let end = try #require(page.ranges(of: "## Not served").first)
         func rows(_ part: Substring) -> [Row] {

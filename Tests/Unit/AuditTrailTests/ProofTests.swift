@@ -9,7 +9,7 @@ import Primitives
 import Testing
 
 /// Exports and witnesses as real files, of a server that has its keys and says what it likes. That others' programs
-/// read them is seen in `Tests/Integration/tests/test_audit_log.py`.
+/// read them is seen in `Tests/EndToEnd/Audit/test_audit_log.py`.
 @Suite("Audit log verification")
 final class ProofTests {
     private let directory = "/tmp/warbler-proof-\(getpid())-\(Entropy.u64())"

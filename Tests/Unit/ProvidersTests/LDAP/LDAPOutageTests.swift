@@ -3,7 +3,7 @@ import Testing
 
 import Providers
 
-/// Tests that need a working LDAP server are in `Tests/Integration/tests/test_ldap.py`.
+/// Tests that need a working LDAP server are in `Tests/EndToEnd/Accounts/test_ldap.py`.
 @Suite("LDAP outages")
 struct LDAPOutageTests {
     /// Ignores SIGPIPE, as the daemon does, because libldap writes to closed connections.

@@ -7,7 +7,7 @@ import Primitives
 import Providers
 import Testing
 
-/// With a directory that works: `Tests/Integration/tests/test_ldap.py`.
+/// With a directory that works: `Tests/EndToEnd/Accounts/test_ldap.py`.
 @Suite("LDAP login", .timeLimit(.minutes(5)))
 struct LDAPLoginTests {
     private func logIn(

@@ -8,7 +8,7 @@ import Primitives
 
 /// Prints the settings, error codes, metrics, permissions, roles and commands as one JSON object.
 ///
-/// `Tests/Documentation/write-reference` renders the reference pages from this output.
+/// `Tests/EndToEnd/Documentation/write-reference` renders the reference pages from this output.
 @main
 enum ReferenceData {
     static func main() {
