@@ -219,7 +219,10 @@ let package = Package(
         effectful("Chat/PushDelivery", ["Egress", "Queries"]),
         effectful(
             "Chat/GatewayCore",
-            ["CRE2", "Commands", "HTTPService", "Identity", "Media", "Observability", "Providers"]
+            [
+                "CRE2", "Commands", "Credentials", "HTTPService", "IdentityProviders", "Media",
+                "Observability",
+            ]
         ),
         effectful("Chat/Agents", ["GatewayCore"]),
         effectful("Chat/ClientAPI", ["Accounts", "URLPreviews"]),
@@ -230,10 +233,10 @@ let package = Package(
 
         // MARK: Login
         effectful(
-            "Login/Identity",
+            "Login/Credentials",
             ["CFido", "Encryption", "MatrixModel", "Platform", "UnicodeText"]
         ),
-        effectful("Login/Providers", ["CLDAP", "Egress", "Encryption", "MatrixModel"]),
+        effectful("Login/IdentityProviders", ["CLDAP", "Egress", "Encryption", "MatrixModel"]),
         effectful("Login/Accounts", ["DataRemoval", "GatewayCore", "Localization", "RoomEvents"]),
         effectful("Login/WebUI", ["Accounts", "Agents", "CQRCode"]),
 
@@ -241,7 +244,7 @@ let package = Package(
         effectful("Operations/AuditTrail", ["AdminDefinitions"]),
         effectful("Operations/Doctor", ["AdminDefinitions", "NIOSSL"]),
         effectful(
-            "Operations/Backups",
+            "Operations/BackupFormat",
             [
                 "AdminProtocol", "Blobs", "Egress", "Homeserver", "KeyFiles", "Observability",
                 "RaftSnapshots",
@@ -249,7 +252,7 @@ let package = Package(
         ),
         effectful(
             "Operations/PeerCatalogue",
-            ["Alerting", "Backups", "ClusterReports", "Detectors", "Media"]
+            ["Alerting", "BackupFormat", "ClusterReports", "Detectors", "Media"]
         ),
         effectful(
             "Operations/NodeStorage",
@@ -264,7 +267,10 @@ let package = Package(
         ),
         effectful(
             "Operations/ClusterService",
-            ["Backups", "ClusterReports", "DataRemoval", "HTTPService", "Media", "NodeStorage"]
+            [
+                "BackupFormat", "ClusterReports", "DataRemoval", "HTTPService", "Media",
+                "NodeStorage",
+            ]
         ),
         effectful("Operations/BackupService", ["ClusterService"]),
         effectful(
@@ -280,9 +286,9 @@ let package = Package(
         // MARK: Programs
         plugin("Programs/EmbedCatalogues"),
         pure("Programs/DetectionSimulator", ["Detectors"]),
-        pure("Programs/Simulator", ["Identity", "Queries"]),
+        pure("Programs/Simulator", ["Credentials", "Queries"]),
         program("Programs/warbler-sim", ["ArgumentParser", "DetectionSimulator", "Simulator"]),
-        program("Programs/warbler", ["ArgumentParser", "AuditTrail", "Backups", "Doctor"]),
+        program("Programs/warbler", ["ArgumentParser", "AuditTrail", "BackupFormat", "Doctor"]),
         program(
             "Programs/warblerd",
             ["ArgumentParser", "ClientAPI", "Console", "MCP", "PeerCatalogue", "PushDelivery"]
@@ -315,8 +321,8 @@ let package = Package(
             "FuzzTargets",
             at: "Fuzz/Targets",
             [
-                "HTTPService", "Identity", "NIOEmbedded", "PeerCatalogue", "PeerLinks", "Providers",
-                "Sync",
+                "Credentials", "HTTPService", "IdentityProviders", "NIOEmbedded", "PeerCatalogue",
+                "PeerLinks", "Sync",
             ],
             optimized: true
         ),
@@ -353,14 +359,15 @@ let package = Package(
         tests("ArchitectureTests", at: "Architecture", []),
         tests("AssistantTests", ["Assistant"]),
         tests("AuditTrailTests", ["AuditTrail", "KeyFiles"]),
+        tests("BackupFormatTests", ["BackupFormat", "TestLiterals"]),
         tests("BackupServiceTests", ["BackupService"]),
-        tests("BackupsTests", ["Backups", "TestLiterals"]),
         tests("BlobsTests", ["Blobs"]),
         tests("ChangeFeedsTests", ["ChangeFeeds", "TestLiterals"]),
         tests("ClientAPITests", ["GatewayTestSupport", "TestLiterals"]),
         tests("ClusterServiceTests", ["GatewayTestSupport", "Monitoring"]),
         tests("CommandsTests", ["Commands", "TestLiterals"]),
         tests("ConfigurationTests", ["Configuration", "Keyspace", "UnicodeText"]),
+        tests("CredentialsTests", ["GatewayTestSupport", "TestLiterals"]),
         tests("DetectorsTests", ["DetectionSimulator", "TestLiterals"]),
         tests("DoctorTests", ["Doctor"]),
         tests("EgressTests", ["Egress", "HTTPService"]),
@@ -369,7 +376,7 @@ let package = Package(
         tests("GatewayCoreTests", ["GatewayTestSupport"]),
         tests("HTTPServiceTests", ["HTTPService", "Programs"]),
         tests("HomeserverTests", ["Homeserver", "ReleasedKinds", "TestLiterals"]),
-        tests("IdentityTests", ["GatewayTestSupport", "TestLiterals"]),
+        tests("IdentityProvidersTests", ["HTTPService", "IdentityProviders", "TestLiterals"]),
         tests("IntegrationsTests", ["GatewayTestSupport", "Integrations"]),
         tests("KeyFilesTests", ["KeyFiles"]),
         tests("KeyValueConformanceTests", at: "Conformance/KeyValueConformance", ["RocksKeyValue"]),
@@ -390,7 +397,6 @@ let package = Package(
         tests("PeerLinksTests", ["MultiRaft", "PeerLinks", "RocksKeyValue", "TestLiterals"]),
         tests("PlatformTests", ["Platform"]),
         tests("PrimitivesTests", ["Primitives"]),
-        tests("ProvidersTests", ["HTTPService", "Providers", "TestLiterals"]),
         tests("QueriesTests", ["Queries", "TestLiterals"]),
         tests("RaftClusterTests", ["Partitions"]),
         tests(

@@ -33,7 +33,7 @@ enum ModuleTable {
             return switch name {
             case "KeyValue", "ChangeFeeds", "Simulator": ["Synchronization"]
             // Crypto's functions take Foundation's `Data`.
-            case "Backups": world + ["FoundationEssentials"]
+            case "BackupFormat": world + ["FoundationEssentials"]
             default: kind == .effectful ? world : []
             }
         }

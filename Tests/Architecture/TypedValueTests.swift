@@ -19,7 +19,7 @@ struct TypedValueTests {
         "Core/Homeserver", "Core/Sync", "Cluster/ChangeFeeds", "Cluster/MultiRaft",
         "Cluster/Partitions", "Chat/Queries",
         "Chat/GatewayCore", "Login/Accounts", "Chat/ClientAPI", "Login/WebUI",
-        "Login/Identity", "Chat/PushDelivery", "Chat/Integrations", "Chat/Webhooks",
+        "Login/Credentials", "Chat/PushDelivery", "Chat/Integrations", "Chat/Webhooks",
         "Chat/Assistant",
         "Chat/MCP",
     ]

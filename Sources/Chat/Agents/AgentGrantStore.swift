@@ -1,8 +1,8 @@
 import Commands
+import Credentials
 import Encryption
 package import GatewayCore
 package import Homeserver
-import Identity
 import Keyspace
 package import MatrixModel
 import Primitives

@@ -1,9 +1,9 @@
 import Blobs
 import ChangeFeeds
 package import Commands
+package import Credentials
 package import HTTPService
 import Homeserver
-package import Identity
 package import MatrixModel
 import Media
 import MultiRaft

@@ -1,7 +1,7 @@
 import Commands
+package import Credentials
 package import Encryption
 package import Homeserver
-package import Identity
 package import KeyValue
 package import Keyspace
 import MatrixModel

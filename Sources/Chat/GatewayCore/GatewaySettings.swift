@@ -1,10 +1,10 @@
 package import Configuration
+package import Credentials
 package import Egress
 package import Encryption
-package import Identity
+package import IdentityProviders
 package import MatrixModel
 package import Primitives
-package import Providers
 package import Queries
 
 /// The sections of the configuration that endpoints read, the values that are derived from the

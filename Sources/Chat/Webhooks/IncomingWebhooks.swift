@@ -1,8 +1,8 @@
+import Credentials
 import Encryption
 package import GatewayCore
 package import HTTPService
 import Homeserver
-import Identity
 import Integrations
 import MatrixModel
 import Primitives

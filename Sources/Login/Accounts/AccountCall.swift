@@ -1,7 +1,7 @@
+package import Credentials
 package import GatewayCore
 package import HTTPService
 package import Homeserver
-package import Identity
 import Keyspace
 package import MatrixModel
 package import Primitives

@@ -1,8 +1,8 @@
 import Configuration
+package import Credentials
 import Encryption
 package import GatewayCore
-package import Identity
-package import Providers
+package import IdentityProviders
 import Queries
 import Synchronization
 

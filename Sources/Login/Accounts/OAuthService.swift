@@ -1,5 +1,5 @@
+package import Credentials
 import Encryption
-package import Identity
 import MatrixModel
 
 /// The keys and codecs that the OAuth endpoints share. The service is stateless: every node can

@@ -1,6 +1,7 @@
 import AdminDefinitions
 import AdminProtocol
 package import Configuration
+package import IdentityProviders
 import KeyValue
 package import MatrixModel
 import Monitoring
@@ -9,7 +10,6 @@ package import NodeStorage
 import Observability
 import Platform
 import Primitives
-package import Providers
 import RocksKeyValue
 
 /// A runner for an admin command on the data of a stopped node. It prints the same lines as the

@@ -1,5 +1,5 @@
 package import AdminProtocol
-import Backups
+import BackupFormat
 import MultiRaft
 import NodeStorage
 import Platform

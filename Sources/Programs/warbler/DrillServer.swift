@@ -1,12 +1,12 @@
 import AdminDefinitions
 import AdminProtocol
-import Backups
+import BackupFormat
 import Glibc
 import KeyFiles
 import MatrixModel
+import Platform
 import Primitives
 import Synchronization
-import Platform
 
 /// A temporary server for a restore drill. It is restored and started in its own directory, which
 /// is deleted afterwards.

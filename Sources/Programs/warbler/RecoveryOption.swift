@@ -1,7 +1,7 @@
 import AdminDefinitions
 import AdminProtocol
 import ArgumentParser
-import Backups
+import BackupFormat
 import Encryption
 import Glibc
 import Platform

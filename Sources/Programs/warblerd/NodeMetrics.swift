@@ -1,10 +1,10 @@
 import AdminDefinitions
 import AuditService
 import ClusterService
+import Credentials
 import Encryption
 import GatewayCore
 import Homeserver
-import Identity
 import KeyFiles
 import MultiRaft
 import NodeStorage

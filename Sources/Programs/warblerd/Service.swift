@@ -6,13 +6,13 @@ import ChangeFeeds
 import ClientAPI
 import ClusterService
 import Configuration
+import Credentials
 import Egress
 import Encryption
 import GatewayCore
 import Glibc
 import HTTPService
 import Homeserver
-import Identity
 import KeyFiles
 import KeyValue
 import Keyspace

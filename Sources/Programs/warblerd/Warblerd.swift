@@ -6,11 +6,11 @@ import ClusterService
 import Configuration
 import Egress
 import Glibc
+import IdentityProviders
 import KeyFiles
 import MatrixModel
 import NodeStorage
 import Observability
-import Providers
 
 /// The `warblerd` command. It parses the arguments, then runs a node or a single offline operation.
 @main

@@ -1,10 +1,10 @@
+import Credentials
 import Encryption
 import HTTPService
-import Identity
+import IdentityProviders
 import MatrixModel
 import PeerLinks
 import Primitives
-import Providers
 import Sync
 
 /// Checks the parsers of tokens, identifiers and other short strings that clients send.

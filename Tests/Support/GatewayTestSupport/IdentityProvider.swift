@@ -1,8 +1,8 @@
 import HTTPService
+package import IdentityProviders
 import Logging
 package import MatrixModel
 import Primitives
-package import Providers
 import Synchronization
 import Testing
 

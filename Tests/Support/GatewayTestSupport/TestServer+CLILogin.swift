@@ -1,8 +1,8 @@
 import Accounts
+import Credentials
 import Encryption
 import GatewayCore
 import Homeserver
-import Identity
 import Keyspace
 import MatrixModel
 import Primitives

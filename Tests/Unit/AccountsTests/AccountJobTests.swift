@@ -4,11 +4,11 @@ import Configuration
 import GatewayCore
 import GatewayTestSupport
 import Homeserver
+import IdentityProviders
 import Logging
 import MatrixModel
 import Platform
 import Primitives
-import Providers
 import Queries
 import Testing
 

@@ -6,11 +6,11 @@ import GatewayCore
 import GatewayTestSupport
 import HTTPService
 import Homeserver
+import IdentityProviders
 import Keyspace
 import Logging
 import MatrixModel
 import MultiRaft
-import Providers
 import Queries
 import Testing
 

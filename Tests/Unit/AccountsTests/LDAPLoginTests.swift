@@ -2,9 +2,9 @@ import Accounts
 import GatewayCore
 import GatewayTestSupport
 import Homeserver
+import IdentityProviders
 import MatrixModel
 import Primitives
-import Providers
 import Testing
 
 /// With a directory that works: `Tests/EndToEnd/Accounts/test_ldap.py`.

@@ -1,9 +1,9 @@
 import Accounts
 import Configuration
+import Credentials
 import GatewayCore
 import GatewayTestSupport
 import Homeserver
-import Identity
 import Keyspace
 import MatrixModel
 import MultiRaft

@@ -2,11 +2,11 @@ import Accounts
 import GatewayCore
 import GatewayTestSupport
 import Homeserver
+import IdentityProviders
 import Keyspace
 import MatrixModel
 import MultiRaft
 import Primitives
-import Providers
 import Queries
 import Testing
 

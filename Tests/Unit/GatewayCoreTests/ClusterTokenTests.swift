@@ -1,6 +1,6 @@
+import Credentials
 import GatewayCore
 import GatewayTestSupport
-import Identity
 import MatrixModel
 import Testing
 

@@ -1,5 +1,5 @@
 import Alerting
-import Backups
+import BackupFormat
 import ClusterReports
 import Detectors
 import Encryption

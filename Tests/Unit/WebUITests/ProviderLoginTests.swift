@@ -3,10 +3,10 @@ import Configuration
 import GatewayCore
 import GatewayTestSupport
 import Homeserver
+import IdentityProviders
 import MatrixModel
 import Platform
 import Primitives
-import Providers
 import Queries
 import Testing
 

@@ -1,7 +1,7 @@
 import Accounts
+import Credentials
 import GatewayCore
 import GatewayTestSupport
-import Identity
 import MatrixModel
 import Platform
 import Primitives

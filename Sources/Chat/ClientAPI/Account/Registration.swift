@@ -1,5 +1,5 @@
 import Accounts
-import Identity
+import Credentials
 import MatrixModel
 import Primitives
 

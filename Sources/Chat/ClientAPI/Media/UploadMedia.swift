@@ -1,10 +1,10 @@
 import Blobs
 import Configuration
+import Credentials
 import Encryption
 import GatewayCore
 import HTTPService
 import Homeserver
-import Identity
 import MatrixModel
 import Media
 import Platform

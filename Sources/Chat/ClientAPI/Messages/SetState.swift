@@ -1,8 +1,8 @@
 import Accounts
+import Credentials
 import GatewayCore
 import HTTPService
 import Homeserver
-import Identity
 import MatrixModel
 import MatrixRules
 import Primitives

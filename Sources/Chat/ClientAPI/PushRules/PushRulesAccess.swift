@@ -1,6 +1,6 @@
+import Credentials
 import GatewayCore
 import Homeserver
-import Identity
 import MatrixModel
 import MatrixRules
 import Primitives

@@ -1,8 +1,8 @@
 import Commands
+import Credentials
 import GatewayCore
 import HTTPService
 import Homeserver
-import Identity
 import MatrixModel
 import MatrixRules
 import Platform

@@ -1,7 +1,7 @@
+import Credentials
 import GatewayCore
 import HTTPService
 import Homeserver
-import Identity
 
 /// `POST /_matrix/client/v3/logout/all`
 /// <https://spec.matrix.org/v1.15/client-server-api/#post_matrixclientv3logoutall>

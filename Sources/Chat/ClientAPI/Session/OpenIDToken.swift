@@ -1,8 +1,8 @@
+import Credentials
 import Encryption
 import GatewayCore
 import HTTPService
 import Homeserver
-import Identity
 import MatrixModel
 import Primitives
 import Queries

@@ -1,6 +1,6 @@
+import Credentials
 import GatewayCore
 import HTTPService
-import Identity
 import MatrixModel
 import Primitives
 

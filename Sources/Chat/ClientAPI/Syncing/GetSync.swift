@@ -1,8 +1,8 @@
 import ChangeFeeds
+import Credentials
 import GatewayCore
 import HTTPService
 import Homeserver
-import Identity
 import MatrixModel
 import MultiRaft
 import Primitives

@@ -1,7 +1,7 @@
 import ChangeFeeds
+import Credentials
 import GatewayCore
 import HTTPService
-import Identity
 import MatrixModel
 import MultiRaft
 import Platform

@@ -1,7 +1,7 @@
+import Credentials
 import GatewayCore
 import HTTPService
 import Homeserver
-import Identity
 import MatrixModel
 import Primitives
 

@@ -1,6 +1,6 @@
+import Credentials
 package import HTTPService
 package import Homeserver
-import Identity
 package import MatrixModel
 package import Primitives
 import Queries

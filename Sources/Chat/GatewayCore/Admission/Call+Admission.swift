@@ -1,7 +1,7 @@
 import ChangeFeeds
+import Credentials
 import HTTPService
 import Homeserver
-import Identity
 package import MatrixModel
 import Platform
 package import Primitives

@@ -1,7 +1,7 @@
+import Credentials
 import Encryption
 import HTTPService
 import Homeserver
-import Identity
 package import MatrixModel
 import Primitives
 import Queries

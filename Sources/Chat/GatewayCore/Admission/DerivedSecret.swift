@@ -1,5 +1,5 @@
+import Credentials
 import Encryption
-import Identity
 import MatrixModel
 import Primitives
 package import Queries

@@ -1,7 +1,7 @@
 import Commands
+import Credentials
 package import HTTPService
 import Homeserver
-import Identity
 import MatrixModel
 import Platform
 import Primitives

@@ -1,8 +1,8 @@
 import AuditLog
+import Credentials
 import Encryption
 import HTTPService
 import Homeserver
-import Identity
 import Keyspace
 package import MatrixModel
 import Primitives

@@ -1,6 +1,6 @@
+import Credentials
 import Encryption
 package import Homeserver
-import Identity
 import MatrixModel
 import MatrixRules
 package import Primitives

@@ -1,6 +1,6 @@
+import Credentials
 import HTTPService
 package import Homeserver
-import Identity
 package import MatrixModel
 import Primitives
 import Queries

@@ -1,7 +1,7 @@
 import Configuration
+import Credentials
 package import HTTPService
 import Homeserver
-import Identity
 import MatrixModel
 package import Primitives
 

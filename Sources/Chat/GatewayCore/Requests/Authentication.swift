@@ -1,8 +1,8 @@
 import Configuration
+package import Credentials
 package import Encryption
 import HTTPService
 import Homeserver
-package import Identity
 import Keyspace
 package import MatrixModel
 package import Primitives

@@ -1,8 +1,8 @@
 import Configuration
+package import Credentials
 import Encryption
 package import HTTPService
 import Homeserver
-package import Identity
 import Keyspace
 package import MatrixModel
 package import Primitives

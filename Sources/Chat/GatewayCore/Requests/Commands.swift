@@ -1,8 +1,8 @@
 import Commands
+import Credentials
 import Encryption
 package import HTTPService
 package import Homeserver
-import Identity
 package import MatrixModel
 import Partitions
 package import Primitives

@@ -1,5 +1,5 @@
 import Commands
-import Identity
+import Credentials
 package import MatrixModel
 package import Primitives
 package import Queries

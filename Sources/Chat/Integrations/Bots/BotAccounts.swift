@@ -1,7 +1,7 @@
 import Commands
+import Credentials
 package import GatewayCore
 package import Homeserver
-import Identity
 import Keyspace
 package import MatrixModel
 package import Primitives

@@ -1,11 +1,11 @@
+import Credentials
 import Encryption
 import GatewayCore
 package import Homeserver
-import Identity
+import IdentityProviders
 import Keyspace
 package import MatrixModel
 import Primitives
-import Providers
 package import Queries
 
 /// Administrative operations that control access to accounts.

@@ -1,6 +1,6 @@
+import Credentials
 package import GatewayCore
 package import Homeserver
-import Identity
 import Keyspace
 package import MatrixModel
 import Primitives

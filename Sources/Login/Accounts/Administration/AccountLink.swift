@@ -1,5 +1,5 @@
+package import Credentials
 import Encryption
-package import Identity
 package import MatrixModel
 package import Primitives
 

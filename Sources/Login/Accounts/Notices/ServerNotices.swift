@@ -1,8 +1,8 @@
 import Commands
+import Credentials
 import Encryption
 package import GatewayCore
 import Homeserver
-import Identity
 import Keyspace
 import Localization
 package import MatrixModel

@@ -1,11 +1,11 @@
+import Credentials
 import Encryption
 import GatewayCore
 package import Homeserver
-import Identity
+package import IdentityProviders
 import Keyspace
 package import MatrixModel
 import Primitives
-package import Providers
 package import Queries
 
 /// The reasons why a user whom an external provider has authenticated cannot log in.

@@ -1,11 +1,11 @@
 import GatewayCore
 import HTTPService
 package import Homeserver
+package import IdentityProviders
 import Keyspace
 package import MatrixModel
 import Platform
 package import Primitives
-package import Providers
 package import Queries
 import Synchronization
 

@@ -1,11 +1,11 @@
 package import Configuration
+package import Credentials
 package import GatewayCore
 import HTTPService
 package import Homeserver
-package import Identity
+import IdentityProviders
 package import MatrixModel
 import Primitives
-import Providers
 package import Queries
 
 /// The rules that apply the `login` settings to passwords, app passwords and second factors.

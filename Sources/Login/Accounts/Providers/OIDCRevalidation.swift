@@ -1,10 +1,10 @@
 import Configuration
 import GatewayCore
 package import Homeserver
+package import IdentityProviders
 import Keyspace
 package import MatrixModel
 import Primitives
-package import Providers
 import Queries
 
 /// Records what providers return about their users, and locks the accounts that an OIDC provider

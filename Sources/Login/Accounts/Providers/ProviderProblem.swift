@@ -1,4 +1,4 @@
-package import Providers
+package import IdentityProviders
 
 /// The reason that is shown to a user when a login through an external provider fails.
 package enum ProviderProblem: String, Sendable {

@@ -1,11 +1,11 @@
 package import Configuration
 import GatewayCore
+package import IdentityProviders
 package import Logging
 package import MatrixModel
 import Observability
 package import Platform
 import Primitives
-package import Providers
 import Synchronization
 
 /// A service that locks the accounts of users whom LDAP or an OIDC provider no longer accepts, and

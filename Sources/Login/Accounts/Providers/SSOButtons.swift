@@ -1,5 +1,5 @@
 package import GatewayCore
-import Providers
+import IdentityProviders
 
 /// The identity providers that `GET /login` lists.
 extension GatewaySettings {

@@ -2,9 +2,9 @@ import AuditLog
 import Commands
 package import GatewayCore
 import Homeserver
+import IdentityProviders
 package import MatrixModel
 import Primitives
-import Providers
 import Queries
 
 /// Roles that are granted through a provider's groups. Group sync does not change roles that were

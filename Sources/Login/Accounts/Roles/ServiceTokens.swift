@@ -1,9 +1,9 @@
 import Commands
+import Credentials
 import Encryption
 package import GatewayCore
 import HTTPService
 package import Homeserver
-import Identity
 package import MatrixModel
 import Primitives
 import Queries

@@ -1,6 +1,6 @@
 import Configuration
+import Credentials
 package import GatewayCore
-import Identity
 import Keyspace
 package import MatrixModel
 package import Primitives

@@ -1,6 +1,6 @@
+import Credentials
 import GatewayCore
 package import Homeserver
-import Identity
 import MatrixModel
 package import Queries
 

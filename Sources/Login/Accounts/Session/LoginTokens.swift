@@ -1,6 +1,6 @@
+import Credentials
 package import GatewayCore
 import Homeserver
-import Identity
 package import MatrixModel
 import Primitives
 

@@ -1,9 +1,9 @@
 import AuditLog
 import Configuration
+import Credentials
 package import GatewayCore
 import HTTPService
 package import Homeserver
-import Identity
 package import MatrixModel
 package import Primitives
 package import Queries

@@ -1,8 +1,8 @@
+import Credentials
 import Encryption
 package import GatewayCore
 import HTTPService
 package import Homeserver
-import Identity
 import MatrixModel
 import Primitives
 import Queries

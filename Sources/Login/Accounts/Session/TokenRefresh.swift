@@ -1,9 +1,9 @@
 import AuditLog
 import Commands
 import Configuration
+import Credentials
 import GatewayCore
 import Homeserver
-import Identity
 import MatrixModel
 import Primitives
 import Queries

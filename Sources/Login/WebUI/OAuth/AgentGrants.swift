@@ -2,10 +2,10 @@ import Accounts
 import Agents
 import AuditLog
 import Commands
+import Credentials
 import GatewayCore
 import HTTPService
 import Homeserver
-import Identity
 import MatrixModel
 import Primitives
 

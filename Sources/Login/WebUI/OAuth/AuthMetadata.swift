@@ -1,8 +1,8 @@
 import Accounts
 import Agents
+import Credentials
 import GatewayCore
 import HTTPService
-import Identity
 import Localization
 import MatrixModel
 

@@ -1,7 +1,7 @@
 import Accounts
+import Credentials
 import GatewayCore
 import HTTPService
-import Identity
 import MatrixModel
 
 /// Creates the handlers, responses and error responses of OAuth endpoints.

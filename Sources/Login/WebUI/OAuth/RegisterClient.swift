@@ -1,8 +1,8 @@
 import Accounts
 import Configuration
+import Credentials
 import GatewayCore
 import HTTPService
-import Identity
 import MatrixModel
 
 /// Registers an OAuth client without storing anything

@@ -1,9 +1,9 @@
 import Accounts
 import Agents
+import Credentials
 import GatewayCore
 import HTTPService
 import Homeserver
-import Identity
 import MatrixModel
 import Queries
 

@@ -1,11 +1,11 @@
 package import Accounts
 import AuditLog
 import Commands
+import Credentials
 import Encryption
 import GatewayCore
 package import HTTPService
 import Homeserver
-import Identity
 import MatrixModel
 import Primitives
 import Queries

@@ -1,4 +1,4 @@
-import Identity
+import Credentials
 import Localization
 import MatrixModel
 

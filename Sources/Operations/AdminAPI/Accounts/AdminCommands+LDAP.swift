@@ -1,9 +1,9 @@
 import Accounts
 import AdminDefinitions
 import AdminProtocol
+import IdentityProviders
 import MatrixModel
 import Primitives
-import Providers
 
 /// The commands for LDAP sync.
 extension AdminCommands {

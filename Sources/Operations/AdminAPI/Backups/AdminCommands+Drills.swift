@@ -1,14 +1,14 @@
 import AdminDefinitions
 import AdminProtocol
+import BackupFormat
 import BackupService
-import Backups
 import Homeserver
 import Keyspace
 import MatrixModel
 import MultiRaft
 import Partitions
-import Primitives
 import Platform
+import Primitives
 
 /// The commands for restore drills.
 extension AdminCommands {

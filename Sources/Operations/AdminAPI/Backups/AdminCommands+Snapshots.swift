@@ -1,7 +1,7 @@
 import AdminDefinitions
 import AdminProtocol
+import BackupFormat
 import BackupService
-import Backups
 import Encryption
 import MatrixModel
 import MultiRaft

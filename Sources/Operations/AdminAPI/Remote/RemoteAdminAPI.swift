@@ -1,10 +1,10 @@
 package import Accounts
 import AdminDefinitions
 package import AdminProtocol
+import Credentials
 import GatewayCore
 package import HTTPService
 import Homeserver
-import Identity
 package import MatrixModel
 import Platform
 import Primitives

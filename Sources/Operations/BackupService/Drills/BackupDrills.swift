@@ -1,6 +1,6 @@
 import AdminDefinitions
 import AdminProtocol
-import Backups
+import BackupFormat
 import Dispatch
 import Glibc
 package import Homeserver

@@ -1,4 +1,4 @@
-import Backups
+import BackupFormat
 import Encryption
 import Homeserver
 import Keyspace

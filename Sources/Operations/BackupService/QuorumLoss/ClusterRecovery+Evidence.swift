@@ -1,4 +1,4 @@
-import Backups
+import BackupFormat
 import ClusterService
 import Dispatch
 import Encryption

@@ -1,6 +1,6 @@
 package import AdminDefinitions
 package import AdminProtocol
-import Backups
+import BackupFormat
 package import ClusterService
 package import Configuration
 import Encryption

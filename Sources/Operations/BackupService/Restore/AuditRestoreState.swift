@@ -1,8 +1,8 @@
 import AuditLog
-import Backups
+import BackupFormat
 import Homeserver
-import Primitives
 import Platform
+import Primitives
 
 /// The state of the audit log during a restore. The audit log is always restored to its newest
 /// entry, regardless of the restore point.

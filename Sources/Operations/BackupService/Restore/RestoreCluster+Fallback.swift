@@ -1,5 +1,5 @@
 import AdminProtocol
-import Backups
+import BackupFormat
 import MatrixModel
 import NodeStorage
 import Platform

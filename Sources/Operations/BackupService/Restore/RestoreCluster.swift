@@ -1,5 +1,5 @@
 import AdminProtocol
-import Backups
+import BackupFormat
 package import Configuration
 import Encryption
 import Glibc

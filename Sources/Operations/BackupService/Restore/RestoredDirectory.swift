@@ -1,4 +1,4 @@
-import Backups
+import BackupFormat
 import Configuration
 import Encryption
 import Homeserver

@@ -1,4 +1,4 @@
-import Backups
+import BackupFormat
 import Homeserver
 import MultiRaft
 package import Observability

@@ -1,4 +1,4 @@
-package import Backups
+package import BackupFormat
 package import Configuration
 import Dispatch
 import Homeserver

@@ -1,4 +1,4 @@
-import Backups
+import BackupFormat
 import MultiRaft
 import Primitives
 import RocksKeyValue

@@ -1,4 +1,4 @@
-import Backups
+import BackupFormat
 import Blobs
 import ClusterService
 import Encryption

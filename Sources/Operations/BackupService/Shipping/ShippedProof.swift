@@ -1,4 +1,4 @@
-package import Backups
+package import BackupFormat
 import Homeserver
 import KeyValue
 package import MultiRaft

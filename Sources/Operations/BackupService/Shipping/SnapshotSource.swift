@@ -1,4 +1,4 @@
-package import Backups
+package import BackupFormat
 import Blobs
 package import ClusterService
 import Encryption

@@ -1,4 +1,4 @@
-import Backups
+import BackupFormat
 import KeyValue
 import MessageLog
 import MultiRaft

@@ -1,5 +1,5 @@
 import AuditLog
-import Backups
+import BackupFormat
 import ClusterReports
 import Encryption
 import Homeserver

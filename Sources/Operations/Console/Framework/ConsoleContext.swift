@@ -1,9 +1,9 @@
 import AdminAPI
 import AdminDefinitions
 import AdminProtocol
+import Credentials
 import HTTPService
 import Homeserver
-import Identity
 import Localization
 import MatrixModel
 import Primitives

@@ -1,10 +1,10 @@
 package import ClusterService
 package import Configuration
+import Credentials
 import Detectors
 package import GatewayCore
 import HTTPService
 import Homeserver
-import Identity
 import Keyspace
 package import Logging
 import MatrixModel

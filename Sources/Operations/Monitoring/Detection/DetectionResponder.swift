@@ -1,9 +1,9 @@
 import AuditLog
 import Commands
+import Credentials
 import GatewayCore
 import HTTPService
 import Homeserver
-import Identity
 import Keyspace
 import Logging
 import MatrixModel

@@ -1,6 +1,6 @@
+import Credentials
 import Encryption
 import Homeserver
-import Identity
 import Keyspace
 import MatrixModel
 import MultiRaft

@@ -1,7 +1,7 @@
 import ChangeFeeds
+import Credentials
 import Encryption
 import Homeserver
-import Identity
 import Keyspace
 import MatrixModel
 import MessageLog

@@ -1,6 +1,6 @@
 import ChangeFeeds
+import Credentials
 import Homeserver
-import Identity
 import Keyspace
 import MatrixModel
 import MultiRaft

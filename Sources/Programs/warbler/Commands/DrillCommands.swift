@@ -1,12 +1,12 @@
 import AdminDefinitions
 import AdminProtocol
 import ArgumentParser
-import Backups
+import BackupFormat
 import Configuration
 import Glibc
 import MatrixModel
-import Primitives
 import Platform
+import Primitives
 
 /// The `warbler backup drill` command.
 struct BackupDrillCommand: ParsableCommand {

@@ -1,6 +1,6 @@
 import AdminProtocol
 import ArgumentParser
-import Backups
+import BackupFormat
 import Glibc
 import MatrixModel
 import Platform

@@ -2,9 +2,9 @@ import Accounts
 import GatewayCore
 import GatewayTestSupport
 import Homeserver
+import IdentityProviders
 import MatrixModel
 import Primitives
-import Providers
 import Testing
 
 /// Tests that text that is expensive to process and oversized identifiers are rejected.

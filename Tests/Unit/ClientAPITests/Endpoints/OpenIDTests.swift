@@ -1,7 +1,7 @@
+import Credentials
 import GatewayCore
 import GatewayTestSupport
 import Homeserver
-import Identity
 import Keyspace
 import MatrixModel
 import MultiRaft

@@ -1,8 +1,8 @@
+import Credentials
 import Encryption
 import GatewayCore
 import GatewayTestSupport
 import Homeserver
-import Identity
 import KeyValue
 import Keyspace
 import MatrixModel

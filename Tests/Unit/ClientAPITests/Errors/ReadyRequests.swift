@@ -3,10 +3,10 @@ import GatewayCore
 import GatewayTestSupport
 import HTTPService
 import Homeserver
+import IdentityProviders
 import MatrixModel
 import Platform
 import Primitives
-import Providers
 import Testing
 
 /// A test fixture with two users and a room for a single request, so that requests do not interfere

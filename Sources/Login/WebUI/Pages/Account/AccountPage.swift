@@ -1,11 +1,11 @@
 import Accounts
 import Agents
 import Configuration
+import Credentials
 import Encryption
 import GatewayCore
 import HTTPService
 import Homeserver
-import Identity
 import Localization
 import MatrixModel
 import Primitives

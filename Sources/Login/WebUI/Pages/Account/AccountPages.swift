@@ -1,10 +1,10 @@
 import Accounts
 import Agents
+import Credentials
 import Encryption
 import GatewayCore
 import HTTPService
 import Homeserver
-import Identity
 import Localization
 import MatrixModel
 import Platform

@@ -1,9 +1,9 @@
 import Accounts
 import Commands
+import Credentials
 import GatewayCore
 import HTTPService
 import Homeserver
-import Identity
 import Localization
 import MatrixModel
 import Primitives

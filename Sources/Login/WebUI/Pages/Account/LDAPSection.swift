@@ -1,13 +1,13 @@
 import Accounts
 import Configuration
+import Credentials
 import GatewayCore
 import HTTPService
 import Homeserver
-import Identity
+import IdentityProviders
 import Localization
 import MatrixModel
 import Primitives
-import Providers
 import Queries
 
 /// The section of My account in which a user links an LDAP identity. Users cannot remove the link

@@ -1,9 +1,9 @@
 package import Accounts
+import Credentials
 import Encryption
 package import GatewayCore
 package import HTTPService
 import Homeserver
-import Identity
 import Localization
 import MatrixModel
 import Primitives

@@ -1,10 +1,10 @@
 import Accounts
 import Configuration
+import Credentials
 import Encryption
 import GatewayCore
 import HTTPService
 import Homeserver
-import Identity
 import Localization
 import MatrixModel
 import Primitives

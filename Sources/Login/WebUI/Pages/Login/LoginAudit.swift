@@ -1,9 +1,9 @@
 import Accounts
 import AuditLog
+import Credentials
 import GatewayCore
 import HTTPService
 import Homeserver
-import Identity
 import MatrixModel
 import Primitives
 

@@ -1,10 +1,10 @@
+import Credentials
 import GatewayCore
 import HTTPService
 import Homeserver
-import Identity
+import IdentityProviders
 import Localization
 import MatrixModel
-import Providers
 
 /// The renderer of the pages of a login. Each page carries the whole login state in an encrypted
 /// hidden field.

@@ -1,13 +1,13 @@
 import Accounts
+import Credentials
 import Encryption
 import GatewayCore
 import HTTPService
 import Homeserver
-import Identity
+import IdentityProviders
 import Localization
 import MatrixModel
 import Primitives
-import Providers
 import Queries
 
 /// The login page, to which OAuth clients send the browser

@@ -1,7 +1,7 @@
 import Accounts
+import Credentials
 import GatewayCore
 import Homeserver
-import Identity
 import MatrixModel
 import Primitives
 import Queries

@@ -1,9 +1,9 @@
 import Accounts
+import Credentials
 import Encryption
 import GatewayCore
 import HTTPService
 import Homeserver
-import Identity
 import Localization
 import MatrixModel
 import Queries

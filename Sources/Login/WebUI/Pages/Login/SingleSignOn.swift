@@ -1,8 +1,8 @@
 import Accounts
+import Credentials
 import Encryption
 import GatewayCore
 import HTTPService
-import Identity
 import Localization
 import MatrixModel
 import Platform

@@ -1,7 +1,7 @@
+import Credentials
 import Encryption
-import Identity
+import IdentityProviders
 import Primitives
-import Providers
 
 /// The OAuth `state` parameter that a browser carries to an OIDC provider and back. It holds the
 /// login on this server's pages and the values that validate the provider's response.

@@ -1,12 +1,12 @@
 import Accounts
+import Credentials
 import Encryption
 import GatewayCore
 import HTTPService
 import Homeserver
-import Identity
+import IdentityProviders
 import MatrixModel
 import Primitives
-import Providers
 import Queries
 
 /// Login through an OIDC provider. The browser reaches the provider by a link, because the Content

@@ -1,12 +1,12 @@
 import Accounts
+import Credentials
 import GatewayCore
 import HTTPService
 import Homeserver
-import Identity
+import IdentityProviders
 import Keyspace
 import MatrixModel
 import Primitives
-import Providers
 import Queries
 
 /// OIDC back-channel logout (<https://openid.net/specs/openid-connect-backchannel-1_0.html>).

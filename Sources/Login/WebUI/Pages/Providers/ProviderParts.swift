@@ -1,9 +1,9 @@
 import Accounts
+import Credentials
 import HTTPService
 import Homeserver
-import Identity
+import IdentityProviders
 import Localization
-import Providers
 
 /// The page elements for external identity providers: login links, error pages and account linking.
 extension LoginForm {

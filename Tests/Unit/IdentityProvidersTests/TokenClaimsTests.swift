@@ -1,0 +1,180 @@
+import IdentityProviders
+import MatrixModel
+import Primitives
+import Testing
+
+
+/// Tests the validation of claims in OpenID Connect ID tokens and logout tokens.
+@Suite("OpenID token claims")
+struct TokenClaimsTests {
+    private static let now: Double = 1_800_000_000
+    private static let provider: OpenIDProvider = provider()
+    private static let login = OpenIDLogin(
+        at: "company",
+        now: WallTime(milliseconds: UInt64(now) * 1_000),
+        secret: [UInt8](repeating: 7, count: 32)
+    )
+
+    private static func provider(
+        _ adjust: (inout OpenIDProvider) -> Void = { _ in }
+    ) -> OpenIDProvider {
+        var provider = OpenIDProvider(
+            id: "company",
+            title: "Company",
+            issuer: "https://login.example.org",
+            clientID: "warbler",
+            clientSecret: "s3"
+        )
+        adjust(&provider)
+        return provider
+    }
+
+    private static func claims(_ changes: [String: JSONValue?] = [:]) -> TokenClaims {
+        var values: JSONValue = [
+            "iss": "https://login.example.org", "aud": "warbler", "sub": "4711",
+            "exp": .integer(Int64(now) + 300), "iat": .integer(Int64(now)),
+            "nonce": .string(login.nonce), "preferred_username": "ada",
+        ]
+        for (name, value) in changes { values[name] = value }
+        return TokenClaims(values)
+    }
+
+    struct Case: Sendable, CustomTestStringConvertible {
+        let flaw: JWTError?
+        let changes: [String: JSONValue?]
+        init(_ flaw: JWTError?, _ changes: [String: JSONValue?]) {
+            self.flaw = flaw
+            self.changes = changes
+        }
+        var testDescription: String { "\(changes)" }
+    }
+
+    private static func second(_ offset: Int64) -> JSONValue { .integer(Int64(now) + offset) }
+
+    static let logins: [Case] = [
+        Case(nil, [:]),
+        Case(.issuer, ["iss": "https://login.example.org/"]),
+        Case(.issuer, ["iss": "https://login.example.com"]),
+        Case(.issuer, ["iss": nil]),
+        Case(.audience, ["aud": "other"]),
+        Case(.audience, ["aud": nil]),
+        Case(.audience, ["aud": []]),
+        Case(.audience, ["aud": ["other"]]),
+        Case(.audience, ["aud": ["warbler", "other"]]),
+        Case(.audience, ["aud": ["warbler", "other"], "azp": "other"]),
+        Case(.audience, ["azp": "other"]),
+        Case(nil, ["aud": ["warbler", "other"], "azp": "warbler"]),
+        Case(nil, ["aud": ["warbler"]]),
+        Case(.expired, ["exp": second(-60)]),
+        Case(nil, ["exp": second(-59)]),
+        Case(.malformed, ["exp": nil]),
+        Case(.malformed, ["exp": "never"]),
+        Case(.malformed, ["iat": nil]),
+        Case(.future, ["iat": second(61)]),
+        Case(.future, ["iat": second(3_600), "exp": second(7_200)]),
+        Case(.future, ["nbf": second(61)]),
+        Case(nil, ["iat": .double(now + 59.5)]),
+        Case(.nonce, ["nonce": nil]),
+        Case(.nonce, ["nonce": "another"]),
+        Case(.nonce, ["nonce": ""]),
+    ]
+
+    @Test("An ID token is valid only for one client, one login and a short time", arguments: logins)
+    func checksLogin(example: Case) {
+        let outcome = Result { () throws(JWTError) in
+            try Self.claims(example.changes).checkLogin(
+                Self.login,
+                at: Self.provider,
+                now: Self.now
+            )
+        }
+        switch (outcome, example.flaw) {
+        case (.success, nil): break
+        case (.failure(let flaw), let expected?): #expect(flaw == expected)
+        default: Issue.record("\(outcome)")
+        }
+    }
+
+    @Test("A required reauthentication fails if auth_time is missing or stale")
+    func reauthentication() throws {
+        let login = OpenIDLogin(
+            at: "company",
+            requiresReauthentication: true,
+            now: WallTime(milliseconds: UInt64(Self.now) * 1_000),
+            secret: [UInt8](repeating: 7, count: 32)
+        )
+        for time in [nil, Self.second(-61)] as [JSONValue?] {
+            #expect(throws: JWTError.stale) {
+                try Self.claims(["auth_time": time])
+                    .checkLogin(login, at: Self.provider, now: Self.now)
+            }
+        }
+        try Self.claims(["auth_time": Self.second(2)])
+            .checkLogin(login, at: Self.provider, now: Self.now)
+    }
+
+    @Test("A second factor is recognised only by the configured amr or acr values")
+    func secondFactors() throws {
+        func counts(_ factors: [String], _ claims: [String: JSONValue?]) throws -> Bool {
+            let provider = Self.provider { $0.secondFactors = factors }
+            return try Self.claims(claims).user(at: provider, supplementedBy: nil).hasSecondFactor
+        }
+        #expect(try !counts([], ["amr": ["pwd", "mfa"], "acr": "loa-3"]))
+        #expect(try !counts(["mfa"], [:]))
+        #expect(try !counts(["mfa"], ["amr": ["pwd"], "acr": "1"]))
+        #expect(try counts(["mfa", "loa-3"], ["amr": ["pwd", "mfa"]]))
+        #expect(try counts(["mfa", "loa-3"], ["acr": "loa-3"]))
+        #expect(try counts(["*"], [:]))
+        #expect(try !counts(["mfa"], ["amr": ["*"]]))
+    }
+
+    @Test("A user is identified by sub, and the names are optional")
+    func user() throws {
+        let user = try Self.claims(["name": "Ada L."]).user(at: Self.provider, supplementedBy: nil)
+        #expect(user == ExternalUser(subject: "4711", name: "ada", displayName: "Ada L."))
+        let withUserInfo = try Self.claims(["preferred_username": nil])
+            .user(at: Self.provider, supplementedBy: ["preferred_username": "al", "name": "A"])
+        #expect(withUserInfo == ExternalUser(subject: "4711", name: "al", displayName: "A"))
+        for subject in [nil, "", .integer(1)] as [JSONValue?] {
+            #expect(throws: JWTError.subject) {
+                try Self.claims(["sub": subject]).user(at: Self.provider, supplementedBy: nil)
+            }
+        }
+    }
+
+    private static let event = "http://schemas.openid.net/event/backchannel-logout"
+    private static let logout: [String: JSONValue?] = [
+        "nonce": nil, "jti": "x1", "events": .object([.init(event, [:])]),
+    ]
+    static let logouts: [Case] = [
+        Case(nil, [:]),
+        Case(nil, ["exp": nil]),
+        Case(.event, ["events": nil]),
+        Case(.event, ["events": [:]]),
+        Case(.event, ["events": .object([.init(event, true)])]),
+        Case(.event, ["nonce": .string(login.nonce)]),
+        Case(.event, ["jti": nil]),
+        Case(.subject, ["sub": nil]),
+        Case(.issuer, ["iss": "https://evil.example"]),
+        Case(.audience, ["aud": "other"]),
+        Case(.expired, ["exp": second(-60)]),
+        Case(.expired, ["iat": second(-600)]),
+        Case(.future, ["iat": second(61)]),
+    ]
+
+    @Test(
+        "A valid logout token is accepted, and an ID token or invalid claims are rejected",
+        arguments: logouts
+    )
+    func checksLogout(example: Case) {
+        let claims = Self.claims(Self.logout.merging(example.changes) { $1 })
+        let outcome = Result { () throws(JWTError) in
+            try claims.logout(at: Self.provider, now: Self.now)
+        }
+        if let flaw = example.flaw {
+            #expect(outcome == .failure(flaw))
+        } else {
+            #expect(outcome == .success(OpenIDLogout(subject: "4711", id: "x1")))
+        }
+    }
+}
