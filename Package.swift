@@ -167,14 +167,13 @@ let package = Package(
 
         // MARK: Store
         pure("Store/KeyValue", ["Primitives"]),
-        pure("Store/Keyspace", ["Primitives"]),
         pure("Store/Encryption", ["CCipher", "Primitives"]),
-        pure("Store/Projections", ["KeyValue", "Keyspace"]),
+        pure("Store/Projections", ["KeyValue"]),
         pure("Store/MessageLog", ["Encryption", "KeyValue"]),
         effectful("Store/Blobs", ["Encryption", "Platform"]),
         effectful("Store/RocksKeyValue", ["CRocksDB", "KeyValue", "Platform"]),
-        effectful("Store/KeyFiles", ["MessageLog", "Platform"]),
         pure("Store/RaftSnapshots", ["MessageLog", "Projections"]),
+        effectful("Store/KeyFiles", ["MessageLog", "Platform"]),
 
         // MARK: Cluster
         pure("Cluster/Partitions", ["Homeserver", "Raft", "RaftSnapshots"]),
@@ -188,13 +187,9 @@ let package = Package(
         // MARK: System
         embeddingCatalogues(pure("System/Localization", [])),
         effectful("System/Platform", ["CSemaphore", "Primitives"]),
-        effectful("System/AdminProtocol", ["MatrixModel"]),
         effectful("System/Observability", ["CBuildInfo", "Logging", "Primitives"]),
         effectful("System/Configuration", ["CLibYAML", "Platform"]),
-        effectful(
-            "System/AdminDefinitions",
-            ["AdminProtocol", "Configuration", "Homeserver", "Localization"]
-        ),
+        effectful("System/AdminProtocol", ["Configuration", "Homeserver", "Localization"]),
 
         // MARK: Network
         effectful(
@@ -210,9 +205,8 @@ let package = Package(
         ),
 
         // MARK: Chat
-        effectful("Chat/Media", ["Blobs", "CSandbox", "MatrixModel"]),
         effectful("Chat/RoomEvents", ["Configuration", "Homeserver"]),
-        effectful("Chat/URLPreviews", ["CICU", "Egress", "Media"]),
+        effectful("Chat/Media", ["Blobs", "CICU", "CSandbox", "Egress", "MatrixModel"]),
         effectful("Chat/Queries", ["Configuration", "MultiRaft", "Sync", "UnicodeText"]),
         effectful("Chat/Commands", ["Queries"]),
         effectful("Chat/DataRemoval", ["Commands"]),
@@ -225,11 +219,8 @@ let package = Package(
             ]
         ),
         effectful("Chat/Agents", ["GatewayCore"]),
-        effectful("Chat/ClientAPI", ["Accounts", "URLPreviews"]),
-        effectful("Chat/Integrations", ["Accounts", "CCMark"]),
-        effectful("Chat/MCP", ["Accounts", "Agents"]),
-        effectful("Chat/Webhooks", ["Integrations"]),
-        effectful("Chat/Assistant", ["Agents", "Integrations"]),
+        effectful("Chat/ClientAPI", ["Accounts"]),
+        effectful("Chat/Integrations", ["Accounts", "Agents", "CCMark"]),
 
         // MARK: Login
         effectful(
@@ -241,14 +232,11 @@ let package = Package(
         effectful("Login/WebUI", ["Accounts", "Agents", "CQRCode"]),
 
         // MARK: Operations
-        effectful("Operations/AuditTrail", ["AdminDefinitions"]),
-        effectful("Operations/Doctor", ["AdminDefinitions", "NIOSSL"]),
+        effectful("Operations/AuditTrail", ["AdminProtocol"]),
+        effectful("Operations/Doctor", ["AdminProtocol", "NIOSSL"]),
         effectful(
             "Operations/BackupFormat",
-            [
-                "AdminProtocol", "Blobs", "Egress", "Homeserver", "KeyFiles", "Observability",
-                "RaftSnapshots",
-            ]
+            ["AdminProtocol", "Blobs", "Egress", "KeyFiles", "Observability", "RaftSnapshots"]
         ),
         effectful(
             "Operations/PeerCatalogue",
@@ -256,10 +244,7 @@ let package = Package(
         ),
         effectful(
             "Operations/NodeStorage",
-            [
-                "AdminDefinitions", "KeyFiles", "Observability", "PeerLinks", "Queries",
-                "RocksKeyValue",
-            ]
+            ["AdminProtocol", "KeyFiles", "Observability", "PeerLinks", "Queries", "RocksKeyValue"]
         ),
         effectful(
             "Operations/AuditService",
@@ -279,19 +264,18 @@ let package = Package(
         ),
         effectful(
             "Operations/AdminAPI",
-            ["Assistant", "AuditService", "BackupService", "Doctor", "Monitoring", "Webhooks"]
+            ["AuditService", "BackupService", "Doctor", "Integrations", "Monitoring"]
         ),
         effectful("Operations/Console", ["AdminAPI", "WebUI"]),
 
         // MARK: Programs
         plugin("Programs/EmbedCatalogues"),
-        pure("Programs/DetectionSimulator", ["Detectors"]),
-        pure("Programs/Simulator", ["Credentials", "Queries"]),
-        program("Programs/warbler-sim", ["ArgumentParser", "DetectionSimulator", "Simulator"]),
+        pure("Programs/Simulator", ["Credentials", "Detectors", "Queries"]),
+        program("Programs/warbler-sim", ["ArgumentParser", "Simulator"]),
         program("Programs/warbler", ["ArgumentParser", "AuditTrail", "BackupFormat", "Doctor"]),
         program(
             "Programs/warblerd",
-            ["ArgumentParser", "ClientAPI", "Console", "MCP", "PeerCatalogue", "PushDelivery"]
+            ["ArgumentParser", "ClientAPI", "Console", "PeerCatalogue", "PushDelivery"]
         ),
 
         // MARK: CLibraries
@@ -348,7 +332,7 @@ let package = Package(
         supportProgram(
             "reference-data",
             at: "Support/ReferenceData",
-            ["AdminDefinitions", "Observability"]
+            ["AdminProtocol", "Observability"]
         ),
 
         // MARK: Tests
@@ -357,7 +341,6 @@ let package = Package(
         tests("AdminProtocolTests", ["AdminProtocol"]),
         tests("AlertingTests", ["Alerting"]),
         tests("ArchitectureTests", at: "Architecture", []),
-        tests("AssistantTests", ["Assistant"]),
         tests("AuditTrailTests", ["AuditTrail", "KeyFiles"]),
         tests("BackupFormatTests", ["BackupFormat", "TestLiterals"]),
         tests("BackupServiceTests", ["BackupService"]),
@@ -366,9 +349,9 @@ let package = Package(
         tests("ClientAPITests", ["GatewayTestSupport", "TestLiterals"]),
         tests("ClusterServiceTests", ["GatewayTestSupport", "Monitoring"]),
         tests("CommandsTests", ["Commands", "TestLiterals"]),
-        tests("ConfigurationTests", ["Configuration", "Keyspace", "UnicodeText"]),
+        tests("ConfigurationTests", ["Configuration", "Projections", "UnicodeText"]),
         tests("CredentialsTests", ["GatewayTestSupport", "TestLiterals"]),
-        tests("DetectorsTests", ["DetectionSimulator", "TestLiterals"]),
+        tests("DetectorsTests", ["Simulator", "TestLiterals"]),
         tests("DoctorTests", ["Doctor"]),
         tests("EgressTests", ["Egress", "HTTPService"]),
         tests("EncryptionTests", ["Encryption"]),
@@ -381,7 +364,6 @@ let package = Package(
         tests("KeyFilesTests", ["KeyFiles"]),
         tests("KeyValueConformanceTests", at: "Conformance/KeyValueConformance", ["RocksKeyValue"]),
         tests("LocalizationTests", ["Localization"]),
-        tests("MCPTests", ["MCP"]),
         tests("MatrixModelTests", ["MatrixModel"]),
         tests("MatrixRulesTests", ["MatrixRules"]),
         tests("MediaTests", ["Media", "TestLiterals"]),
@@ -414,10 +396,8 @@ let package = Package(
             excluding: ["test_simulation.py"]
         ),
         tests("SyncTests", ["Sync", "TestLiterals"]),
-        tests("URLPreviewsTests", ["URLPreviews"]),
         tests("UnicodeTextTests", ["Primitives", "UnicodeText"]),
         tests("WebUITests", ["AdminAPI", "GatewayTestSupport", "TestLiterals"]),
-        tests("WebhooksTests", ["Webhooks"]),
     ],
     cxxLanguageStandard: .cxx17
 )

@@ -18,10 +18,9 @@ struct TypedValueTests {
     private static let modules = [
         "Core/Homeserver", "Core/Sync", "Cluster/ChangeFeeds", "Cluster/MultiRaft",
         "Cluster/Partitions", "Chat/Queries",
-        "Chat/GatewayCore", "Login/Accounts", "Chat/ClientAPI", "Login/WebUI",
-        "Login/Credentials", "Chat/PushDelivery", "Chat/Integrations", "Chat/Webhooks",
-        "Chat/Assistant",
-        "Chat/MCP",
+        "Chat/Commands", "Chat/GatewayCore", "Chat/ClientAPI", "Chat/PushDelivery", "Chat/Agents",
+        "Chat/Integrations", "Chat/RoomEvents", "Chat/DataRemoval", "Login/Accounts", "Login/WebUI",
+        "Login/Credentials",
     ]
 
     /// Returns whether a line breaks a rule. Comments and constant tables are exempt.
@@ -63,7 +62,7 @@ struct TypedValueTests {
             pattern: #"\b\w*(?i:user|room|event|device)IDs?: (inout )?\[?String\b(?!\.)"#
         )
         #expect(Self.violates("case remote(userID: String)", rule))
-        for module in try SourceTree.modules() where !module.hasSuffix("/AdminDefinitions") {
+        for module in try SourceTree.modules() where !module.hasSuffix("/AdminProtocol") {
             for file in SourceTree.swiftFiles(under: module) {
                 for line in try SourceTree.read(file).split(separator: "\n")
                 where line.contains("String") && Self.violates(line, rule) {

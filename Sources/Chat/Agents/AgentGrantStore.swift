@@ -3,9 +3,9 @@ import Credentials
 import Encryption
 package import GatewayCore
 package import Homeserver
-import Keyspace
 package import MatrixModel
 import Primitives
+import Projections
 package import Queries
 
 /// A service that stores the grants of AI agents, and issues and checks their tokens.

@@ -2,9 +2,9 @@ import AuditLog
 import Commands
 package import GatewayCore
 package import Homeserver
-import Keyspace
 package import MatrixModel
 package import Primitives
+import Projections
 import Queries
 
 /// A message that an agent has proposed, as the approval page shows it.

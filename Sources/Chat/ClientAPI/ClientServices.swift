@@ -7,7 +7,6 @@ package import Media
 import Platform
 import Primitives
 import Queries
-package import URLPreviews
 
 /// An endpoint of the Matrix Client-Server API.
 typealias Endpoint = ServiceEndpoint<ClientServices>

@@ -2,9 +2,9 @@
 import GatewayCore
 import HTTPService
 import Homeserver
-import Keyspace
 import MatrixModel
 import Primitives
+import Projections
 import Queries
 
 /// `PUT` and `GET /_warbler/test/v1/marker`: the feature of the test-only level, which stores one

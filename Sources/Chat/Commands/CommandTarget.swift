@@ -1,8 +1,8 @@
 package import Homeserver
-package import Keyspace
 package import MatrixModel
 package import Partitions
 package import Primitives
+package import Projections
 
 /// The node to which a `CommandClient` submits commands, independent of the type of its state store.
 package protocol CommandTarget: Sendable {

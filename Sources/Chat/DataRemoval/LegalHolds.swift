@@ -1,8 +1,8 @@
 package import Commands
 import Homeserver
-import Keyspace
 package import MatrixModel
 import Primitives
+import Projections
 package import Queries
 
 /// An error that indicates that a legal hold defers the erasure of a user. The erasure stays

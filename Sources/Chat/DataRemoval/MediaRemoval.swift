@@ -1,8 +1,8 @@
 package import Commands
 import Homeserver
-import Keyspace
 package import MatrixModel
 package import Primitives
+import Projections
 package import Queries
 
 /// The treatment of files that a legal hold preserves when their removal is requested.

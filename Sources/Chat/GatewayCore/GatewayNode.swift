@@ -3,12 +3,12 @@ package import Credentials
 package import Encryption
 package import Homeserver
 package import KeyValue
-package import Keyspace
 import MatrixModel
 package import MultiRaft
 package import Partitions
 import Platform
 package import Primitives
+package import Projections
 
 /// The gateway's interface to the node, independent of the type of the state store. A request can
 /// change data only through `submit`, `submitInline` and `submitReceipts`. Reads use `ReadService`.

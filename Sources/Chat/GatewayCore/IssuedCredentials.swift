@@ -1,9 +1,9 @@
 package import Commands
 import Encryption
 package import Homeserver
-import Keyspace
 package import MatrixModel
 package import Primitives
+import Projections
 import Queries
 
 /// The hash of a self-contained credential, such as a cookie or a link.

@@ -3,12 +3,12 @@ package import Configuration
 import Dispatch
 package import Egress
 package import Homeserver
-import Keyspace
 import MatrixModel
+package import Platform
 package import Primitives
+import Projections
 package import Queries
 import Synchronization
-package import Platform
 
 /// The service that sends notifications to users' push gateways (Matrix Push Gateway API).
 ///

@@ -1,6 +1,5 @@
 import ChangeFeeds
 package import Homeserver
-import Keyspace
 package import MatrixModel
 package import Primitives
 import Projections

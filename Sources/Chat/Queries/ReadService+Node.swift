@@ -1,9 +1,9 @@
 package import ChangeFeeds
 import Homeserver
 package import KeyValue
-import Keyspace
 package import MultiRaft
 import Primitives
+import Projections
 
 /// Connects a read service to a running node.
 extension ReadService {

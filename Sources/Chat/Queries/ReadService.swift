@@ -1,10 +1,10 @@
 package import ChangeFeeds
 package import Homeserver
 import KeyValue
-package import Keyspace
 package import MatrixModel
 package import MultiRaft
 package import Primitives
+package import Projections
 import Sync
 import Synchronization
 

@@ -1,6 +1,5 @@
 import Encryption
 package import Homeserver
-import Keyspace
 package import MatrixModel
 import MatrixRules
 import Primitives

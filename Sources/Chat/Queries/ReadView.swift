@@ -1,6 +1,5 @@
 import ChangeFeeds
 import Homeserver
-import Keyspace
 package import MatrixModel
 import MatrixRules
 import Primitives

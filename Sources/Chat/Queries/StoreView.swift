@@ -1,5 +1,4 @@
 import KeyValue
-package import Keyspace
 package import Primitives
 package import Projections
 

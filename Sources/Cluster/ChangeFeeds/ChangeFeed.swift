@@ -1,7 +1,7 @@
 package import Homeserver
-import Keyspace
 package import MatrixModel
 package import Primitives
+import Projections
 import Synchronization
 
 /// An in-memory index of recent changes that wakes this node's waiting `/sync` requests. It tracks

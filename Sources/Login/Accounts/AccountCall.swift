@@ -2,9 +2,9 @@ package import Credentials
 package import GatewayCore
 package import HTTPService
 package import Homeserver
-import Keyspace
 package import MatrixModel
 package import Primitives
+import Projections
 package import Queries
 
 /// A request together with the account service, for endpoints that verify or change credentials.

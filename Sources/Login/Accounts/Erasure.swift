@@ -4,10 +4,10 @@ import DataRemoval
 package import GatewayCore
 import HTTPService
 import Homeserver
-import Keyspace
 package import Localization
 package import MatrixModel
 import Primitives
+import Projections
 import Queries
 
 /// A service that erases deactivated accounts, and records erasures so that they are completed

@@ -1,5 +1,4 @@
 package import Accounts
-import AdminDefinitions
 import AdminProtocol
 package import AuditService
 package import BackupService

@@ -1,5 +1,4 @@
 import Accounts
-import AdminDefinitions
 package import AdminProtocol
 package import BackupService
 package import ClusterService

@@ -1,4 +1,3 @@
-import AdminDefinitions
 package import AdminProtocol
 import AuditService
 import BackupService

@@ -1,4 +1,3 @@
-import AdminDefinitions
 import AdminProtocol
 package import Configuration
 package import IdentityProviders

@@ -1,5 +1,4 @@
-package import AdminDefinitions
-import AdminProtocol
+package import AdminProtocol
 package import AuditLog
 package import Commands
 package import Configuration

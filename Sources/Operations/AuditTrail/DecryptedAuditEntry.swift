@@ -1,9 +1,8 @@
-package import AdminDefinitions
 package import AdminProtocol
 package import AuditLog
 import MatrixModel
-import Primitives
 import Platform
+import Primitives
 
 /// An audit entry whose details have been decrypted as far as the available keys allow.
 package struct DecryptedAuditEntry: Sendable {

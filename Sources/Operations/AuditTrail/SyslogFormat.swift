@@ -1,9 +1,8 @@
-import AdminDefinitions
 import AdminProtocol
 package import AuditLog
 import MatrixModel
-package import Primitives
 import Platform
+package import Primitives
 
 /// A formatter that converts audit entries and log lines to syslog messages (RFC 5424) with
 /// octet-counting framing (RFC 5425). Messages contain only printable ASCII.

@@ -1,7 +1,6 @@
 import Blobs
 package import Encryption
 package import Homeserver
-import Keyspace
 import MatrixModel
 package import MessageLog
 package import Primitives

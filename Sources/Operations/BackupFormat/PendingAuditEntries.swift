@@ -1,9 +1,8 @@
 import Glibc
 package import Homeserver
-package import Keyspace
 package import MessageLog
 package import Primitives
-import Projections
+package import Projections
 
 /// A collector of the audit entries that were still in outboxes when a history ended.
 ///

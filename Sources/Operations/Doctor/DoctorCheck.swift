@@ -1,4 +1,4 @@
-package import AdminDefinitions
+package import AdminProtocol
 
 /// One check of `warbler doctor`: a pure function of a `DoctorSnapshot`, and its texts.
 package struct DoctorCheck: Sendable {

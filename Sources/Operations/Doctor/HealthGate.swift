@@ -1,4 +1,4 @@
-package import AdminDefinitions
+package import AdminProtocol
 
 /// The verdict of `warbler cluster check`: a pure function of a series of samples of one node.
 ///

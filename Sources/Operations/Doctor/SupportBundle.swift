@@ -1,5 +1,4 @@
-package import AdminDefinitions
-import AdminProtocol
+package import AdminProtocol
 package import MatrixModel
 
 /// The filters that select the contents of a support bundle.

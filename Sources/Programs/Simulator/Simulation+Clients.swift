@@ -1,9 +1,9 @@
 import Homeserver
-import Keyspace
 import MatrixModel
 import MultiRaft
 import Partitions
 import Primitives
+import Projections
 import Queries
 
 /// Client requests, their retries and their results.

@@ -1,5 +1,4 @@
 import Homeserver
-import Keyspace
 import MatrixModel
 import MultiRaft
 import Partitions

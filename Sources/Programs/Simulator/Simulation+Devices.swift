@@ -1,8 +1,8 @@
 import Credentials
-import Keyspace
 import MatrixModel
 import MultiRaft
 import Primitives
+import Projections
 import Queries
 
 /// The requests of the users' additional devices to arbitrary nodes, and the checks of their

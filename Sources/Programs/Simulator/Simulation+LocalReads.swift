@@ -1,6 +1,6 @@
-import Keyspace
 import MatrixModel
 import Primitives
+import Projections
 import Raft
 
 /// Local reads, which a multi-region cluster serves without a read barrier if it can.

@@ -1,9 +1,9 @@
 import Homeserver
-import Keyspace
 import MatrixModel
 import MultiRaft
 import Partitions
 import Primitives
+import Projections
 import Raft
 
 /// The read-your-writes check: an acknowledged write must appear in the user's next `/sync`

@@ -1,6 +1,6 @@
-import Keyspace
 import MultiRaft
 import Primitives
+import Projections
 
 /// Linearisable read barriers (ReadIndex). Every client request begins with one.
 extension Simulation {

@@ -1,7 +1,7 @@
 import Homeserver
-import Keyspace
 import MultiRaft
 import Primitives
+import Projections
 import Raft
 
 /// The setup and the faults of a cluster with regions.

@@ -1,5 +1,4 @@
 import Homeserver
-import Keyspace
 import MessageLog
 import MultiRaft
 import Partitions

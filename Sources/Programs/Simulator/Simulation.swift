@@ -1,6 +1,5 @@
 import Encryption
 import Homeserver
-import Keyspace
 import MessageLog
 import MultiRaft
 import Partitions

@@ -1,5 +1,4 @@
 import ArgumentParser
-import DetectionSimulator
 import Glibc
 import Simulator
 

@@ -1,11 +1,10 @@
-import AdminDefinitions
 import AdminProtocol
 import ArgumentParser
 import Configuration
 import Glibc
 import MatrixModel
-import Primitives
 import Platform
+import Primitives
 
 /// The options that select the node to connect to and the output format, with the functions that
 /// send commands.

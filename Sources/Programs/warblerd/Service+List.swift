@@ -1,7 +1,6 @@
 import Accounts
 import AdminAPI
 import AdminProtocol
-import Assistant
 import AuditService
 import BackupFormat
 import BackupService
@@ -17,7 +16,6 @@ import HTTPService
 import Homeserver
 import Integrations
 import Logging
-import MCP
 import Monitoring
 import MultiRaft
 import NodeStorage
@@ -27,7 +25,6 @@ import Platform
 import Primitives
 import PushDelivery
 import WebUI
-import Webhooks
 
 /// Creates the services of a running node, and determines the order in which they start and stop.
 extension Service {

@@ -15,8 +15,8 @@ import HTTPService
 import Homeserver
 import KeyFiles
 import KeyValue
-import Keyspace
 import Logging
+import Media
 import Monitoring
 import MultiRaft
 import NodeStorage
@@ -27,7 +27,6 @@ import Platform
 import Primitives
 import Projections
 import RocksKeyValue
-import URLPreviews
 
 /// A running node. It starts the HTTP server and the admin socket first, so that they respond from
 /// the beginning, then the files, the partitions and the services in `makeServiceList`.

@@ -1,8 +1,8 @@
 import Configuration
 import Egress
+import Media
 import NodeStorage
 import Primitives
-import URLPreviews
 
 extension URLPreviewer {
     /// Starts the service, or returns nil if URL previews are disabled.

@@ -1,5 +1,4 @@
 package import KeyValue
-package import Keyspace
 package import Primitives
 
 /// The row that lists a partition's generations and their layouts. It is stored outside all

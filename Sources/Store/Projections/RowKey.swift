@@ -1,5 +1,3 @@
-package import Keyspace
-
 /// A row key that is typed by the row's value.
 package struct RowKey<Value: RowValue>: Sendable, Hashable {
     package let bytes: [UInt8]

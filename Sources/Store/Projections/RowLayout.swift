@@ -1,5 +1,4 @@
 package import KeyValue
-import Keyspace
 package import Primitives
 
 /// The version number of the layout of all rows in the state store.

@@ -1,5 +1,3 @@
-package import Keyspace
-
 /// A factory for the keys of one partition's rows. Each feature adds its keys next to its row
 /// types, so that writers and readers cannot disagree.
 package struct StateKeys: Sendable {

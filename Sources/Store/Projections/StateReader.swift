@@ -1,5 +1,4 @@
 package import KeyValue
-package import Keyspace
 package import Primitives
 
 /// A typed reader of one partition's rows in a store or a view. It is cheap to create and caches

@@ -1,5 +1,5 @@
-package import Keyspace
 import Primitives
+package import Projections
 
 /// A decoder for the rows in one chunk of a Raft snapshot.
 struct ChunkReader {

@@ -1,6 +1,5 @@
 import Encryption
 package import KeyValue
-package import Keyspace
 package import MessageLog
 import Primitives
 package import Projections

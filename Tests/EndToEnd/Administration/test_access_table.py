@@ -68,7 +68,7 @@ def _table():
         for marks, commands in PERMISSIONS.values()
         for command in commands.split(", ")
     }
-    rules = (ROOT / "Sources/System/AdminDefinitions/CommandCatalogue.swift").read_text()
+    rules = (ROOT / "Sources/System/AdminProtocol/Definitions/CommandCatalogue.swift").read_text()
     mismatched = {_request(command, {})[0] for command in table} ^ set(re.findall(r'>\(\s*"(\S+)"', rules))
     assert not mismatched, f"PERMISSIONS and the server list different commands: {mismatched}"
     return table

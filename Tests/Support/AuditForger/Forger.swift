@@ -4,7 +4,6 @@ import Encryption
 import Homeserver
 import KeyFiles
 import KeyValue
-import Keyspace
 import MessageLog
 import MultiRaft
 import Partitions

@@ -2,11 +2,11 @@ package import Encryption
 package import GatewayCore
 import Homeserver
 package import KeyValue
-import Keyspace
 package import MessageLog
 import MultiRaft
 import Partitions
 package import Primitives
+import Projections
 import Queries
 import Synchronization
 

@@ -3,9 +3,9 @@ import Credentials
 import Encryption
 import GatewayCore
 import Homeserver
-import Keyspace
 import MatrixModel
 import Primitives
+import Projections
 import Queries
 import Testing
 

@@ -1,6 +1,5 @@
 import Homeserver
 import KeyValue
-import Keyspace
 package import MatrixModel
 import MultiRaft
 import Partitions

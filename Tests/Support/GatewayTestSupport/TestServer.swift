@@ -9,7 +9,6 @@ package import GatewayCore
 package import HTTPService
 package import Homeserver
 package import KeyValue
-import Keyspace
 import Logging
 package import MatrixModel
 import Media

@@ -7,10 +7,10 @@ import GatewayTestSupport
 import HTTPService
 import Homeserver
 import IdentityProviders
-import Keyspace
 import Logging
 import MatrixModel
 import MultiRaft
+import Projections
 import Queries
 import Testing
 

@@ -4,9 +4,9 @@ import Credentials
 import GatewayCore
 import GatewayTestSupport
 import Homeserver
-import Keyspace
 import MatrixModel
 import MultiRaft
+import Projections
 import Queries
 import Testing
 

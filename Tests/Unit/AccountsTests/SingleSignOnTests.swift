@@ -3,10 +3,10 @@ import GatewayCore
 import GatewayTestSupport
 import Homeserver
 import IdentityProviders
-import Keyspace
 import MatrixModel
 import MultiRaft
 import Primitives
+import Projections
 import Queries
 import Testing
 

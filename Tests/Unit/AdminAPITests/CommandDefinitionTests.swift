@@ -1,5 +1,4 @@
 import AdminAPI
-import AdminDefinitions
 import AdminProtocol
 import AuditLog
 import Configuration

@@ -1,7 +1,6 @@
 import BackupFormat
 import Homeserver
 import KeyValue
-import Keyspace
 import MessageLog
 import Primitives
 import Projections

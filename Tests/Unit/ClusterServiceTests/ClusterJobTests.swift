@@ -3,7 +3,6 @@ import Configuration
 import GatewayCore
 import GatewayTestSupport
 import Homeserver
-import Keyspace
 import Logging
 import MatrixModel
 import MultiRaft

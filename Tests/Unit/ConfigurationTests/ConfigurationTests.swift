@@ -1,7 +1,7 @@
 import Configuration
 import Foundation
-import Keyspace
 import Primitives
+import Projections
 import Testing
 
 /// Tests the defaults, parsing, validation and error messages of the configuration file.

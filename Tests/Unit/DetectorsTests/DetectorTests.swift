@@ -1,8 +1,8 @@
-import DetectionSimulator
 import Detectors
 import Homeserver
 import MatrixModel
 import Primitives
+import Simulator
 import TestLiterals
 import Testing
 

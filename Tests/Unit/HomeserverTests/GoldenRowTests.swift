@@ -1,7 +1,6 @@
 import AuditLog
 import Encryption
 import Homeserver
-import Keyspace
 import MatrixModel
 import Primitives
 import Projections

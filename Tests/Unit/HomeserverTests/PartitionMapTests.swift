@@ -1,6 +1,6 @@
-import Keyspace
 import MatrixModel
 import Primitives
+import Projections
 import Testing
 
 /// Tests the assignment of identifiers to shared and reserved partitions.

@@ -1,6 +1,5 @@
 import Encryption
 import Homeserver
-import Keyspace
 import MatrixModel
 import Primitives
 import Projections

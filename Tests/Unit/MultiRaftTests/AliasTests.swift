@@ -1,13 +1,12 @@
 import Homeserver
-import Keyspace
 import MatrixModel
+import MultiRaft
 import Partitions
 import Primitives
 import Projections
 import TestLiterals
 import Testing
 
-import MultiRaft
 
 /// Tests of the two-step creation of room aliases, especially confirmations that arrive late.
 @Suite("Room alias reservation and confirmation")

@@ -1,14 +1,14 @@
 import Homeserver
 import KeyValue
-import Keyspace
 import MessageLog
+import MultiRaft
 import Partitions
 import Primitives
+import Projections
 import Raft
 import TestLiterals
 import Testing
 
-import MultiRaft
 
 /// Tests of how a node validates the clocks of other nodes and guarantees its own clock floor.
 @Suite("Hybrid clocks between nodes")

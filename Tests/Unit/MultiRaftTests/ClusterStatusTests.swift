@@ -1,9 +1,8 @@
 import Homeserver
-import Keyspace
-import Keyspace
 import MultiRaft
 import Partitions
 import Primitives
+import Projections
 import Testing
 
 /// Tests of the cluster status that a node reports: which nodes are up and how many more may fail.

@@ -1,8 +1,8 @@
 import Homeserver
 import KeyValue
-import Keyspace
 import MatrixModel
 import MessageLog
+import MultiRaft
 import Partitions
 import Primitives
 import Projections
@@ -10,7 +10,6 @@ import Raft
 import TestLiterals
 import Testing
 
-import MultiRaft
 
 /// Tests that a fault in one partition is reported and takes only that partition out of service.
 @Suite("A node with a corrupt partition")

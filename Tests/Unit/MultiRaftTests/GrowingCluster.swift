@@ -1,7 +1,6 @@
 import Encryption
 import Homeserver
 import KeyValue
-import Keyspace
 import MatrixModel
 import MessageLog
 import MultiRaft

@@ -1,10 +1,10 @@
 import Encryption
 import Homeserver
 import KeyValue
-import Keyspace
 import MatrixModel
 import MatrixRules
 import MessageLog
+import MultiRaft
 import Partitions
 import Primitives
 import Projections
@@ -13,7 +13,6 @@ import Synchronization
 import TestLiterals
 import Testing
 
-import MultiRaft
 
 /// An in-memory model of the two key ring files, updated in the same order as `ClusterKeyRingFile`
 /// updates them.

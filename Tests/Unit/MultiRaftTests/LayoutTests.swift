@@ -3,9 +3,9 @@ import Encryption
 import Foundation
 import Homeserver
 import KeyValue
-import Keyspace
 import MatrixModel
 import MessageLog
+import MultiRaft
 import Partitions
 import Primitives
 import Projections
@@ -13,7 +13,6 @@ import RocksKeyValue
 import TestLiterals
 import Testing
 
-import MultiRaft
 
 /// Tests that a release with a new row layout rebuilds the state store that the previous release
 /// left.

@@ -1,7 +1,6 @@
 #if TEST_FEATURE_LEVEL
 import Homeserver
 import KeyValue
-import Keyspace
 import MatrixModel
 import MessageLog
 import MultiRaft

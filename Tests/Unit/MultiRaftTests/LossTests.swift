@@ -1,15 +1,14 @@
 import Homeserver
 import KeyValue
-import Keyspace
 import MatrixModel
 import MessageLog
+import MultiRaft
 import Partitions
 import Primitives
 import Projections
 import TestLiterals
 import Testing
 
-import MultiRaft
 
 /// Tests of how a single node recovers after an administrator accepts the loss of log entries.
 @Suite("Loss of log entries")

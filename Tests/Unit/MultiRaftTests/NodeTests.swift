@@ -1,10 +1,10 @@
 import Encryption
 import Homeserver
 import KeyValue
-import Keyspace
 import MatrixModel
 import MatrixRules
 import MessageLog
+import MultiRaft
 import Partitions
 import Primitives
 import Projections
@@ -12,7 +12,6 @@ import Synchronization
 import TestLiterals
 import Testing
 
-import MultiRaft
 
 /// An in-memory durability watermark, kept outside the stores as the real file is.
 final class MemoryWatermarkStore: Sendable {

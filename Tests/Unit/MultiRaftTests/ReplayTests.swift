@@ -1,13 +1,12 @@
 import Homeserver
 import KeyValue
-import Keyspace
+import MultiRaft
 import Partitions
 import Primitives
 import Projections
 import TestLiterals
 import Testing
 
-import MultiRaft
 
 /// Tests of replay at startup. Replayed changes stay in memory for one pass before they reach the
 /// state store, and no command may be decided in between.

@@ -1,13 +1,13 @@
 import Encryption
 import Homeserver
 import KeyValue
-import Keyspace
 import MessageLog
+import MultiRaft
 import Partitions
 import Primitives
+import Projections
 import Synchronization
 
-import MultiRaft
 
 /// A cluster of nodes that were bootstrapped together and run in one thread on simulated time.
 /// Messages arrive in order unless the test drops them.

@@ -1,7 +1,7 @@
 import Homeserver
 import KeyValue
-import Keyspace
 import MessageLog
+import MultiRaft
 import Partitions
 import Primitives
 import Projections
@@ -9,7 +9,6 @@ import Raft
 import Synchronization
 import Testing
 
-import MultiRaft
 
 /// Tests of replication and read barriers on a deterministic three-node cluster.
 @Suite("Nodes stepped in one thread")

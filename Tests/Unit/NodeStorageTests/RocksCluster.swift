@@ -2,7 +2,6 @@ import Encryption
 import Foundation
 import Homeserver
 import KeyValue
-import Keyspace
 import MatrixModel
 import MessageLog
 import MultiRaft

@@ -1,7 +1,7 @@
 import Homeserver
-import Keyspace
 import Partitions
 import Primitives
+import Projections
 import Testing
 
 /// Tests the leadership transfers for broken links, regions and balance.

@@ -1,10 +1,10 @@
 import Foundation
 import Homeserver
-import Keyspace
 import MatrixModel
 import MessageLog
 import Partitions
 import Primitives
+import Projections
 import Raft
 import TestLiterals
 import Testing

@@ -1,7 +1,7 @@
 import Homeserver
-import Keyspace
 import Partitions
 import Primitives
+import Projections
 import Raft
 import Testing
 

@@ -1,8 +1,8 @@
 import Homeserver
-import Keyspace
 import MatrixModel
 import Partitions
 import Primitives
+import Projections
 import Testing
 
 /// Tests that room creation is atomic across partitions, wherever the power fails.

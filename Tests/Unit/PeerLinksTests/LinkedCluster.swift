@@ -2,19 +2,18 @@ import Encryption
 import Foundation
 import Homeserver
 import KeyValue
-import Keyspace
 import MatrixModel
 import MessageLog
 import MultiRaft
 import Partitions
 import PeerLinks
+import Platform
 import Primitives
 import Projections
 import RocksKeyValue
 import Synchronization
 import TestLiterals
 import Testing
-import Platform
 
 /// A cluster of three nodes that run as in `warblerd`, with real threads, databases and clocks, and
 /// peer links over loopback.

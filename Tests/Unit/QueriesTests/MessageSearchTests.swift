@@ -1,6 +1,4 @@
 import Homeserver
-import Keyspace
-import Keyspace
 import MatrixModel
 import Primitives
 import Projections

@@ -1,7 +1,7 @@
-import Keyspace
 import MatrixModel
 import MultiRaft
 import Primitives
+import Projections
 import Queries
 import Sync
 import Synchronization

@@ -1,6 +1,6 @@
-import Keyspace
 import MatrixModel
 import Primitives
+import Projections
 import Queries
 import Sync
 import TestLiterals

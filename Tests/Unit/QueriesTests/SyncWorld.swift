@@ -2,7 +2,6 @@ import ChangeFeeds
 import Encryption
 import Homeserver
 import KeyValue
-import Keyspace
 import MatrixModel
 import MultiRaft
 import Primitives

@@ -1,7 +1,7 @@
 import Homeserver
-import Keyspace
 import MatrixModel
 import Primitives
+import Projections
 import Queries
 import Sync
 import TestLiterals

@@ -1,8 +1,8 @@
 import ChangeFeeds
 import Homeserver
-import Keyspace
 import MatrixModel
 import Primitives
+import Projections
 import Queries
 import Sync
 import Synchronization

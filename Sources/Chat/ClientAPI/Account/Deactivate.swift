@@ -3,10 +3,10 @@ import Credentials
 import GatewayCore
 import HTTPService
 import Homeserver
-import Keyspace
 import Localization
 import MatrixModel
 import Primitives
+import Projections
 import Queries
 
 /// `POST /_matrix/client/v3/account/deactivate`

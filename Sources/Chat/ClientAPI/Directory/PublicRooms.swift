@@ -1,7 +1,7 @@
 import GatewayCore
 import HTTPService
-import Keyspace
 import MatrixModel
+import Projections
 import Queries
 
 /// `GET /_matrix/client/v3/publicRooms`

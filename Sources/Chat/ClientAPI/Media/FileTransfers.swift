@@ -6,7 +6,6 @@ import Media
 import Platform
 import Primitives
 import Queries
-import URLPreviews
 
 /// The state that uploads and large downloads share.
 final class FileTransfers: Sendable {

@@ -6,7 +6,6 @@ import MatrixModel
 import Media
 import Primitives
 import Synchronization
-import URLPreviews
 
 /// `GET /_matrix/client/v1/media/preview_url`
 /// <https://spec.matrix.org/v1.19/client-server-api/#get_matrixclientv1mediapreview_url>

@@ -1,11 +1,11 @@
 import GatewayCore
 import HTTPService
 import Homeserver
-import Keyspace
 import MatrixModel
 import MatrixRules
 import Platform
 import Primitives
+import Projections
 import Queries
 import RoomEvents
 

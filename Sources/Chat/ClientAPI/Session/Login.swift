@@ -3,9 +3,9 @@ import Credentials
 import GatewayCore
 import HTTPService
 import Homeserver
-import Keyspace
 import MatrixModel
 import Primitives
+import Projections
 import Queries
 
 /// `POST /_matrix/client/v3/login`

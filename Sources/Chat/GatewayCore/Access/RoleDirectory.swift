@@ -1,9 +1,9 @@
 import Commands
 package import Homeserver
 import IdentityProviders
-import Keyspace
 package import MatrixModel
 import Primitives
+import Projections
 import Queries
 
 /// A service that looks up users' roles, updates role metadata and ensures that the server keeps an

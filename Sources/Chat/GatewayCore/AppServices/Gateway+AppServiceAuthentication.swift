@@ -3,9 +3,9 @@ import Credentials
 import Encryption
 import HTTPService
 import Homeserver
-import Keyspace
 package import MatrixModel
 import Primitives
+import Projections
 import Queries
 
 /// Authenticates application services

@@ -3,9 +3,9 @@ package import Credentials
 package import Encryption
 import HTTPService
 import Homeserver
-import Keyspace
 package import MatrixModel
 package import Primitives
+import Projections
 package import Queries
 
 /// The values that can be derived from an access token before its session is looked up.

@@ -3,9 +3,9 @@ package import Credentials
 import Encryption
 package import HTTPService
 import Homeserver
-import Keyspace
 package import MatrixModel
 package import Primitives
+import Projections
 package import Queries
 
 /// The context of one HTTP request to an endpoint: the request, its authenticated session and the

@@ -2,9 +2,9 @@ import Commands
 import Credentials
 package import GatewayCore
 package import Homeserver
-import Keyspace
 package import MatrixModel
 package import Primitives
+import Projections
 import Queries
 
 /// A service that adds and removes integrations together with their bot accounts.

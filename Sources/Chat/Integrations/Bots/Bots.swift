@@ -2,10 +2,10 @@ import AuditLog
 import Commands
 package import GatewayCore
 import Homeserver
-import Keyspace
 package import MatrixModel
 import MatrixRules
 package import Primitives
+import Projections
 import Queries
 import RoomEvents
 

@@ -3,12 +3,12 @@ package import ChangeFeeds
 import Dispatch
 import GatewayCore
 package import Homeserver
-import Keyspace
 package import Logging
 import MatrixModel
 package import Observability
 package import Platform
 package import Primitives
+import Projections
 import Queries
 import Synchronization
 

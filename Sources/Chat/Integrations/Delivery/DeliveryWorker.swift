@@ -3,12 +3,12 @@ import AuditLog
 import Commands
 import GatewayCore
 import Homeserver
-import Keyspace
 import Logging
 import MatrixModel
 import Observability
 import Platform
 import Primitives
+import Projections
 import Queries
 import Synchronization
 

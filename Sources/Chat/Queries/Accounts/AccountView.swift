@@ -1,6 +1,5 @@
 package import Encryption
 package import Homeserver
-import Keyspace
 package import MatrixModel
 package import Primitives
 package import Projections

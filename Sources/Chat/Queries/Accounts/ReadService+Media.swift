@@ -1,9 +1,9 @@
 import ChangeFeeds
 package import Encryption
 package import Homeserver
-import Keyspace
 package import MatrixModel
 package import Primitives
+import Projections
 
 /// The metadata of an uploaded file, with the key that decrypts the file.
 package struct MediaView: Sendable {

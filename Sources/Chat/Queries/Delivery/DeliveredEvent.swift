@@ -1,5 +1,4 @@
 package import Homeserver
-import Keyspace
 package import MatrixModel
 package import Primitives
 import Projections

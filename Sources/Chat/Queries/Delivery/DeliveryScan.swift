@@ -1,5 +1,4 @@
 package import Homeserver
-import Keyspace
 package import MatrixModel
 import Primitives
 import Projections

@@ -1,7 +1,7 @@
 package import Homeserver
-import Keyspace
 package import MatrixModel
 import Primitives
+import Projections
 import Synchronization
 
 /// A collector of the change feed's reports for one integration. It stores one position per

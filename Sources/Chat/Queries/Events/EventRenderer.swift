@@ -1,7 +1,7 @@
-import Keyspace
 import Homeserver
 import MatrixModel
 import Primitives
+import Projections
 import Sync
 
 /// A renderer that decrypts event rows, converts them to the client format and caches the results.

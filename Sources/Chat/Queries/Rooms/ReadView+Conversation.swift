@@ -1,5 +1,4 @@
 import Homeserver
-import Keyspace
 package import MatrixModel
 import MatrixRules
 package import Primitives

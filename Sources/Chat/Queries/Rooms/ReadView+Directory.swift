@@ -1,7 +1,6 @@
 import ChangeFeeds
 import Encryption
 import Homeserver
-import Keyspace
 package import MatrixModel
 import MatrixRules
 package import Primitives

@@ -1,5 +1,4 @@
 import Homeserver
-import Keyspace
 package import MatrixModel
 package import MatrixRules
 package import Primitives

@@ -2,7 +2,6 @@ import Homeserver
 package import MatrixModel
 import MatrixRules
 import Primitives
-import Keyspace
 import Projections
 import Sync
 import UnicodeText

@@ -1,6 +1,5 @@
 import ChangeFeeds
 import Homeserver
-import Keyspace
 import MatrixModel
 import MatrixRules
 import Primitives

@@ -1,5 +1,5 @@
-import Keyspace
 import Primitives
+import Projections
 import Sync
 
 /// An accumulator for the newest events of a range that pass a filter. It receives events newest

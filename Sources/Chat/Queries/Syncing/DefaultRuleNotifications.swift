@@ -1,8 +1,8 @@
 import Homeserver
-import Keyspace
 import MatrixModel
 import MatrixRules
 import Primitives
+import Projections
 import Sync
 
 /// The recent events of a room that notify under the default push rules. They are evaluated once

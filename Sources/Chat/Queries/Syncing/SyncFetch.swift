@@ -1,7 +1,6 @@
 import ChangeFeeds
 import Encryption
 import Homeserver
-import Keyspace
 import MatrixModel
 import MatrixRules
 import Primitives

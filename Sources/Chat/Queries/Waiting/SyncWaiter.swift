@@ -1,11 +1,11 @@
 import ChangeFeeds
 package import Configuration
-import Keyspace
 package import MatrixModel
+import Platform
 package import Primitives
+import Projections
 import Sync
 import Synchronization
-import Platform
 
 /// The long-poll manager for syncs. A sync without updates waits until the change feed wakes it or
 /// its own timeout expires; no other timer affects it.

@@ -1,10 +1,9 @@
 package import Encryption
 package import Homeserver
 package import KeyValue
-package import Keyspace
 package import MatrixModel
 import Primitives
-import Projections
+package import Projections
 import Synchronization
 
 /// An in-memory cache of unwrapped room, user and server keys, backed by this node's replica of the

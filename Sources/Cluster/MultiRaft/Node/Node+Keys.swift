@@ -1,7 +1,6 @@
 package import Encryption
 package import Homeserver
 import KeyValue
-import Keyspace
 import MessageLog
 import Partitions
 package import Primitives

@@ -1,5 +1,4 @@
 import KeyValue
-import Keyspace
 import Partitions
 import Primitives
 import Projections

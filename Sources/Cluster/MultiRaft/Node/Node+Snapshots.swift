@@ -1,5 +1,4 @@
 import KeyValue
-import Keyspace
 import MessageLog
 import Partitions
 package import Primitives

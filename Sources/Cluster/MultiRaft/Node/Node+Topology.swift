@@ -1,6 +1,5 @@
 package import Homeserver
 import KeyValue
-import Keyspace
 package import Primitives
 import Projections
 

@@ -1,6 +1,6 @@
-import Keyspace
 package import MatrixModel
 import Partitions
+import Projections
 
 /// Sends typing notifications to the other nodes.
 extension Node {

@@ -1,15 +1,14 @@
 package import Encryption
 package import Homeserver
 package import KeyValue
-package import Keyspace
 import MatrixModel
 package import MessageLog
 package import Partitions
+import Platform
 package import Primitives
-import Projections
+package import Projections
 import Raft
 import Synchronization
-import Platform
 
 /// The IDs of the server keys, which are the first keys in the key partition.
 package enum ServerSecret: UInt64, Sendable, CaseIterable {

@@ -1,5 +1,4 @@
 package import KeyValue
-import Keyspace
 package import MessageLog
 import Partitions
 package import Primitives

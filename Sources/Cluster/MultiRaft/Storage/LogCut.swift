@@ -2,12 +2,11 @@ import Encryption
 import Glibc
 import Homeserver
 package import KeyValue
-import Keyspace
 package import MessageLog
 package import Partitions
+import Platform
 package import Primitives
 import Projections
-import Platform
 package import RaftSnapshots
 
 /// A consistent cut across the logs of all partitions except the key partition, taken at one

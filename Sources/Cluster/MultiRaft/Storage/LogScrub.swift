@@ -1,8 +1,8 @@
 import KeyValue
-import Keyspace
 import MessageLog
 import Partitions
 package import Primitives
+import Projections
 import RaftSnapshots
 
 /// A cursor for the background scrub, which repeatedly reads a node's logs and Raft snapshots in

@@ -1,6 +1,6 @@
 package import KeyValue
-import Keyspace
 package import Primitives
+import Projections
 
 /// A state store reader that rejects reads of partitions that are out of service, because their
 /// rows may lack the entries that the log has lost.

@@ -1,5 +1,4 @@
 package import KeyValue
-import Keyspace
 import MessageLog
 import Partitions
 import Platform

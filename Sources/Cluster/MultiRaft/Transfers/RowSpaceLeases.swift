@@ -1,4 +1,4 @@
-import Keyspace
+import Projections
 import Synchronization
 
 /// A registry of the row spaces that are not in use but must not be deleted yet, because a Raft

@@ -1,5 +1,4 @@
 import Homeserver
-import Keyspace
 import Primitives
 import Projections
 import Raft

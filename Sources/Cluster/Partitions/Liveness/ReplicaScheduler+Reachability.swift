@@ -1,6 +1,6 @@
 import Homeserver
-import Keyspace
 import Primitives
+import Projections
 import Raft
 
 /// Detects the partitions from which a node of a multi-region cluster is cut off.

@@ -1,6 +1,5 @@
 package import Homeserver
 package import KeyValue
-package import Keyspace
 package import MatrixModel
 package import MessageLog
 package import Primitives

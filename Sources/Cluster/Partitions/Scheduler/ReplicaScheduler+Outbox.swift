@@ -1,6 +1,5 @@
 import Homeserver
 import KeyValue
-import Keyspace
 import MatrixModel
 import Primitives
 import Projections

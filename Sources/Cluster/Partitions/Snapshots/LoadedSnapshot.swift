@@ -1,6 +1,5 @@
 import Homeserver
 import KeyValue
-package import Keyspace
 import MatrixModel
 import MessageLog
 package import Primitives

@@ -1,6 +1,5 @@
 import Homeserver
 package import KeyValue
-import Keyspace
 import Primitives
 import Projections
 import Raft

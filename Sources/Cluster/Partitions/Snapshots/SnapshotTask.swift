@@ -1,6 +1,5 @@
 import Encryption
 package import KeyValue
-import Keyspace
 import MessageLog
 package import Primitives
 package import Projections

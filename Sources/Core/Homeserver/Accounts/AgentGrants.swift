@@ -1,5 +1,4 @@
 package import Encryption
-import Keyspace
 package import MatrixModel
 package import Primitives
 package import Projections

@@ -1,6 +1,6 @@
-import Keyspace
 package import MatrixModel
 package import Primitives
+import Projections
 
 /// A command that deactivates an account. The user can no longer log in, and leaves all rooms
 /// through outbox messages.

@@ -1,7 +1,7 @@
 import Encryption
-import Keyspace
 package import MatrixModel
 package import Primitives
+import Projections
 
 /// A command that replaces a user's profile. The display name and avatar are sent to every joined
 /// room through the outbox.

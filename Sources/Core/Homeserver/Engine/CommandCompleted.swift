@@ -1,5 +1,4 @@
 import KeyValue
-import Keyspace
 package import Primitives
 package import Projections
 

@@ -1,6 +1,5 @@
 import Encryption
 import KeyValue
-package import Keyspace
 package import MatrixModel
 import MatrixRules
 package import Primitives

@@ -1,5 +1,4 @@
 package import KeyValue
-package import Keyspace
 import MatrixModel
 package import Primitives
 package import Projections

@@ -3,9 +3,9 @@ import Encryption
 import GatewayCore
 package import Homeserver
 import IdentityProviders
-import Keyspace
 package import MatrixModel
 import Primitives
+import Projections
 package import Queries
 
 /// Administrative operations that control access to accounts.

@@ -1,9 +1,9 @@
 import Credentials
 package import GatewayCore
 package import Homeserver
-import Keyspace
 package import MatrixModel
 import Primitives
+import Projections
 package import Queries
 
 /// Administrative operations on accounts, which bypass the registration policy and its limits.

@@ -1,9 +1,9 @@
 import DataRemoval
 import GatewayCore
 import Homeserver
-import Keyspace
 import MatrixModel
 import Primitives
+import Projections
 package import Queries
 
 /// Administrative operations on uploaded files.

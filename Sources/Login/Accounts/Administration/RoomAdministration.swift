@@ -2,9 +2,9 @@ import Commands
 import DataRemoval
 package import GatewayCore
 import Homeserver
-import Keyspace
 package import MatrixModel
 import Primitives
+import Projections
 import Queries
 
 /// Administrative operations on rooms.

@@ -1,10 +1,10 @@
 import Commands
 import GatewayCore
 import Homeserver
-import Keyspace
 import MatrixModel
 import MatrixRules
 package import Primitives
+import Projections
 import Queries
 import RoomEvents
 

@@ -3,11 +3,11 @@ import Credentials
 import Encryption
 package import GatewayCore
 import Homeserver
-import Keyspace
 import Localization
 package import MatrixModel
 import MatrixRules
 import Primitives
+import Projections
 import Queries
 import RoomEvents
 

@@ -3,9 +3,9 @@ import Encryption
 import GatewayCore
 package import Homeserver
 package import IdentityProviders
-import Keyspace
 package import MatrixModel
 import Primitives
+import Projections
 package import Queries
 
 /// The reasons why a user whom an external provider has authenticated cannot log in.

@@ -2,10 +2,10 @@ import GatewayCore
 import HTTPService
 package import Homeserver
 package import IdentityProviders
-import Keyspace
 package import MatrixModel
 import Platform
 package import Primitives
+import Projections
 package import Queries
 import Synchronization
 

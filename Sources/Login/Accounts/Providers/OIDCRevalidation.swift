@@ -2,9 +2,9 @@ import Configuration
 import GatewayCore
 package import Homeserver
 package import IdentityProviders
-import Keyspace
 package import MatrixModel
 import Primitives
+import Projections
 import Queries
 
 /// Records what providers return about their users, and locks the accounts that an OIDC provider

@@ -1,9 +1,9 @@
 import Configuration
 import Credentials
 package import GatewayCore
-import Keyspace
 package import MatrixModel
 package import Primitives
+import Projections
 
 /// The tokens that a device receives at login: either an access token that is valid until logout
 /// or, on request, an expiring access token and a refresh token.

@@ -1,5 +1,4 @@
 import Accounts
-import AdminDefinitions
 import AdminProtocol
 import Alerting
 import Dispatch

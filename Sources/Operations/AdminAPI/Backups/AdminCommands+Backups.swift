@@ -1,4 +1,3 @@
-import AdminDefinitions
 import AdminProtocol
 import BackupFormat
 import BackupService
@@ -8,7 +7,6 @@ import Encryption
 import Glibc
 import Homeserver
 import KeyFiles
-import Keyspace
 import MultiRaft
 import Partitions
 import Platform

@@ -1,14 +1,13 @@
-import AdminDefinitions
 import AdminProtocol
 import BackupFormat
 import BackupService
 import Homeserver
-import Keyspace
 import MatrixModel
 import MultiRaft
 import Partitions
 import Platform
 import Primitives
+import Projections
 
 /// The commands for restore drills.
 extension AdminCommands {

@@ -1,8 +1,6 @@
-import AdminDefinitions
 import AdminProtocol
 import Encryption
 import KeyValue
-import Keyspace
 import MultiRaft
 import NodeStorage
 import Primitives

@@ -1,4 +1,3 @@
-import AdminDefinitions
 import AdminProtocol
 import Configuration
 import Dispatch
@@ -6,7 +5,6 @@ import Encryption
 import GatewayCore
 import Homeserver
 import KeyFiles
-import Keyspace
 package import Logging
 import MatrixModel
 import MultiRaft

@@ -1,4 +1,4 @@
-import AdminDefinitions
+import AdminProtocol
 import ClusterService
 import GatewayCore
 import HTTPService

@@ -1,5 +1,5 @@
 package import Accounts
-import AdminDefinitions
+import AdminProtocol
 package import ClusterService
 package import Configuration
 import Encryption

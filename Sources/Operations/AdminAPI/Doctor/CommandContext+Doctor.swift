@@ -1,5 +1,5 @@
 import Accounts
-import AdminDefinitions
+import AdminProtocol
 import BackupService
 import ClusterService
 import Configuration

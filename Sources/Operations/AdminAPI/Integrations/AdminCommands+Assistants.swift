@@ -1,6 +1,4 @@
-import AdminDefinitions
 import AdminProtocol
-import Assistant
 import GatewayCore
 import Homeserver
 import Integrations

@@ -1,13 +1,12 @@
 import Accounts
-import AdminDefinitions
 import AdminProtocol
 import Agents
 import GatewayCore
 import Homeserver
 import Integrations
-import Keyspace
 import MatrixModel
 import Primitives
+import Projections
 import Queries
 
 /// The commands that list, pause and remove integrations of every kind.

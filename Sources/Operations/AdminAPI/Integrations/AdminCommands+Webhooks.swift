@@ -1,9 +1,8 @@
-import AdminDefinitions
 import AdminProtocol
 import Configuration
+import Integrations
 import MatrixModel
 import Primitives
-import Webhooks
 
 /// The commands for webhooks, which delegate to `WebhookAdministration`.
 extension AdminCommands {

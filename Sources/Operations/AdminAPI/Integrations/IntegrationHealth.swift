@@ -1,14 +1,12 @@
-import AdminDefinitions
-import Assistant
+import AdminProtocol
 import GatewayCore
 import Homeserver
 import Integrations
-import Keyspace
 import MatrixModel
 import MatrixRules
 import Primitives
+import Projections
 import Queries
-import Webhooks
 
 extension Integration {
     var state: IntegrationState { row.isPaused ? .paused : isActive ? .active : .stopped }

@@ -1,4 +1,3 @@
-import AdminDefinitions
 import AdminProtocol
 import AuditLog
 import Blobs
@@ -8,11 +7,11 @@ import DataRemoval
 import Encryption
 import GatewayCore
 import Homeserver
-import Keyspace
 import MatrixModel
 import Media
 import MultiRaft
 import Primitives
+import Projections
 import Queries
 
 /// The commands that place, lift, list and export legal holds.

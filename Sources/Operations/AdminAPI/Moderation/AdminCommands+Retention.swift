@@ -1,8 +1,6 @@
-import AdminDefinitions
 import AdminProtocol
 import GatewayCore
 import Homeserver
-import Keyspace
 import MatrixModel
 import MultiRaft
 import Platform

@@ -1,10 +1,9 @@
-import AdminDefinitions
 import AdminProtocol
 import GatewayCore
 import Homeserver
-import Keyspace
 import MatrixModel
 import Primitives
+import Projections
 import Queries
 
 /// The commands that list and inspect rooms.

@@ -1,5 +1,4 @@
 package import Accounts
-import AdminDefinitions
 package import AdminProtocol
 import Credentials
 import GatewayCore

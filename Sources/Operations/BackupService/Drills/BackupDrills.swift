@@ -1,10 +1,8 @@
-import AdminDefinitions
 import AdminProtocol
 import BackupFormat
 import Dispatch
 import Glibc
 package import Homeserver
-import Keyspace
 package import Logging
 package import MatrixModel
 import MultiRaft
@@ -13,6 +11,7 @@ import Observability
 import Partitions
 import Platform
 import Primitives
+import Projections
 import Synchronization
 
 /// A service that runs restore drills. A drill rebuilds the state store from a backup target in a

@@ -3,10 +3,10 @@ import Blobs
 import ClusterService
 import Encryption
 import Homeserver
-import Keyspace
 import MultiRaft
 import Platform
 import Primitives
+import Projections
 
 /// The media check of a restore drill. It verifies the name and size of every referenced file in
 /// the backup, and the contents of a sample.

@@ -1,7 +1,6 @@
 import BackupFormat
 import Encryption
 import Homeserver
-import Keyspace
 import MatrixModel
 import MultiRaft
 package import NodeStorage

@@ -1,4 +1,3 @@
-package import AdminDefinitions
 package import AdminProtocol
 import BackupFormat
 package import ClusterService

@@ -2,7 +2,6 @@ import BackupFormat
 import ClusterService
 import Homeserver
 import KeyValue
-import Keyspace
 import MessageLog
 import MultiRaft
 import NodeStorage

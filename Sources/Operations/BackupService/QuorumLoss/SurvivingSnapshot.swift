@@ -1,6 +1,5 @@
 import BackupFormat
 import KeyValue
-import Keyspace
 import MessageLog
 import MultiRaft
 import Primitives

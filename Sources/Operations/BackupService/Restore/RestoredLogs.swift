@@ -3,7 +3,6 @@ import Encryption
 import Homeserver
 import KeyFiles
 import KeyValue
-import Keyspace
 import MessageLog
 import NodeStorage
 import Partitions

@@ -2,7 +2,6 @@ package import BackupFormat
 package import Configuration
 import Dispatch
 import Homeserver
-import Keyspace
 package import Logging
 import MultiRaft
 import Observability

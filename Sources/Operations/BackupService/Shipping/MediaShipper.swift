@@ -3,10 +3,10 @@ import Blobs
 import ClusterService
 import Encryption
 import Homeserver
-import Keyspace
 import MultiRaft
 import Platform
 import Primitives
+import Projections
 
 /// A shipper that makes one backup target hold the uploaded files that its log entries reference.
 /// It is used only on that target's queue.

@@ -4,7 +4,6 @@ package import ClusterService
 import Encryption
 package import Homeserver
 import KeyValue
-import Keyspace
 import MessageLog
 package import MultiRaft
 package import NodeStorage

@@ -4,10 +4,10 @@ import ClusterService
 import Dispatch
 import Encryption
 import Homeserver
-import Keyspace
 import MultiRaft
 import Platform
 import Primitives
+import Projections
 import Synchronization
 
 /// The background check of one backup target. It lists the target to find missing files, and reads

@@ -2,11 +2,11 @@ import BackupFormat
 import Configuration
 import Encryption
 import Homeserver
-import Keyspace
 import MessageLog
 import MultiRaft
 import Platform
 import Primitives
+import Projections
 import RocksKeyValue
 
 /// The repair of missing and corrupt files in the target.

@@ -4,13 +4,13 @@ import Dispatch
 import Encryption
 import Homeserver
 import KeyValue
-import Keyspace
 import MessageLog
 import MultiRaft
 import NodeStorage
 import Partitions
 import Platform
 import Primitives
+import Projections
 import RocksKeyValue
 import Synchronization
 

@@ -1,4 +1,4 @@
-import AdminDefinitions
+import AdminProtocol
 import ClusterReports
 package import Logging
 package import MessageLog

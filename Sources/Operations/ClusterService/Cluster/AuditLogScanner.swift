@@ -3,7 +3,6 @@ import BackupFormat
 import ClusterReports
 import Encryption
 import Homeserver
-import Keyspace
 import MessageLog
 import MultiRaft
 import NodeStorage

@@ -5,7 +5,6 @@ import Encryption
 import Glibc
 import Homeserver
 package import KeyFiles
-import Keyspace
 package import Logging
 import MatrixModel
 package import MultiRaft
@@ -15,6 +14,7 @@ package import Partitions
 package import PeerLinks
 import Platform
 package import Primitives
+import Projections
 import Synchronization
 
 /// The receiver of the join requests that arrive on the cluster port. It is called on an event loop.

@@ -1,11 +1,11 @@
 package import AdminProtocol
 import Homeserver
-import Keyspace
 import Media
 import MultiRaft
 package import Partitions
 import Platform
 package import Primitives
+import Projections
 
 /// Checks of media replication. Uploaded files reach a node later than the log, so a node that
 /// leaves too early may hold the only copies.

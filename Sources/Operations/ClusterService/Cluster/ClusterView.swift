@@ -1,7 +1,5 @@
-package import AdminDefinitions
 package import AdminProtocol
 package import Homeserver
-import Keyspace
 import MatrixModel
 package import Media
 import MultiRaft
@@ -10,6 +8,7 @@ package import Partitions
 import PeerLinks
 package import Platform
 package import Primitives
+import Projections
 
 /// A handler for administrative queries about the cluster. It uses this node's local state, because
 /// the queries matter most when the cluster has no quorum.

@@ -5,7 +5,6 @@ package import Encryption
 import HTTPService
 import Homeserver
 import KeyFiles
-import Keyspace
 import Logging
 import MatrixModel
 import MultiRaft
@@ -15,6 +14,7 @@ import Partitions
 package import PeerLinks
 package import Platform
 import Primitives
+import Projections
 import Synchronization
 
 /// The member's side of a join: it verifies join requests and adds the nodes to the cluster.

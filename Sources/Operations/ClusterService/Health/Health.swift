@@ -1,4 +1,3 @@
-package import AdminDefinitions
 package import AdminProtocol
 package import HTTPService
 import MatrixModel

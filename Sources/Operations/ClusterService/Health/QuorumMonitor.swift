@@ -1,12 +1,12 @@
 import Homeserver
 package import KeyValue
-import Keyspace
 package import Logging
 package import MultiRaft
 import Observability
 import Partitions
 package import Platform
 import Primitives
+import Projections
 
 /// A monitor that makes `/readyz` report the loss of quorum. It runs from before the node serves
 /// until it stops.

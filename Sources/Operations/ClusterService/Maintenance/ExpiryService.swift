@@ -2,7 +2,6 @@ package import Commands
 package import Configuration
 import Homeserver
 package import KeyValue
-import Keyspace
 package import Logging
 import MatrixModel
 package import MultiRaft

@@ -1,4 +1,4 @@
-package import AdminDefinitions
+package import AdminProtocol
 package import Blobs
 package import Commands
 package import Configuration
@@ -7,7 +7,6 @@ import Dispatch
 package import Encryption
 import Homeserver
 import KeyValue
-import Keyspace
 package import Logging
 package import Media
 import MultiRaft

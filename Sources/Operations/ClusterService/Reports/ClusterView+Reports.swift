@@ -1,4 +1,3 @@
-package import AdminDefinitions
 package import AdminProtocol
 import ClusterReports
 package import Configuration

@@ -1,7 +1,6 @@
 import Commands
 import Encryption
 import Homeserver
-import Keyspace
 import Logging
 import MatrixModel
 import MultiRaft
@@ -10,6 +9,7 @@ import Partitions
 import PeerLinks
 import Platform
 import Primitives
+import Projections
 import Synchronization
 
 /// The member's side of unattended bootstrap.

@@ -1,6 +1,5 @@
 package import Configuration
 import Homeserver
-import Keyspace
 package import Logging
 import MultiRaft
 import Observability
@@ -8,6 +7,7 @@ import Partitions
 import PeerLinks
 package import Platform
 import Primitives
+import Projections
 import Synchronization
 
 /// A background task that keeps the cluster's members in agreement with `cluster.seeds`.

@@ -1,5 +1,4 @@
-package import AdminDefinitions
-import AdminProtocol
+package import AdminProtocol
 import AuditLog
 import ClusterReports
 package import Commands

@@ -1,5 +1,4 @@
 import AdminAPI
-import AdminDefinitions
 import AdminProtocol
 import Credentials
 import HTTPService

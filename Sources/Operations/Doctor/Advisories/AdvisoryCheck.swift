@@ -1,5 +1,4 @@
-package import AdminDefinitions
-import AdminProtocol
+package import AdminProtocol
 package import MatrixModel
 
 /// The comparison of a CycloneDX software bill of materials (SBOM) with OSV advisories.

@@ -1,4 +1,4 @@
-import AdminDefinitions
+import AdminProtocol
 
 extension DoctorCheck {
     /// The checks of the root key and the TLS private key.

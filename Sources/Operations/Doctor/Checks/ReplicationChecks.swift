@@ -1,4 +1,4 @@
-import AdminDefinitions
+import AdminProtocol
 
 extension DoctorCheck {
     /// The skew above which a node stops using its own clock.

@@ -1,5 +1,4 @@
-package import AdminDefinitions
-import AdminProtocol
+package import AdminProtocol
 import Alerting
 package import ClusterService
 package import Homeserver

@@ -5,12 +5,12 @@ import Detectors
 package import GatewayCore
 import HTTPService
 import Homeserver
-import Keyspace
 package import Logging
 import MatrixModel
 import Observability
 package import Platform
 import Primitives
+import Projections
 import Queries
 
 /// The service that runs anomaly detection on a node.

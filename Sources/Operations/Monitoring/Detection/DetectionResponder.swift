@@ -4,12 +4,12 @@ import Credentials
 import GatewayCore
 import HTTPService
 import Homeserver
-import Keyspace
 import Logging
 import MatrixModel
 import Observability
 import Platform
 import Primitives
+import Projections
 import Queries
 
 /// The part of `AnomalyMonitor` that applies the configured responses and stores detections.

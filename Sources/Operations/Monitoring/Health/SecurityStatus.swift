@@ -1,4 +1,4 @@
-package import AdminDefinitions
+package import AdminProtocol
 package import Configuration
 package import Logging
 package import Media

@@ -1,4 +1,4 @@
-import AdminDefinitions
+import AdminProtocol
 package import ClusterService
 import Glibc
 import NodeStorage

@@ -1,7 +1,7 @@
 package import KeyFiles
-import Keyspace
 import MultiRaft
 package import Primitives
+import Projections
 
 /// A periodically written file that stores the time up to which this node has all of the cluster's
 /// entries. Quorum loss recovery reads it if the node was offline and must continue alone.

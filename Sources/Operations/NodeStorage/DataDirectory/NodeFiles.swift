@@ -4,13 +4,13 @@ package import Encryption
 import Glibc
 package import KeyFiles
 package import KeyValue
-import Keyspace
 package import Logging
 package import MessageLog
 package import MultiRaft
 import Observability
 import Platform
 package import Primitives
+import Projections
 package import RocksKeyValue
 import Synchronization
 

@@ -1,4 +1,4 @@
-package import AdminDefinitions
+package import AdminProtocol
 package import Configuration
 import Encryption
 import Homeserver

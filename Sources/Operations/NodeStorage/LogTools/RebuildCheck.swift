@@ -1,10 +1,8 @@
-package import AdminDefinitions
-import AdminProtocol
+package import AdminProtocol
 package import Configuration
 import Glibc
 import Homeserver
 import KeyValue
-import Keyspace
 package import MatrixModel
 import MessageLog
 import MultiRaft

@@ -1,5 +1,4 @@
 import Homeserver
-import Keyspace
 import Partitions
 import Primitives
 import Projections

@@ -1,6 +1,6 @@
 import Homeserver
-import Keyspace
 import Primitives
+import Projections
 import Raft
 
 /// A checker of the outbox messages between partitions, based on the log entries that reach the

@@ -1,7 +1,6 @@
 import Encryption
 import Homeserver
 import KeyValue
-import Keyspace
 import MessageLog
 import Partitions
 import Primitives

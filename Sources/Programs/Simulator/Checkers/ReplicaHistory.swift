@@ -1,4 +1,3 @@
-import Keyspace
 import MessageLog
 import Partitions
 import Primitives

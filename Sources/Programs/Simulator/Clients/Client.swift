@@ -1,7 +1,7 @@
 import Homeserver
-import Keyspace
 import MatrixModel
 import Primitives
+import Projections
 import Raft
 
 /// A simulated user with one device. The client runs one operation at a time and retries it with

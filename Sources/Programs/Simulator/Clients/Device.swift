@@ -1,7 +1,7 @@
 import Homeserver
-import Keyspace
 import MatrixModel
 import Primitives
+import Projections
 
 /// An additional device of a simulated user.
 ///

@@ -1,7 +1,7 @@
 import Homeserver
-import Keyspace
 import MatrixModel
 import Primitives
+import Projections
 
 /// The workload generator: all users of the simulated cluster and the rooms that they know.
 struct Population {

@@ -1,11 +1,11 @@
 import Credentials
 import Encryption
 import Homeserver
-import Keyspace
 import MatrixModel
 import MultiRaft
 import Partitions
 import Primitives
+import Projections
 import Queries
 
 /// A model of a node's gateway for device requests. It performs the same steps with the same

@@ -1,5 +1,4 @@
 import KeyValue
-import Keyspace
 import Primitives
 import Projections
 

@@ -2,12 +2,12 @@ import ChangeFeeds
 import Credentials
 import Encryption
 import Homeserver
-import Keyspace
 import MatrixModel
 import MessageLog
 import MultiRaft
 import Partitions
 import Primitives
+import Projections
 import Queries
 import Synchronization
 

@@ -1,11 +1,11 @@
 import ChangeFeeds
 import Credentials
 import Homeserver
-import Keyspace
 import MatrixModel
 import MultiRaft
 import Partitions
 import Primitives
+import Projections
 import Queries
 
 /// The read path of a simulated node, including its long polls. Work for the thread pool becomes

@@ -1,6 +1,6 @@
 import Homeserver
-import Keyspace
 import Primitives
+import Projections
 
 /// The number of nodes in each region of a simulated cluster. Two regions use the `zone` goal, and
 /// three regions use the `region` goal.

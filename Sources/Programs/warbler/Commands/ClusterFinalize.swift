@@ -1,4 +1,4 @@
-import AdminDefinitions
+import AdminProtocol
 import ArgumentParser
 
 struct ClusterFinalize: ParsableCommand {

@@ -1,4 +1,4 @@
-import AdminDefinitions
+import AdminProtocol
 import Primitives
 
 /// The regions of a trial cluster, which `--regions` lists. The first is the home region.

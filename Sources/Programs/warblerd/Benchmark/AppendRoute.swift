@@ -1,12 +1,12 @@
 import GatewayCore
 import HTTPService
 import Homeserver
-import Keyspace
 import MatrixModel
 import MultiRaft
 import NodeStorage
 import Partitions
 import Primitives
+import Projections
 
 /// The benchmark route `POST /_warbler/bench/append/{userId}`, available only with `--bench`.
 ///

@@ -2,9 +2,9 @@ import Accounts
 import GatewayCore
 import HTTPService
 import Homeserver
-import Keyspace
 import MatrixModel
 import Primitives
+import Projections
 import Queries
 
 /// The benchmark route `POST /_warbler/bench/members/{roomId}`, available only with `--bench`.

@@ -4,8 +4,8 @@ import Encryption
 import GatewayCore
 import GatewayTestSupport
 import Homeserver
-import Keyspace
 import MatrixModel
+import Projections
 import Queries
 import Testing
 

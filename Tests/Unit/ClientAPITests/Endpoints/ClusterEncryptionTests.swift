@@ -1,10 +1,10 @@
 import GatewayCore
 import GatewayTestSupport
 import Homeserver
-import Keyspace
 import MatrixModel
 import MultiRaft
 import Partitions
+import Projections
 import Testing
 
 private let keyAlgorithm = "signed_curve25519"

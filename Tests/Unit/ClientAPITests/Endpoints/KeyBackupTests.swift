@@ -1,10 +1,10 @@
 import GatewayCore
 import GatewayTestSupport
 import Homeserver
-import Keyspace
 import MatrixModel
 import MultiRaft
 import Primitives
+import Projections
 import Testing
 
 /// Tests of the server-side backup of room keys.

@@ -3,10 +3,10 @@ import Configuration
 import GatewayCore
 import GatewayTestSupport
 import Homeserver
-import Keyspace
 import MatrixModel
 import MultiRaft
 import Primitives
+import Projections
 import TestLiterals
 import Testing
 

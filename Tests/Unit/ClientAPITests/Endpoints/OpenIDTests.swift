@@ -2,7 +2,6 @@ import Credentials
 import GatewayCore
 import GatewayTestSupport
 import Homeserver
-import Keyspace
 import MatrixModel
 import MultiRaft
 import Platform

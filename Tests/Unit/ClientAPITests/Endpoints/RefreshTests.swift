@@ -4,11 +4,11 @@ import GatewayCore
 import GatewayTestSupport
 import Homeserver
 import KeyValue
-import Keyspace
 import MatrixModel
 import MultiRaft
 import Platform
 import Primitives
+import Projections
 import Queries
 import TestLiterals
 import Testing

@@ -3,7 +3,6 @@ import GatewayCore
 import GatewayTestSupport
 import Homeserver
 import KeyValue
-import Keyspace
 import MatrixModel
 import MultiRaft
 import Primitives

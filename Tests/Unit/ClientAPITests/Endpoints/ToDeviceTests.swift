@@ -1,9 +1,9 @@
 import ClientAPI
 import GatewayTestSupport
 import Homeserver
-import Keyspace
 import MatrixModel
 import MultiRaft
+import Projections
 import Testing
 
 /// Tests of the delivery, acknowledgement and limits of to-device messages.

@@ -1,10 +1,10 @@
 import GatewayCore
 import GatewayTestSupport
 import Homeserver
-import Keyspace
 import MatrixModel
 import MultiRaft
 import Primitives
+import Projections
 import Testing
 
 /// Tests the choice of a partition, and thus of a region, for new and upgraded rooms.

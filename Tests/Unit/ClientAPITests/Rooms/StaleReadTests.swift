@@ -2,12 +2,12 @@ import Commands
 import GatewayCore
 import GatewayTestSupport
 import Homeserver
-import Keyspace
 import MatrixModel
 import MultiRaft
 import Partitions
 import Platform
 import Primitives
+import Projections
 import Queries
 import Testing
 

@@ -1,15 +1,15 @@
 import Homeserver
 import KeyValue
-import Keyspace
 import MessageLog
+import MultiRaft
 import Partitions
 import Primitives
+import Projections
 import Raft
 import Synchronization
 import TestLiterals
 import Testing
 
-import MultiRaft
 
 /// Tests of a node's estimate of how stale its replicas are.
 @Suite("Replica staleness")

@@ -1,8 +1,8 @@
 import Encryption
 import Homeserver
 import KeyValue
-import Keyspace
 import MessageLog
+import MultiRaft
 import Partitions
 import Primitives
 import Projections
@@ -10,7 +10,6 @@ import Raft
 import Synchronization
 import TestLiterals
 
-import MultiRaft
 
 /// A single-threaded cluster of production nodes whose network, disks and clocks the test controls.
 final class WatchedCluster {

@@ -1,6 +1,5 @@
 import Homeserver
 package import KeyValue
-import Keyspace
 import MatrixModel
 import Primitives
 import Projections

@@ -1,6 +1,5 @@
 package import ChangeFeeds
 import Homeserver
-import Keyspace
 import MatrixModel
 import Platform
 package import Primitives

@@ -1,4 +1,3 @@
-import Keyspace
 package import MatrixModel
 import Primitives
 import Projections

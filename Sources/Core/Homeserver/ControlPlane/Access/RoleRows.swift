@@ -1,4 +1,3 @@
-import Keyspace
 package import MatrixModel
 package import Primitives
 package import Projections

@@ -1,5 +1,4 @@
 package import AuditLog
-import Keyspace
 package import Primitives
 package import Projections
 

@@ -1,5 +1,4 @@
 import Encryption
-import Keyspace
 package import Primitives
 import Projections
 

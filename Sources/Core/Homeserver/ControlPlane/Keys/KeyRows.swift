@@ -1,4 +1,3 @@
-import Keyspace
 package import Primitives
 package import Projections
 

@@ -1,5 +1,4 @@
 import Encryption
-import Keyspace
 import MatrixModel
 package import Primitives
 import Projections

@@ -1,4 +1,3 @@
-import Keyspace
 import MatrixModel
 package import Primitives
 import Projections

@@ -1,4 +1,3 @@
-package import Keyspace
 package import Primitives
 package import Projections
 

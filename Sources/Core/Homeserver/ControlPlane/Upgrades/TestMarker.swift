@@ -1,5 +1,4 @@
 #if TEST_FEATURE_LEVEL
-import Keyspace
 package import Primitives
 package import Projections
 

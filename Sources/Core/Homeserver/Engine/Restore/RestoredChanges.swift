@@ -1,7 +1,6 @@
-package import Keyspace
 import MatrixModel
 package import Primitives
-import Projections
+package import Projections
 
 /// The calculation of the facts that a restore appends, according to each fact's `RestoreRule`.
 ///

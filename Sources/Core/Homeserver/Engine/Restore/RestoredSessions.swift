@@ -1,5 +1,4 @@
 import Encryption
-import Keyspace
 import MatrixModel
 import Primitives
 import Projections

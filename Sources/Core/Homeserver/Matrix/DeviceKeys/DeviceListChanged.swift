@@ -1,4 +1,3 @@
-import Keyspace
 package import MatrixModel
 import MatrixRules
 package import Primitives

@@ -1,5 +1,4 @@
 import KeyValue
-import Keyspace
 package import MatrixModel
 package import Primitives
 import Projections

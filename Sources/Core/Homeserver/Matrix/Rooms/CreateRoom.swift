@@ -1,8 +1,8 @@
 import Encryption
-import Keyspace
 package import MatrixModel
 import MatrixRules
 package import Primitives
+import Projections
 
 /// A command that creates a room with all its initial events atomically, in one log entry.
 package struct CreateRoom: CommandPayload {

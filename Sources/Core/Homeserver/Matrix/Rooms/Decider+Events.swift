@@ -1,8 +1,8 @@
 import Encryption
-import Keyspace
 import MatrixModel
 import MatrixRules
 import Primitives
+import Projections
 
 /// The reason why a command did not create an event.
 enum Refusal: Error {

@@ -4,10 +4,10 @@ import Credentials
 import GatewayCore
 import HTTPService
 import Homeserver
-import Keyspace
 import Localization
 import MatrixModel
 import Primitives
+import Projections
 import Queries
 
 /// The consent page on which a user chooses the scopes, rooms and expiry of an AI agent's grant.

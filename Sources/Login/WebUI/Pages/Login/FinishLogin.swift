@@ -4,10 +4,10 @@ import Encryption
 import GatewayCore
 import HTTPService
 import Homeserver
-import Keyspace
 import MatrixModel
 import Platform
 import Primitives
+import Projections
 
 /// The last step of a web login, which completes or cancels it. This file also applies changes to
 /// authentication factors.

@@ -4,9 +4,9 @@ import GatewayCore
 import HTTPService
 import Homeserver
 import IdentityProviders
-import Keyspace
 import MatrixModel
 import Primitives
+import Projections
 import Queries
 
 /// OIDC back-channel logout (<https://openid.net/specs/openid-connect-backchannel-1_0.html>).

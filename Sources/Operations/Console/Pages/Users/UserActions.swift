@@ -1,4 +1,3 @@
-import AdminDefinitions
 import AdminProtocol
 import Homeserver
 import Localization

@@ -1,4 +1,4 @@
-import AdminDefinitions
+import AdminProtocol
 import Homeserver
 import Localization
 import MatrixModel

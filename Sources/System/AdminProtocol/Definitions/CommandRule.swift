@@ -1,0 +1,148 @@
+package import Configuration
+package import Homeserver
+package import Localization
+import MatrixModel
+
+/// The name, the required permission, the effect and the audit rule of an admin command.
+package struct CommandRule: Sendable {
+    /// The way in which the audit log records the use of a command.
+    package enum Audit: Sendable {
+        /// The command is not audited, and it needs no quorum on the local socket.
+        case unaudited
+        /// The command reads personal data and is audited.
+        case read
+        /// The command is audited. Its use on the local socket also notifies the owners.
+        case write
+        /// Like `write`, for a command that consists only of replicated commands. Each of them is
+        /// committed in one log entry with its audit entry, so no entry records the start.
+        case atomicWrite
+        /// Like `write`, but the command works without a quorum: its audit entries wait on disk.
+        case repair
+    }
+
+    /// The object that a command acts on, as audit entries and approval requests name it. Except
+    /// for `fixed`, the associated value is the name of the argument that identifies the object.
+    package enum Subject: Sendable {
+        /// An account, given as a user ID or a localpart.
+        case user(String)
+        /// All files that a user has uploaded.
+        case userFiles(String)
+        /// A node. Its name is not personal data, so the audit entry stores it as a detail.
+        case node(String)
+        /// A backup target, whose options may contain secrets.
+        case backupTarget(String)
+        /// Any other object, such as a room.
+        case argument(String)
+        /// A server-wide setting with this name.
+        case fixed(String)
+    }
+
+    /// What a command does to other users' content, directly or by ending a protection. The effect
+    /// determines whether a remote caller needs two-person approval.
+    enum Effect: Sendable {
+        case readOnly
+        /// The command changes something, but destroys and discloses no content.
+        case nonDestructive
+        /// Like `nonDestructive`, but the command needs approval if `approvals.required_for` lists
+        /// the action and the argument `flag`, if any, is true.
+        case sensitive(Configuration.Approvals.Action, flag: String? = nil)
+        /// A matching request gives access to content, and always needs approval.
+        case disclosesContent(when: @Sendable (AdminRequest) -> Bool = { _ in true })
+        /// A matching request irreversibly destroys content, and always needs approval.
+        case destroysContent(when: @Sendable (AdminRequest) -> Bool = { _ in true })
+        /// Like `destroysContent` if the argument `force` is true, and otherwise like `sensitive`.
+        case destroysContentIfForced(otherwise: Configuration.Approvals.Action)
+        /// The command destroys a key. Its permission requires approval, and the approver runs it.
+        case erasure
+    }
+
+    /// The kind of account that a command lets its caller log in to. The handler must use
+    /// `RoleAdministration.provisioning`.
+    package enum OpenedAccount: Sendable { case new, existing }
+
+    /// The permission and audit rule that apply instead when a Boolean argument is true.
+    package struct Variant: Sendable {
+        package let flag: String
+        package let action: AccessAction
+        let audit: Audit
+    }
+
+    package let name: String
+    package internal(set) var action: AccessAction
+    /// The name that the console shows, or nil if the command is not audited.
+    package let label: Text?
+    package internal(set) var audit: Audit
+    /// The arguments that the audit entry stores as `arg_NAME`. Never list a secret.
+    package let auditedArguments: [String]
+    /// The arguments of which the audit entry states only the presence. An approval request
+    /// contains their fingerprints.
+    let concealedArguments: [String]
+    /// The possible subjects. The first one that a request identifies applies.
+    let subjects: [Subject]
+    let effect: Effect
+    package let opens: OpenedAccount?
+    package let variant: Variant?
+
+    /// The rules of all commands in `CommandCatalogue`, by command name.
+    package static let all = [String: CommandRule](
+        uniqueKeysWithValues: Mirror(reflecting: CommandCatalogue.shared).children
+            .compactMap { ($0.value as? any RuleProviding)?.rule }.map { ($0.name, $0) }
+    )
+
+    /// Returns the rule for a request. The arguments need not be valid, because the server
+    /// authorizes and audits a request before it validates them.
+    package static func matching(_ request: AdminRequest) throws(AdminFailure) -> CommandRule {
+        guard var rule = all[request.command] else { throw .unknownCommand(request.command) }
+        if let variant = rule.variant, request.flag(variant.flag) {
+            (rule.action, rule.audit) = (variant.action, variant.audit)
+        }
+        return rule
+    }
+
+    /// Returns the subject of a request and its unvalidated name, or nil if the request names none.
+    package func subject(of request: AdminRequest) -> (kind: Subject, name: String)? {
+        for kind in subjects {
+            switch kind {
+            case .fixed(let name): return (kind, name)
+            case .user(let key), .userFiles(let key), .node(let key), .backupTarget(let key),
+                .argument(let key):
+                if let name = request.arguments[key]?.string { return (kind, name) }
+            }
+        }
+        return nil
+    }
+
+    /// Returns the names of the concealed arguments that a request has.
+    package func concealedArguments(of request: AdminRequest) -> [String] {
+        concealedArguments.filter(request.has)
+    }
+
+    /// Whether the setting `approvals.required_for` determines the need for approval.
+    package var hasConfigurableApproval: Bool {
+        switch effect {
+        case .sensitive, .destroysContentIfForced: true
+        default: false
+        }
+    }
+
+    /// Returns whether a remote caller needs two-person approval for a request, apart from the
+    /// approval that the permission for an erasure requires.
+    package func needsApproval(
+        _ request: AdminRequest,
+        under settings: Configuration.Approvals
+    ) -> Bool {
+        switch effect {
+        case .readOnly, .nonDestructive: false
+        case .erasure: !action.isErasure
+        case .disclosesContent(let applies), .destroysContent(let applies): applies(request)
+        case .destroysContentIfForced(let action):
+            request.flag("force") || settings.requiredFor.contains(action)
+        case .sensitive(let action, let flag):
+            settings.requiredFor.contains(action) && (flag.map(request.flag) ?? true)
+        }
+    }
+}
+
+extension AdminRequest {
+    func has(_ name: String) -> Bool { (arguments[name] ?? .null) != .null }
+}
