@@ -1,37 +1,35 @@
 /// A cache like `GenerationalCache` that is bounded by the total cost of its values, such as their
 /// size in bytes.
+@usableFromInline
 package struct CostBoundedCache<Key: Hashable & Sendable, Value: Sendable>: Sendable {
-    private struct Entry: Sendable {
-        let value: Value
-        let cost: Int
-    }
+    @usableFromInline typealias Entry = (value: Value, cost: Int)
 
-    private var young: [Key: Entry] = [:]
-    private var old: [Key: Entry] = [:]
-    private var youngCost = 0
-    private let generationMax: Int
+    @usableFromInline var young: [Key: Entry] = [:]
+    @usableFromInline var old: [Key: Entry] = [:]
+    @usableFromInline var youngCost = 0
+    @usableFromInline let generationMax: Int
 
     /// - Parameter max: The maximum total cost. A value that costs more than a quarter of it is not
     ///   cached.
     package init(max: Int) { generationMax = Swift.max(1, max / 2) }
 
-    package mutating func find(_ key: Key) -> Value? {
+    @inlinable package mutating func find(_ key: Key) -> Value? {
         if let entry = young[key] { return entry.value }
         guard let entry = old.removeValue(forKey: key) else { return nil }
         insert(entry, key)
         return entry.value
     }
 
-    package mutating func keep(_ value: Value, _ key: Key, cost: Int) {
+    @inlinable package mutating func keep(_ value: Value, _ key: Key, cost: Int) {
         old[key] = nil
         guard cost <= generationMax / 2 else {
             if let replaced = young.removeValue(forKey: key) { youngCost -= replaced.cost }
             return
         }
-        insert(Entry(value: value, cost: cost), key)
+        insert((value, cost), key)
     }
 
-    private mutating func insert(_ entry: Entry, _ key: Key) {
+    @inlinable mutating func insert(_ entry: Entry, _ key: Key) {
         if let replaced = young.removeValue(forKey: key) { youngCost -= replaced.cost }
         if youngCost + entry.cost > generationMax {
             old = young
@@ -42,7 +40,7 @@ package struct CostBoundedCache<Key: Hashable & Sendable, Value: Sendable>: Send
         youngCost += entry.cost
     }
 
-    package mutating func removeAll() {
+    @inlinable package mutating func removeAll() {
         young = [:]
         old = [:]
         youngCost = 0

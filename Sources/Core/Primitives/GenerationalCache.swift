@@ -1,14 +1,15 @@
 /// A bounded cache that approximates LRU eviction with two generations. When the young generation
 /// is full, the old one is discarded, so recently used entries survive.
+@usableFromInline
 package struct GenerationalCache<Key: Hashable & Sendable, Value: Sendable>: Sendable {
-    private var young: [Key: Value] = [:]
-    private var old: [Key: Value] = [:]
-    private let generationMax: Int
+    @usableFromInline var young: [Key: Value] = [:]
+    @usableFromInline var old: [Key: Value] = [:]
+    @usableFromInline let generationMax: Int
 
     /// - Parameter max: The maximum number of entries.
     package init(max: Int) { generationMax = Swift.max(1, max / 2) }
 
-    package mutating func find(_ key: Key) -> Value? {
+    @inlinable package mutating func find(_ key: Key) -> Value? {
         if let value = young[key] { return value }
         guard let value = old[key] else { return nil }
         keep(value, key)
@@ -16,7 +17,7 @@ package struct GenerationalCache<Key: Hashable & Sendable, Value: Sendable>: Sen
     }
 
     /// Modifies a value in place. Returns nil if the key is not cached.
-    package mutating func change<Result>(
+    @inlinable package mutating func change<Result>(
         _ key: Key,
         _ body: (inout Value) -> Result
     ) -> Result? {
@@ -26,7 +27,7 @@ package struct GenerationalCache<Key: Hashable & Sendable, Value: Sendable>: Sen
         return body(&value)
     }
 
-    package mutating func keep(_ value: Value, _ key: Key) {
+    @inlinable package mutating func keep(_ value: Value, _ key: Key) {
         if young.count >= generationMax, young[key] == nil {
             old = young
             young = [:]
@@ -34,7 +35,7 @@ package struct GenerationalCache<Key: Hashable & Sendable, Value: Sendable>: Sen
         young[key] = value
     }
 
-    package mutating func removeAll() {
+    @inlinable package mutating func removeAll() {
         young = [:]
         old = [:]
     }
