@@ -11,7 +11,11 @@ let variant = Context.environment["WARBLER_BUILD"]
 let (compilerFlags, linkerFlags): ([String], [String]) =
     switch variant {
     // The shipping build contains the Swift runtime, and line numbers for crash reports.
-    case "server": (["-static-stdlib", "-Xfrontend", "-gline-tables-only"], ["-static-stdlib"])
+    case "server":
+        (
+            ["-static-stdlib", "-Xfrontend", "-gline-tables-only", "-assert-config", "Release"],
+            ["-static-stdlib"]
+        )
     // The test build has assertions, the inactive bugs that the simulator must find, and the
     // feature level of an imaginary next release.
     case "test": (["-assert-config", "Debug", "-DPLANTED_BUGS", "-DTEST_FEATURE_LEVEL"], [])
@@ -412,6 +416,12 @@ if variant == "fuzz" {
 // `-z now` resolves all symbols at start-up, so that the loader can make their table read-only.
 for target in package.targets where target.type == .executable {
     target.linkerSettings = [.unsafeFlags(linkerFlags + ["-Xlinker", "-z", "-Xlinker", "now"])]
+}
+
+// These modules only format the results of others. Without optimization they compile about seven
+// times as fast, whereas optimizing for size saves almost nothing.
+for target in package.targets where ["Console", "warbler"].contains(target.name) {
+    target.swiftSettings = unoptimized
 }
 
 // All test targets link into one program. `Deploy/check --only` keeps a single one, so that the
