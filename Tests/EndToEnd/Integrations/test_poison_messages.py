@@ -135,8 +135,8 @@ def test_hanging_request_delays_no_other_room(context):
     assert recorder.bodies() == ["before", "other room", "poison", "same room"]
 
 
-@pytest.mark.timeout(240)
-def test_hanging_events_of_one_user_in_many_rooms_delay_no_other_user(context):
+@pytest.mark.timeout(360)
+def test_hanging_events_of_one_user_in_many_rooms_do_not_stop_a_bridge(context):
     node, anna, recorder, ghost, rooms = start_recorder(context, rooms=300)
     bert = Client.register(node.port, "bert")
     other = bert.create_room(invite=[ghost.user])
@@ -148,8 +148,8 @@ def test_hanging_events_of_one_user_in_many_rooms_delay_no_other_user(context):
     for number, room in enumerate(rooms):
         anna.send(room, str(number), "poison")
     bert.send(other, "1", "other user")
-    # A request times out after 60 seconds, so no hanging event has left the queue by itself.
-    recorder.wait_until(lambda: "other user" in recorder.arrivals, 45)
+    # A request times out after 60 seconds, and only its second timeout rules out an outage.
+    recorder.wait_until(lambda: "other user" in recorder.arrivals, 170)
     assert {one["sender"] for one in integration_status(node)["set_aside_events"]} == {anna.user}
 
 

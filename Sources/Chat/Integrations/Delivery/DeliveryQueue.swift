@@ -61,6 +61,8 @@ package struct DeliveryQueue: Sendable {
     private var needsProbe = false
     /// Whether a probe has been requested since the queue became full.
     private var hasProbedFullQueue = false
+    /// The senders with pending events who had one fail although the receiver was working.
+    private var provenSenders: Set<UserID?> = []
     /// The end of the delay that the receiver has requested.
     private var pausedUntil = MonotonicTime.zero
     private var failedAt = MonotonicTime.zero
@@ -147,6 +149,10 @@ package struct DeliveryQueue: Sendable {
         let first = allowed.first { attempts[$0.id] == nil }
         let retries = allowed.filter { attempts[$0.id] != nil }
         let retry = retries.min { dueTime($0.id) < dueTime($1.id) }
+        // Only the further failures of a suspected transaction can free a full queue.
+        if isFull, let next = retries.first(where: { attempts[$0.id]?.suspectedAt != nil }) {
+            return next
+        }
         // First attempts and retries take turns, so that neither can starve the other.
         if let next = consecutiveFailures > 0 ? first ?? retry : retry ?? first { return next }
         guard order == .concurrent, isFull, overflow == nil,
@@ -239,7 +245,9 @@ package struct DeliveryQueue: Sendable {
         switch result {
         case .accepted:
             // If a retry has succeeded, the other failures may have been the same outage.
-            if attempts[id] != nil, cursor.pending[index].failure != nil { attempts = [:] }
+            if attempts[id] != nil, cursor.pending[index].failure != nil {
+                (attempts, provenSenders) = ([:], [])
+            }
             (cursor.failure, consecutiveFailures) = (nil, 0)
             remove(at: index)
             if order != .concurrent { suspect(before: startedAt, afterProbe: false, now: now) }
@@ -283,13 +291,14 @@ package struct DeliveryQueue: Sendable {
         }
     }
 
-    /// Sets aside the newest events of a sender who holds more than half of a full queue.
+    /// Sets aside the newest events of a proven sender who holds more than half of a full queue.
     ///
     /// Events that hang leave the queue slowly, so one user could otherwise keep all other events
     /// out. A webhook has too few rooms to fill its queue.
     private mutating func setAsideExcess(at time: WallTime) {
         let bySender = Dictionary(grouping: cursor.pending.flatMap(\.events)) { senders[$0] }
-        guard isFull, let heaviest = bySender.first(where: { $1.count > Self.sharedEventsMax })
+        guard isFull, let heaviest = bySender.first(where: { $1.count > Self.sharedEventsMax }),
+            provenSenders.contains(heaviest.key)
         else { return }
         let waiting = cursor.pending.filter {
             $0.events.count == 1 && inFlight[$0.id] == nil && sender(of: $0) == heaviest.key
@@ -329,6 +338,7 @@ package struct DeliveryQueue: Sendable {
             needsProbe = true
         }
         guard let suspectedAt = tried.suspectedAt, suspectedAt <= startedAt else { return }
+        provenSenders.insert(sender(of: transaction))
         let isRepeated = tried.count >= Self.suspectFailuresMax
         let isLasting = now >= suspectedAt.adding(milliseconds: tried.kind.graceMilliseconds)
         if transaction.events.count > 1 {
@@ -356,6 +366,7 @@ package struct DeliveryQueue: Sendable {
         let transaction = cursor.pending.remove(at: index)
         (attempts[transaction.id], hasProbedFullQueue) = (nil, false)
         for event in transaction.events { senders[event] = nil }
+        if !provenSenders.isEmpty { provenSenders.formIntersection(senders.values.map { $0 }) }
         return transaction
     }
 }
