@@ -45,7 +45,10 @@ package struct RemoteSettings: Sendable {
             var value = value
             if key.hasSuffix("_file"), let bytes = try Self.privilegedFile(value) {
                 value = "/proc/self/fd/\(3 + files.count)"
-                files.append(try makeUnnamedFile(bytes, in: spool.path))
+                // Callers would mistake a `SystemFailure` for a missing or corrupt file of the target.
+                do { files.append(try makeUnnamedFile(bytes, in: spool.path)) } catch {
+                    throw RcloneError(message: "\(error); check the free disk space")
+                }
             }
             variables.append("RCLONE_CONFIG_TARGET_\(key.uppercased())=\(value)")
         }
