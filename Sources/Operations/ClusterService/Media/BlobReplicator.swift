@@ -181,7 +181,13 @@ package final class BlobReplicator: @unchecked Sendable {
         )
         return [
             Job("media-completeness", every: .seconds(1), stopTimeout: nil, work: reportFiles),
-            Job("media-retry", every: retry, after: retry, executor: .queue(queue)) { [self] _ in
+            Job(
+                "media-retry",
+                every: retry,
+                after: retry,
+                executor: .queue(queue),
+                stopTimeout: nil
+            ) { [self] _ in
                 fetchAgain()
                 try updateUsage()
             },
@@ -190,6 +196,7 @@ package final class BlobReplicator: @unchecked Sendable {
                 every: sweep,
                 after: sweep,
                 executor: .queue(queue),
+                stopTimeout: nil,
                 work: cleanUp
             ),
         ]
