@@ -87,15 +87,17 @@ package final class BackupShipper: @unchecked Sendable {
                 try pass()
                 if errors.withLock({ !$0.isEmpty }) { run.failWithoutLogging() }
             },
-            logFailure: { [logger] error in
-                logger.log(
-                    .error,
-                    "cannot read backup targets",
-                    [.code: LogValue(.backupTarget), .reason: LogValue("\(error)")]
-                )
-            }
+            logFailure: logFailedPass
         )
         return [job]
+    }
+
+    private func logFailedPass(_ error: any Error) {
+        logger.log(
+            .error,
+            "cannot read backup targets",
+            [.code: LogValue(.backupTarget), .reason: LogValue("\(error)")]
+        )
     }
 
     /// Starts a pass immediately. If another node ships, it notices the change within two seconds.
@@ -105,7 +107,7 @@ package final class BackupShipper: @unchecked Sendable {
     package func stop() {
         let end = DispatchTime.now() + .seconds(Self.stopSeconds)
         if work.wait(timeout: end) == .success {
-            queue.sync { _ = try? pass(isLast: true) }
+            do { try queue.sync { try pass(isLast: true) } } catch { logFailedPass(error) }
             _ = work.wait(timeout: end)
         }
         queue.sync { stopShippers(where: { _ in true }) }
