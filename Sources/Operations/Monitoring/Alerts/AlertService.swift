@@ -150,7 +150,7 @@ package final class AlertService: Sendable {
             if !isNotifier { checked.withLock { $0[check] = nil } }
             return isNotifier
         }
-        let interval = Duration.seconds(max(1, configuration.testing.alertHoldSeconds))
+        let interval = Duration.seconds(configuration.testing.alertHoldSeconds)
         return Job("alert-\(check)", every: interval, on: .leader(isNotifier)) { [self] run in
             var found: AlertObservation?
             run.attempt { found = try started.withLock { $0 }?.check(check) }
