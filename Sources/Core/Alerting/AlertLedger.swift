@@ -10,9 +10,9 @@ package struct AlertLedger: Versioned {
     private static let resolvedMax = 100
     /// A record that no node has updated for this long is deleted. Until then, a resolved record
     /// overrides the firing copy on a node that was down.
-    private static let retentionMilliseconds: UInt64 = 7 * 86_400_000
+    private static let retentionMilliseconds = 7 * millisecondsPerDay
     /// The time after the end of an alert for which its delivery is retried.
-    private static let retryMilliseconds: UInt64 = 86_400_000
+    private static let retryMilliseconds = millisecondsPerDay
 
     private var byID: [AlertRecord.ID: AlertRecord] = [:]
 

@@ -103,7 +103,7 @@ extension AlertObservation {
     private mutating func checkCertificate(of node: NodeFacts, now: WallTime) {
         guard node.disk != nil else { return skip(.certificateExpiring, node.name) }
         guard let end = node.certificateExpiresAt else { return }
-        let days = end > now ? end.milliseconds(since: now) / 86_400_000 : 0
+        let days = end > now ? end.milliseconds(since: now) / millisecondsPerDay : 0
         guard days < Self.certificateWarningDays else { return }
         let state = end <= now ? "has expired" : "expires within \((days + 1) * 24) hours"
         add(

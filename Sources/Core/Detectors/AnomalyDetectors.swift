@@ -10,7 +10,7 @@ package struct AnomalyDetectors: Sendable {
     /// The parameters of the detectors. Production changes only `usesBaselines`.
     package struct Settings: Sendable {
         package var usesBaselines = true
-        package var dayMilliseconds: UInt64 = 86_400_000
+        package var dayMilliseconds = millisecondsPerDay
         /// The factor for the smallest volumes that count as bulk reading or spam.
         package var volumeScale = 1.0
         /// The maximum number of accounts, and of networks, whose logins are tracked.

@@ -1,3 +1,6 @@
+/// The length of a day. Like Unix time, it ignores leap seconds and daylight saving time.
+@inlinable package var millisecondsPerDay: UInt64 { 86_400_000 }
+
 /// An instant on the wall clock, with a resolution of one millisecond.
 ///
 /// The wall clock can jump in both directions. Use this type for times that are stored, displayed

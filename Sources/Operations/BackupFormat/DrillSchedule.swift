@@ -3,7 +3,7 @@ package import Primitives
 /// The schedule for restore drills: shortly after a backup is started and then weekly, at night if
 /// possible.
 package enum DrillSchedule {
-    private static let day: UInt64 = 24 * 3_600_000
+    private static let day = millisecondsPerDay
     /// The delay before the first drill, in milliseconds, because a new backup is not yet complete.
     private static let first: UInt64 = 10_000
     private static let nightHours = 1...4

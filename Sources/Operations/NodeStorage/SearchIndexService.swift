@@ -21,7 +21,7 @@ package final class SearchIndexService: @unchecked Sendable {
     /// The name of the index's directory within the data directory.
     static let directoryName = "search-index"
     private static let niceness: Int32 = 10
-    private static let compactionMilliseconds: UInt64 = 86_400_000
+    private static let compactionMilliseconds = millisecondsPerDay
     /// The longest pause between two attempts to build an index that keeps failing.
     private static let pauseMillisecondsMax: UInt64 = 3_600_000
 

@@ -68,7 +68,7 @@ extension Endpoint {
     }
 
     /// One day, as the specification recommends.
-    private static var uploadMilliseconds: UInt64 { 24 * 3_600_000 }
+    private static var uploadMilliseconds: UInt64 { millisecondsPerDay }
 }
 
 /// `PUT /_matrix/media/v3/upload/{serverName}/{mediaId}`

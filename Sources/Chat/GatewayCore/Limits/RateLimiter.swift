@@ -40,7 +40,7 @@ struct TokenBucket: Sendable {
     }
 
     /// The longest wait that is returned, in milliseconds, even if the bucket never refills.
-    static let waitMax: UInt64 = 30 * 86_400_000
+    static let waitMax = 30 * millisecondsPerDay
 
     /// Returns the milliseconds until the bucket holds `needed` tokens. It must currently hold
     /// fewer.

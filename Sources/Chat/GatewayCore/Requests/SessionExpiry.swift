@@ -7,7 +7,7 @@ package import Queries
 extension Gateway {
     /// The longest interval between two records of a session's use. Use is recorded even without
     /// an idle timeout, so that enabling the timeout does not end active sessions.
-    private static let useIntervalMillisecondsMax: UInt64 = 86_400_000
+    private static let useIntervalMillisecondsMax = millisecondsPerDay
     private static let useRecordsPerIdleTimeout: UInt64 = 10
 
     package func isExpired(_ owner: TokenOwner) -> Bool {

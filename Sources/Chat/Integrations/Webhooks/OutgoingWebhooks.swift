@@ -11,7 +11,7 @@ package import Queries
 /// - SeeAlso: <https://www.standardwebhooks.com>
 package struct OutgoingWebhooks: Subscriber {
     package let order = DeliveryOrder.sequential(eventsPerTransaction: 1)
-    package let pausesAfterMilliseconds: UInt64? = 86_400_000
+    package let pausesAfterMilliseconds: UInt64? = millisecondsPerDay
 
     private static let timeoutMilliseconds = 15_000
     private static let encryptionNotice: JSONValue = [

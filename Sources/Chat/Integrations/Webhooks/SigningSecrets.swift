@@ -6,7 +6,7 @@ package import Primitives
 /// - SeeAlso: <https://www.standardwebhooks.com>, "Signature scheme".
 package struct SigningSecrets: Sendable {
     /// The time for which the previous key also signs after a rotation.
-    private static let overlapMilliseconds: UInt64 = 86_400_000
+    private static let overlapMilliseconds = millisecondsPerDay
 
     private(set) var key: [UInt8]
     var previous: (key: [UInt8], until: WallTime)?

@@ -11,7 +11,6 @@ package import Primitives
 /// - SeeAlso: `Specs/Reference/Formats/PreviewImageID.md`.
 package struct PreviewImageID: Sendable {
     private static let version: UInt8 = 1
-    private static let dayMilliseconds: UInt64 = 86_400_000
     /// IDs expire so that they cannot serve as permanent links to content outside the server.
     private static let validDays: UInt64 = 7
     private static let textBytesMax = 3_000
@@ -28,7 +27,7 @@ package struct PreviewImageID: Sendable {
     /// Returns the media ID for the image at `url`.
     package func seal(_ url: EgressURL, at time: WallTime) -> String {
         var writer = ByteWriter()
-        writer.u32(UInt32(clamping: time.milliseconds / Self.dayMilliseconds))
+        writer.u32(UInt32(clamping: time.milliseconds / millisecondsPerDay))
         writer.raw(Array(url.text.utf8))
         let nonce = Array(Cipher.hmacSHA256(key: nonceKey, writer.bytes).prefix(Cipher.nonceCount))
         let header = [Self.version]
@@ -51,7 +50,7 @@ package struct PreviewImageID: Sendable {
         else { return nil }
         reader = ByteReader(plaintext)
         guard let day = try? reader.u32(),
-            time.milliseconds / Self.dayMilliseconds <= UInt64(day) + Self.validDays
+            time.milliseconds / millisecondsPerDay <= UInt64(day) + Self.validDays
         else { return nil }
         return EgressURL(String(decoding: reader.rest(), as: UTF8.self))
     }

@@ -57,7 +57,6 @@ package struct AssistantUsageSet: UserRowFact {
 package struct ChargeQuestion: UserCommand {
     package static var kind: UInt8 { 165 }
     package static var introduced: FeatureLevel { .integrations }
-    private static let dayMilliseconds: UInt64 = 24 * 3_600 * 1_000
 
     package var userID: UserID
     package var assistant: IntegrationID
@@ -87,7 +86,7 @@ package struct ChargeQuestion: UserCommand {
         guard try decider.rows.account(userID)?.isDeactivated == false else {
             return .rejected(.forbidden("The account does not exist or is deactivated"))
         }
-        let today = context.logTime.milliseconds / Self.dayMilliseconds
+        let today = context.logTime.milliseconds / millisecondsPerDay
         var usage = AssistantUsageRow(day: today)
         if let stored = try decider.rows[decider.rows.keys.assistantUsage(userID)],
             stored.day == today

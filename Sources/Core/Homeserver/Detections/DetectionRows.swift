@@ -10,7 +10,7 @@ package struct DetectionRow: Row {
     /// The maximum number of stored detections of one kind that one network or account has caused.
     package static let perOriginMax = 10
     /// The time after its end at which a detection is deleted.
-    package static let keptMilliseconds: UInt64 = 30 * 86_400_000
+    package static let keptMilliseconds = 30 * millisecondsPerDay
 
     package var id: ByteString
     package var kind: DetectionKind

@@ -74,7 +74,7 @@ package struct LoginRules: Sendable {
     package func allows(_ password: Factors.AppPassword, of user: UserID) -> Bool {
         guard allowsAppPasswords(of: user) else { return false }
         guard let days = settings.login.appPasswordDaysMax.map({ UInt64($0) }) else { return true }
-        return password.createdAt.adding(milliseconds: days * 86_400_000) > now()
+        return password.createdAt.adding(milliseconds: days * millisecondsPerDay) > now()
     }
 }
 

@@ -81,7 +81,7 @@ extension AccountService {
     /// Returns whether the account's OIDC provider has confirmed it recently enough, or nil if no
     /// OIDC provider decides about the account.
     func isConfirmed(_ account: AccountView) throws -> Bool? {
-        let lifetime = UInt64(gateway.settings.login.unconfirmedDaysMax) * 86_400_000
+        let lifetime = UInt64(gateway.settings.login.unconfirmedDaysMax) * millisecondsPerDay
         return try lastConfirmation(of: account).map {
             $0.adding(milliseconds: lifetime) > gateway.time
         }

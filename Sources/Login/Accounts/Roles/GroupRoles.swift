@@ -20,7 +20,7 @@ package struct GroupRoles: Sendable {
 
     /// The lifetime of a privileged role from an OIDC provider. The provider reports groups only at
     /// login, which a user who was removed from the group could otherwise avoid.
-    private static let groupRoleLifetimeMilliseconds: UInt64 = 24 * 3_600 * 1_000
+    private static let groupRoleLifetimeMilliseconds = millisecondsPerDay
 
     func everHadRole(_ user: UserID) async throws -> Bool {
         let row = try await commands.reading.latestAccess().roleRow(of: user)

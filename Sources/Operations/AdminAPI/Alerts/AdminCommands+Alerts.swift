@@ -12,7 +12,7 @@ import Primitives
 /// The commands for silences, and the slow checks of the built-in alerts.
 extension AdminCommands {
     /// The time after which a first backup that is still in progress counts as stale.
-    private static var firstBackupMillisecondsMax: UInt64 { 86_400_000 }
+    private static var firstBackupMillisecondsMax: UInt64 { millisecondsPerDay }
 
     /// Gives the alerts access to the parts of the node that have now started.
     package func attach(to alerts: AlertService) {

@@ -16,7 +16,7 @@ import Primitives
 /// The commands that add, drain and remove nodes and transfer leadership.
 extension AdminCommands {
     /// The lifetime of a join token in milliseconds, which leaves ample time to set up a machine.
-    private static var tokenLifetime: UInt64 { 24 * 3_600 * 1_000 }
+    private static var tokenLifetime: UInt64 { millisecondsPerDay }
     /// The maximum time that the command waits for a drain. A longer drain continues in the
     /// background.
     private static var drainSeconds: UInt64 { 60 }

@@ -23,7 +23,7 @@ import Queries
 /// From feature level 2, the scope for a remote caller is `END~SECRET` or `MEDIA~END~SECRET`. The
 /// server stores a hash of the last two parts, so the server keys cannot replace the approval.
 extension AdminCommands {
-    private static var ticketMilliseconds: UInt64 { 24 * 3_600 * 1_000 }
+    private static var ticketMilliseconds: UInt64 { millisecondsPerDay }
     private static var exportPageBytes: Int { 2 << 20 }
 
     func placeHold(_ request: RoomRequest) throws(AdminFailure) -> LegalHoldResponse {

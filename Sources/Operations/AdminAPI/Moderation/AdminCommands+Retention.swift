@@ -87,10 +87,10 @@ extension AdminCommands {
 
 /// The text form of a lifetime in milliseconds, such as `90d`. A nil lifetime is `forever`.
 enum Lifetime {
-    static let day: UInt64 = 86_400_000
-    private static let longest = 1_000 * 365 * day
+    private static let longest = 1_000 * 365 * millisecondsPerDay
     private static let units: [(suffix: Character, milliseconds: UInt64)] = [
-        ("y", 365 * day), ("d", day), ("h", 3_600_000), ("m", 60_000), ("s", 1_000),
+        ("y", 365 * millisecondsPerDay), ("d", millisecondsPerDay), ("h", 3_600_000), ("m", 60_000),
+        ("s", 1_000),
     ]
 
     static func parse(_ text: String) throws(AdminFailure) -> UInt64? {

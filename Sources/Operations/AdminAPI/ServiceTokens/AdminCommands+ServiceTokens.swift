@@ -26,7 +26,7 @@ extension AdminCommands {
             throw .badArgument("Invalid role for a service token. Use one of: \(names).")
         }
         guard let lifetime = try Lifetime.parse(request.lifetime ?? "30d"),
-            lifetime <= 365 * Lifetime.day
+            lifetime <= 365 * millisecondsPerDay
         else { throw .badArgument("The lifetime of a service token can be at most one year (1y).") }
         let creator: UserID
         switch (caller.remoteUser, request.user) {

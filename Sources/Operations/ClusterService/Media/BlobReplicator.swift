@@ -32,7 +32,7 @@ package final class BlobReplicator: @unchecked Sendable {
     private static let sweepSeconds = 1_800
     /// The minimum age of an orphaned file. A file can arrive before its row during an upload or
     /// while a node lags.
-    private static let orphanAgeMilliseconds: UInt64 = 24 * 3_600_000
+    private static let orphanAgeMilliseconds = millisecondsPerDay
 
     /// The maximum lag of the state store at which this node knows which files it needs.
     private static let lagMillisecondsMax: UInt64 = 5_000

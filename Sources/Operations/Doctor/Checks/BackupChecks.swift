@@ -60,7 +60,9 @@ extension DoctorCheck {
             "The recovery key was tested within the last year",
             fix: "Run `warbler backup drill --recovery-file FILE` with the stored copy of the file."
         ) { snapshot in
-            let limit = snapshot.now.subtracting(milliseconds: recoveryKeyTestDaysMax * 86_400_000)
+            let limit = snapshot.now.subtracting(
+                milliseconds: recoveryKeyTestDaysMax * millisecondsPerDay
+            )
             return try snapshot.targets().filter { ($0.recoveryKeyTestedAt ?? .zero) < limit }
                 .map(\.target).listed(as: "No recent restore with the recovery key is recorded for")
         },

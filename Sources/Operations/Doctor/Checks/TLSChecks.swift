@@ -49,7 +49,9 @@ extension DoctorCheck {
                 `certbot renew --dry-run`.
                 """
         ) { snapshot in
-            let limit = snapshot.now.adding(milliseconds: certificateWarningDays * 86_400_000)
+            let limit = snapshot.now.adding(
+                milliseconds: certificateWarningDays * millisecondsPerDay
+            )
             return try snapshot.certificatePeriods().map(\.end).filter { $0 < limit }.min()
                 .map { "The validity period ends at \(readableUTC($0))." }
         },

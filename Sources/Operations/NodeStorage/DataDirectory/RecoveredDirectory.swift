@@ -11,7 +11,7 @@ package import Synchronization
 /// Every step can be interrupted, and the next start resumes it. The old data is kept for a week,
 /// like replaced keys in a backup.
 package enum RecoveredDirectory {
-    private static let retentionMilliseconds: UInt64 = 7 * 24 * 3_600_000
+    private static let retentionMilliseconds = 7 * millisecondsPerDay
     private static let oldPrefix = "before-recovery-"
     /// The files and directories that the server owns. Uploaded files are excluded because a
     /// recovery does not change them. Administrators may keep other files here, such as a key or a

@@ -84,7 +84,7 @@ package final class KeyRotation: Sendable {
     /// The time at which the current epoch must be rotated.
     package var due: WallTime {
         WallTime(milliseconds: files.nodeRing.ring.current(.data).createdMilliseconds)
-            .adding(milliseconds: UInt64(days) * 86_400_000)
+            .adding(milliseconds: UInt64(days) * millisecondsPerDay)
     }
 
     /// Rotates the key if it is due. This is cheap to call periodically. A failure is logged and

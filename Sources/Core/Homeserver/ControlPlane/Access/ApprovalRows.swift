@@ -47,7 +47,7 @@ package struct ApprovalRow: Row {
 
     /// The delay after which the requester may approve the request if there is no other approver:
     /// 24 hours.
-    package static let waitMilliseconds: UInt64 = 24 * 3_600 * 1_000
+    package static let waitMilliseconds = millisecondsPerDay
     package static let lifetimeMilliseconds = 7 * waitMilliseconds
 
     /// The user, room, file, node or backup target to which the action applies.

@@ -5,7 +5,7 @@ package import Projections
 /// The silences of built-in alerts. A reader compares their end times with its clock.
 package struct AlertSilences: Row {
     package static let countMax = 100
-    package static let millisecondsMax: UInt64 = 30 * 86_400_000
+    package static let millisecondsMax = 30 * millisecondsPerDay
 
     /// The end of each silence. A key with an empty target covers all alerts of its kind.
     package var ends: [AlertKey: WallTime]

@@ -5,8 +5,7 @@ package import Projections
 ///
 /// An audit month has 30 days, counted from the Unix epoch.
 package struct MonthKeys: Row, Hashable {
-    private static let day: UInt64 = 86_400_000
-    private static let length = 30 * day
+    private static let length = 30 * millisecondsPerDay
     /// The number of days for which the `details` key is kept after the end of its month.
     private static let detailsDays: UInt64 = 60
 

@@ -72,6 +72,6 @@ extension StateReader {
         guard let latest = try uptimeSample(), latest.hours >= required,
             let sample = try uptimeSample(before: latest.hours - required + 1)
         else { return .zero }
-        return min(sample.time, now.subtracting(milliseconds: days * 86_400_000))
+        return min(sample.time, now.subtracting(milliseconds: days * millisecondsPerDay))
     }
 }

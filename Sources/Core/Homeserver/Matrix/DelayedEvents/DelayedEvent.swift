@@ -8,7 +8,7 @@ package import Primitives
 /// - SeeAlso: MSC4140, and `Specs/Explanation/DelayedEvents.md`.
 package struct DelayedEvent: Versioned {
     /// The longest delay, which is 24 hours.
-    package static let delayMillisecondsMax: UInt64 = 24 * 3_600 * 1_000
+    package static let delayMillisecondsMax = millisecondsPerDay
     /// The time after scheduling during which the delay can be restarted, which is 7 days.
     package static let restartMillisecondsMax = 7 * delayMillisecondsMax
     /// The maximum number of pending delayed events of one user.

@@ -12,7 +12,7 @@ package import Primitives
 /// has refreshed twice. `RefreshHistory` detects holders that take turns.
 package enum RefreshGeneration {
     /// The default time for which the previous refresh token stays valid, in milliseconds.
-    package static let grace: UInt64 = 24 * 3_600 * 1_000
+    package static let grace = millisecondsPerDay
 
     /// Returns the generation for newly issued tokens.
     ///

@@ -6,7 +6,7 @@ package import Projections
 /// not held, but a new hold recovers the originals of the events that were redacted under the old.
 package struct SetHoldGrace: CommandPayload {
     /// The length of the grace period: seven days.
-    package static let periodMilliseconds: UInt64 = 7 * 24 * 3_600 * 1_000
+    package static let periodMilliseconds = 7 * millisecondsPerDay
 
     package var roomID: RoomID
     /// True lifts the hold and starts the period. False ends the period if it is over.

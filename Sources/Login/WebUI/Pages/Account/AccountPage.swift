@@ -364,7 +364,7 @@ extension AccountCall {
                 language.t("The name is empty or too long. Enter a short name.")
             )
         }
-        let (now, day) = (time, UInt64(86_400_000))
+        let (now, day) = (time, millisecondsPerDay)
         let daysText = (fields["days"] ?? "").filter { !$0.isWhitespace }
         let daysMax = settings.login.appPasswordDaysMax.map { UInt64($0) }
         guard let days = daysText.isEmpty ? daysMax ?? 0 : UInt64(daysText),

@@ -120,7 +120,7 @@ extension AccountCall {
                 clientName: name.isEmpty ? "Unnamed agent" : name,
                 scopes: scopes,
                 rooms: rooms,
-                expiresAt: time.adding(milliseconds: days * 86_400_000)
+                expiresAt: time.adding(milliseconds: days * millisecondsPerDay)
             )
             try await add(grant, by: user, for: request.redirect)
         }
