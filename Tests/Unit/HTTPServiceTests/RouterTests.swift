@@ -81,7 +81,7 @@ struct PercentCodingTests {
         let head = Array("\(line)\r\nHost: h\r\n\r\n".utf8)
         let request = try HeadParser.parse(head, from: .none, isTLS: false).request
         #expect(request.query("a") == "1")
-        #expect(request.queryValues("a") == ["1", "2"])
+        #expect(request.queryItems.filter { $0.name == "a" }.map(\.value) == ["1", "2"])
         #expect(request.query("b") == "x y z")
         #expect(request.query("c") == "")
         #expect(request.query("d") == "\u{e4}")

@@ -71,9 +71,7 @@ extension HTTP1Connection: ExchangeCarrier, Flushable {
 
     /// Rejects a malformed or oversized request and closes the connection after the response.
     func refuse(_ fault: HTTPFault, template: String = "") {
-        let response = context.service.response(to: fault, at: template)
-        bump(context.counters.responsesRefused)
-        logRefusal(response, template: template)
+        let response = context.refuse(fault, at: template, from: peer, isHTTP2: false, isTLS: isTLS)
         write(response, method: .get, keepsAlive: false, lingers: true)
     }
 
@@ -266,22 +264,6 @@ extension HTTP1Connection: ExchangeCarrier, Flushable {
     func log(_ response: HTTPResponse, _ request: HTTPRequest) {
         context.service.accessLog?(
             AccessRecord(refused: request, response, isHTTP2: false, isTLS: isTLS)
-        )
-    }
-
-    private func logRefusal(_ response: HTTPResponse, template: String) {
-        context.service.accessLog?(
-            AccessRecord(
-                method: .other,
-                template: template,
-                status: response.status,
-                requestBodyBytes: 0,
-                responseBodyBytes: response.body.count,
-                durationNanoseconds: 0,
-                remoteAddress: peer,
-                isHTTP2: false,
-                isTLS: isTLS
-            )
         )
     }
 }

@@ -61,21 +61,7 @@ extension HTTP2Connection: ExchangeCarrier, Flushable {
         hasMore: Bool,
         template: String = ""
     ) {
-        let response = context.service.response(to: fault, at: template)
-        bump(context.counters.responsesRefused)
-        context.service.accessLog?(
-            AccessRecord(
-                method: .other,
-                template: template,
-                status: response.status,
-                requestBodyBytes: 0,
-                responseBodyBytes: response.body.count,
-                durationNanoseconds: 0,
-                remoteAddress: peer,
-                isHTTP2: true,
-                isTLS: true
-            )
-        )
+        let response = context.refuse(fault, at: template, from: peer, isHTTP2: true, isTLS: true)
         write(response, method: .get, id, hasMore: hasMore)
     }
 

@@ -226,6 +226,34 @@ extension Exchange {
     }
 }
 
+extension LoopContext {
+    /// Counts and logs a malformed or oversized request, and returns the response to it.
+    func refuse(
+        _ fault: HTTPFault,
+        at template: String,
+        from peer: IPAddress,
+        isHTTP2: Bool,
+        isTLS: Bool
+    ) -> HTTPResponse {
+        let response = service.response(to: fault, at: template)
+        bump(counters.responsesRefused)
+        service.accessLog?(
+            AccessRecord(
+                method: .other,
+                template: template,
+                status: response.status,
+                requestBodyBytes: 0,
+                responseBodyBytes: response.body.count,
+                durationNanoseconds: 0,
+                remoteAddress: peer,
+                isHTTP2: isHTTP2,
+                isTLS: isTLS
+            )
+        )
+        return response
+    }
+}
+
 extension AccessRecord {
     /// Creates a record for a request that was rejected before it reached a handler.
     init(refused request: HTTPRequest, _ response: HTTPResponse, isHTTP2: Bool, isTLS: Bool) {

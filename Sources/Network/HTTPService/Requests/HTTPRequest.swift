@@ -72,11 +72,6 @@ package struct HTTPRequest: Sendable {
         Query(queryBytes).first(name)
     }
 
-    /// Returns all values of a query item in the order received.
-    package func queryValues(_ name: String) -> [String] {
-        Query(queryBytes).all(name)
-    }
-
     /// Every query item, decoded, in order; items that are not percent-encoded UTF-8 are left out.
     package var queryItems: [(name: String, value: String)] { Query(queryBytes).items }
 

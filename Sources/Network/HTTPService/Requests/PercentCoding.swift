@@ -87,14 +87,6 @@ struct Query {
         }
     }
 
-    func all(_ name: String) -> [String] {
-        bytes.split(separator: 0x26).compactMap { item in
-            let (key, value) = Self.halves(of: item)
-            guard Self.isNamed(key, name) else { return nil }
-            return PercentCoding.decode(value, plusIsSpace: true)
-        }
-    }
-
     var items: [(name: String, value: String)] {
         bytes.split(separator: 0x26).compactMap { item in
             let (key, value) = Self.halves(of: item)
