@@ -57,7 +57,31 @@ struct RestoredSessions {
             if let user = key.last(as: UserID.self) { cliUsers.insert(user) }
         case .openIDTokens:
             if let user = key.last(as: UserID.self) { openIDUsers.insert(user) }
-        default: break
+        // `RestoredChanges` reads these rows itself.
+        case .account, .roomByID: break
+        // Only data partitions have Raft snapshots. Handle one of their tables above if a restore
+        // must revoke what its rows grant, because the log no longer has the facts that wrote them.
+        case .generations, .applied, .outboxRow, .outboxNext, .inboxSequence, .keyBlock,
+            .commandResult, .outboxFloor, .group, .snapshot, .roomHead, .timeline, .eventByID,
+            .currentState, .stateHistory, .stateLog, .receiptLog, .receipt, .publicRoom, .relation,
+            .report, .relationBy, .relationSummary, .threadOrder, .relationTargets, .pendingMember,
+            .accessToken, .profile, .accountData, .filter, .membership, .loginToken,
+            .accountDataCounts, .accountDataLog, .pusher, .pusherOwner, .pushed, .spentCodes,
+            .credentialHashes, .factors, .delayedEvent, .assistantUsage, .agentGrants, .proposal,
+            .deliveryCursor, .setAsideEvent, .alias, .aliasOfRoom, .externalAccount, .wrappedKey,
+            .keyAllocation, .keyErasure, .serverKeyGeneration, .node, .joinToken, .backupPlan,
+            .backupWindow, .backupDrill, .earlierDrills, .restoration, .placement, .featureLevel,
+            .retentionPolicy, .expiryPause, .alertSilences, .integration, .agentsStopped, .role,
+            .approval, .invitation, .serviceToken, .ipRuleSet, .pendingRuleChange, .cliLoginCode,
+            .record, .deviceCounts, .oneTimeKeyName, .toDevice, .keyUpdates, .crossSigning,
+            .keySignature, .keyBackup, .backedUpKey, .dehydratedDevice, .deviceList, .deviceListLog,
+            .media, .mediaOfUser, .mediaCounts, .blobLog, .legalHold, .heldOriginal, .holdGrace,
+            .deferredPurge, .detection, .baseline, .auditEntry, .auditTree, .auditCheckpoint,
+            .auditMonth, .auditMetadata:
+            break
+        #if TEST_FEATURE_LEVEL
+        case .testMarker: break
+        #endif
         }
     }
 
