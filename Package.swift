@@ -320,6 +320,7 @@ let package = Package(
             ["ClientAPI", "PushDelivery", "WebUI"]
         ),
         support("Programs", at: "Support/Programs", ["Platform"], optimized: true),
+        support("RaftTestSupport", at: "Support/RaftTestSupport", ["Raft"], optimized: true),
         support("ReleasedKinds", at: "Support/ReleasedKinds", []),
         support("TestLiterals", at: "Support/TestLiterals", ["MatrixModel"], optimized: true),
         supportProgram(
@@ -330,7 +331,7 @@ let package = Package(
         supportProgram(
             "micro-benchmarks",
             at: "Benchmarks/Micro",
-            ["AuditTrail", "MessageLog", "Raft", "RocksKeyValue"],
+            ["AuditTrail", "MessageLog", "RaftTestSupport", "RocksKeyValue"],
             optimized: true
         ),
         supportProgram(
@@ -384,14 +385,14 @@ let package = Package(
         tests("PlatformTests", ["Platform"]),
         tests("PrimitivesTests", ["Primitives"]),
         tests("QueriesTests", ["Queries", "TestLiterals"]),
-        tests("RaftClusterTests", ["Partitions"]),
+        tests("RaftClusterTests", ["Partitions", "RaftTestSupport"]),
         tests(
             "RaftInteractionTests",
             at: "Conformance/RaftInteraction",
-            ["Raft"],
+            ["RaftTestSupport"],
             excluding: ["Scenarios"]
         ),
-        tests("RaftTests", ["Raft"]),
+        tests("RaftTests", ["RaftTestSupport"]),
         tests("RocksKeyValueTests", ["Programs", "RocksKeyValue"]),
         tests(
             "SimulationTests",

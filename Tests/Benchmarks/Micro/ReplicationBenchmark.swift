@@ -1,5 +1,6 @@
 import Primitives
 import Raft
+import RaftTestSupport
 
 /// A benchmark of the Raft core alone: three voters in one thread, with no disk or network.
 struct ReplicationBenchmark {

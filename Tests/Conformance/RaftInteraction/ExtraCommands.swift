@@ -1,5 +1,6 @@
 import Primitives
 import Raft
+import RaftTestSupport
 
 /// Additional commands that the etcd-io/raft data lack: reads, crashes, network faults and store
 /// liveness. The files in `Scenarios` use them.

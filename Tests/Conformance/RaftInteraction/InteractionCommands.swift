@@ -1,5 +1,6 @@
 import Primitives
 import Raft
+import RaftTestSupport
 
 /// The interpreter for the commands in the data files.
 extension InteractionEnvironment {

@@ -1,5 +1,6 @@
 import Primitives
 import Raft
+import RaftTestSupport
 
 /// The simulated cluster on which a data file runs: nodes with their disks and state machines, and
 /// the messages in flight in the order in which they were sent.

@@ -1,5 +1,6 @@
 import Primitives
 import Raft
+import RaftTestSupport
 
 /// The log and state machine storage of one simulated replica, including what survives a crash.
 protocol SimulatedStorage {

@@ -1,5 +1,6 @@
 import Primitives
 import Raft
+import RaftTestSupport
 import Testing
 
 /// Tests of catch-up reads, which load stored entries for a lagging follower without blocking the

@@ -1,5 +1,6 @@
 import Primitives
 import Raft
+import RaftTestSupport
 import Testing
 
 /// Tests of a Raft replica whose log contains an entry that cannot be read.

@@ -1,5 +1,6 @@
 import Primitives
 import Raft
+import RaftTestSupport
 import Testing
 
 /// Tests of the validation of Raft settings and of the limits on messages, applies and reads.

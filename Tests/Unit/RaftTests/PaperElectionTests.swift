@@ -1,5 +1,6 @@
 import Primitives
 import Raft
+import RaftTestSupport
 import Testing
 
 /// Tests of the claims about elections in the Raft dissertation ("Consensus: Bridging Theory and

@@ -1,5 +1,6 @@
 import Primitives
 import Raft
+import RaftTestSupport
 import Testing
 
 /// Tests of the Raft dissertation's claims about leadership transfer, membership changes, snapshots

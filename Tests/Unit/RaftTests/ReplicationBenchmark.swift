@@ -1,6 +1,7 @@
 import Foundation
 import Primitives
 import Raft
+import RaftTestSupport
 import Testing
 
 /// A benchmark of the CPU time that the Raft core alone needs. It runs three voters on one thread,

@@ -1,5 +1,6 @@
 import Primitives
 import Raft
+import RaftTestSupport
 import Testing
 
 /// Tests of a Raft group with a single voter.

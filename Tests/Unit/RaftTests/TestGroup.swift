@@ -1,5 +1,6 @@
 import Primitives
 import Raft
+import RaftTestSupport
 
 /// A Raft group of replicas 1...n for tests. Disk writes and applies complete immediately, and the
 /// test controls the network.

@@ -1,5 +1,5 @@
 package import MatrixModel
-package import Primitives
+import Primitives
 
 /// The room state before an event, as the authorization rules query it. All values are already
 /// decoded, so an ordinary message costs only a few lookups.
@@ -65,29 +65,4 @@ package struct ThirdPartyInvite: Equatable, Sendable {
 
     private static let triesMax = 8
     private static let keyBytesMax = 64
-}
-
-/// An in-memory `AuthorizationState`, used during room creation and in tests.
-package struct AuthorizationSnapshot: AuthorizationState, Sendable {
-    package var power: RoomPower?
-    package var joinRules: JoinRules
-    package var memberships: [UserID: Membership]
-    package var thirdPartyInvites: [ByteString: ThirdPartyInvite]
-
-    package init(
-        power: RoomPower? = nil,
-        joinRules: JoinRules = .absent,
-        memberships: [UserID: Membership] = [:],
-        thirdPartyInvites: [ByteString: ThirdPartyInvite] = [:]
-    ) {
-        self.power = power
-        self.joinRules = joinRules
-        self.memberships = memberships
-        self.thirdPartyInvites = thirdPartyInvites
-    }
-
-    package func membership(of user: UserID) -> Membership { memberships[user] ?? .leave }
-    package func thirdPartyInvite(token: String) -> ThirdPartyInvite? {
-        thirdPartyInvites[ByteString(token)]
-    }
 }

@@ -55,8 +55,6 @@ package struct JoinCluster {
     /// The number of attempts, one per second. A leader election can take several seconds.
     private static var attemptsMax: Int { 30 }
 
-    // MARK: Interrupted joins
-
     // MARK: Join
 
     /// Locks the data directory and joins the cluster.

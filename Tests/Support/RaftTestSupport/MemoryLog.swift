@@ -1,6 +1,7 @@
 package import Primitives
+package import Raft
 
-/// An in-memory log for tests and simulations. It is a value type, so a copy represents the state
+/// An in-memory log for tests and benchmarks. It is a value type, so a copy represents the state
 /// that survives a crash.
 package struct MemoryLog: LogReader, Sendable {
     package private(set) var stored: [Entry] = []
