@@ -38,8 +38,8 @@ package final class AnomalyMonitor: @unchecked Sendable {
     /// The users who were deactivated since the last tick.
     private let deactivated = Shared<Set<UserID>>([])
     private let isStoringBaselines = Shared(false)
-    /// The error of a baseline that could not be stored, which fails the next run.
-    private let storeFailure = Shared<(any Error)?>(nil)
+    /// The error of a background write of a baseline or a detection, which fails the next run.
+    private let writeFailure = Shared<(any Error)?>(nil)
     private let responder: DetectionResponder
     private var detectors: AnomalyDetectors
     /// The encoded baselines that wait to be stored. An empty value deletes the baseline.
@@ -62,7 +62,7 @@ package final class AnomalyMonitor: @unchecked Sendable {
         usesBaselines =
             configuration.detection.userBaselines
             && responses.keys.contains { [.bulkReading, .spam, .privilegedAction].contains($0) }
-        responder = DetectionResponder(gateway, responses, logger)
+        responder = DetectionResponder(gateway, responses, logger, writeFailure: writeFailure)
         var settings = AnomalyDetectors.Settings()
         settings.usesBaselines = usesBaselines
         settings.dayMilliseconds = UInt64(configuration.testing.detectionDaySeconds) * 1_000
@@ -118,7 +118,7 @@ package final class AnomalyMonitor: @unchecked Sendable {
         }
         responder.respond(to: found, at: now, isLeader: isLeader)
         storeBaselines()
-        if let error = storeFailure.withLock({ $0.take() }) { run.fail(with: error) }
+        if let error = writeFailure.withLock({ $0.take() }) { run.fail(with: error) }
     }
 
     private func detect(at now: WallTime, isLeader: Bool) -> [Detection] {
@@ -160,14 +160,14 @@ package final class AnomalyMonitor: @unchecked Sendable {
             SetBaseline(userID: $0.key, content: $0.value)
         }
         for command in commands { unsaved[command.userID] = nil }
-        gateway.run("baselines") { [gateway, isStoringBaselines, storeFailure] in
+        gateway.run("baselines") { [gateway, isStoringBaselines, writeFailure] in
             await withDiscardingTaskGroup { group in
                 for command in commands {
                     let partition = gateway.node.map.partition(of: command.userID)
                     group.addTask {
                         do {
                             _ = try await gateway.perform(.setBaseline(command), in: partition)
-                        } catch { storeFailure.withLock { $0 = error } }
+                        } catch { writeFailure.withLock { $0 = error } }
                     }
                 }
             }

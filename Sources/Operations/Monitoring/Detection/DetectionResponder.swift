@@ -15,7 +15,7 @@ import Queries
 /// The part of `AnomalyMonitor` that applies the configured responses and stores detections.
 ///
 /// Each detection is written by its own task, so a write that fails or waits delays no other. The
-/// type is not thread-safe; only the monitor's timer calls it.
+/// type is not thread-safe; only the monitor's job calls it.
 final class DetectionResponder {
     /// The shortest time between two responses to one subject, and the time for which a node tries
     /// to store a detection.
@@ -48,6 +48,7 @@ final class DetectionResponder {
     private let responses: [DetectionKind: DetectionResponse]
     private let logger: Logger
     private let hasher: NetworkHasher
+    private let writeFailure: Shared<(any Error)?>
     private var cases: [DetectionKind: [Detection.Subject: Case]] = [:]
     /// The cases whose write has succeeded or failed since the last call of `respond`.
     private let finished = Shared<[Case]>([])
@@ -63,7 +64,14 @@ final class DetectionResponder {
     private var storedThrottles: [(subject: Detection.Subject, endsAt: WallTime)] = []
     private var nextExpiry = WallTime.zero
 
-    init(_ gateway: Gateway, _ responses: [DetectionKind: DetectionResponse], _ logger: Logger) {
+    /// - Parameter writeFailure: Receives the error of each write that fails.
+    init(
+        _ gateway: Gateway,
+        _ responses: [DetectionKind: DetectionResponse],
+        _ logger: Logger,
+        writeFailure: Shared<(any Error)?>
+    ) {
+        self.writeFailure = writeFailure
         self.gateway = gateway
         self.responses = responses
         self.logger = logger
@@ -108,9 +116,15 @@ final class DetectionResponder {
         for pending in due.prefix(Self.writesMax - writes) { write(pending, at: now) }
         if now >= nextExpiry, rows.contains(where: { $0.isExpired(at: now) }) {
             nextExpiry = now.adding(milliseconds: Self.expiryIntervalMilliseconds)
-            gateway.run("detections") { [gateway] in
+            writeInBackground { [gateway] in
                 _ = try await gateway.perform(.expireDetections(ExpireDetections()), in: .control)
             }
+        }
+    }
+
+    private func writeInBackground(_ body: @escaping @Sendable () async throws -> Void) {
+        gateway.run("detections") { [writeFailure] in
+            do { try await body() } catch { writeFailure.withLock { $0 = error } }
         }
     }
 
@@ -183,7 +197,7 @@ final class DetectionResponder {
         let isNew = (latestRows[pending.subjectHash]?.endsAt ?? .zero) <= pending.detectedAt
         let isOmitted =
             isNew && subject.origin.network != nil && hasReachedHourlyLimit(subject.kind, at: now)
-        gateway.run("detections") { [gateway, finished, pending] in
+        writeInBackground { [gateway, finished, pending] in
             var one = pending
             defer { finished.withLock { [one] in $0.append(one) } }
             // The response comes first, so that it does not depend on the list of detections.
