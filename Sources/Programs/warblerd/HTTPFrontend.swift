@@ -82,7 +82,7 @@ final class HTTPFrontend: Sendable {
         metrics.family(.certificateExpiry) { [server] in
             server.certificateDates.map { [Metrics.Sample(Double($0.end))] } ?? []
         }
-        warnOfCertificate()
+        certificateWatcher?.warnOfExpiry(server)
         metrics.counter(.httpRefusedConnections) { [server] in
             Double(server.statistics.connectionsRefused)
         }
@@ -110,41 +110,10 @@ final class HTTPFrontend: Sendable {
     }
 
     /// The jobs that watch the TLS certificate, if there is one.
-    var jobs: [Job] {
-        guard let certificateWatcher else { return [] }
-        let day = Duration.seconds(86_400)
-        return [
-            certificateWatcher.job(for: server),
-            Job("certificate-expiry", every: day, after: day) { [self] _ in warnOfCertificate() },
-        ]
-    }
+    var jobs: [Job] { certificateWatcher?.jobs(for: server) ?? [] }
 
     /// Reloads the TLS certificate and key, if there are any, and logs the result.
     func reloadCertificate() { certificateWatcher?.reload(server) }
-
-    private static let certificateWarningSeconds = 21 * 86_400
-
-    /// Logs a warning if the certificate is outside its validity period or expires soon. Clients
-    /// would reject it, and nothing else reports that.
-    private func warnOfCertificate() {
-        guard let dates = server.certificateDates else { return }
-        let now = Int(WallTime.now.milliseconds / 1_000)
-        let isGood = dates.begin <= now && now < dates.end
-        guard !isGood || dates.end < now + Self.certificateWarningSeconds else { return }
-        logger.log(
-            isGood ? .warning : .error,
-            "TLS certificate is invalid or expires soon; replace it",
-            [
-                .code: LogValue(.tls),
-                .notBefore: LogValue(
-                    utc(WallTime(milliseconds: UInt64(clamping: dates.begin) * 1_000))
-                ),
-                .notAfter: LogValue(
-                    utc(WallTime(milliseconds: UInt64(clamping: dates.end) * 1_000))
-                ),
-            ]
-        )
-    }
 
     private static func renewsTokens(at path: String) -> Bool {
         ClientServices.endpoints.refreshesTokens(at: path)

@@ -65,7 +65,8 @@ final class Service: Sendable {
         self.configuration = configuration
         self.mode = mode
         self.reread = reread
-        notifier = ServiceNotifier(health)
+        // This removes an environment variable, so it must precede other threads and programs.
+        notifier = ServiceNotifier(health, socketName: NotificationSocket.name)
         log = try NodeLog(configuration)
         logger = log.logger
         jobs = JobRunner { [logger] job, error in

@@ -6,7 +6,7 @@ package import Platform
 import Primitives
 import Synchronization
 
-/// A service that reloads the TLS certificate when its files change.
+/// A service that reloads the TLS certificate when its files change, and warns before it expires.
 ///
 /// It polls the files' metadata, which also detects a replaced symbolic link anywhere in a path.
 /// If the new files cannot be used, the previous certificate stays in use.
@@ -14,6 +14,7 @@ package final class CertificateWatcher: Sendable {
     /// The interval between attempts to load rejected files that have not changed. A certificate
     /// that is not valid yet becomes valid without a change.
     private static let retrySeconds = 10
+    private static let warningSeconds = 21 * 86_400
 
     /// The identity, size and change time of each file. The entry of a missing file is empty.
     private typealias Version = [[Int]]
@@ -40,12 +41,39 @@ package final class CertificateWatcher: Sendable {
         state = Mutex(State(loaded: version, seen: version))
     }
 
-    /// Returns the job that checks the files. It fails while `server` rejects them.
-    package func job(for server: HTTPServer) -> Job {
-        Job("certificate-reload", every: .seconds(1)) { [self] run in
-            check(server)
-            if state.withLock({ $0.rejected == $0.seen }) { run.failWithoutLogging() }
-        }
+    /// Returns the jobs that check the files and the expiry. The first fails while `server` rejects
+    /// the files.
+    package func jobs(for server: HTTPServer) -> [Job] {
+        let day = Duration.seconds(86_400)
+        return [
+            Job("certificate-reload", every: .seconds(1)) { [self] run in
+                check(server)
+                if state.withLock({ $0.rejected == $0.seen }) { run.failWithoutLogging() }
+            },
+            Job("certificate-expiry", every: day, after: day) { [self] _ in warnOfExpiry(server) },
+        ]
+    }
+
+    /// Logs a warning if the certificate is outside its validity period or expires soon. Clients
+    /// would reject it, and nothing else reports that.
+    package func warnOfExpiry(_ server: HTTPServer) {
+        guard let dates = server.certificateDates else { return }
+        let now = Int(WallTime.now.milliseconds / 1_000)
+        let isGood = dates.begin <= now && now < dates.end
+        guard !isGood || dates.end < now + Self.warningSeconds else { return }
+        logger.log(
+            isGood ? .warning : .error,
+            "TLS certificate is invalid or expires soon; replace it",
+            [
+                .code: LogValue(.tls),
+                .notBefore: LogValue(
+                    utc(WallTime(milliseconds: UInt64(clamping: dates.begin) * 1_000))
+                ),
+                .notAfter: LogValue(
+                    utc(WallTime(milliseconds: UInt64(clamping: dates.end) * 1_000))
+                ),
+            ]
+        )
     }
 
     /// Reloads the files even if they have not changed, and logs the result.

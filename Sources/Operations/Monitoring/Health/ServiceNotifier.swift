@@ -6,7 +6,7 @@ package import Platform
 import Synchronization
 
 /// A client of systemd's notification socket, which reports the node's state for `Type=notify`. It
-/// does nothing if `NOTIFY_SOCKET` is not set.
+/// does nothing without a socket.
 ///
 /// - SeeAlso: The manual page sd_notify(3).
 package final class ServiceNotifier: Sendable {
@@ -21,18 +21,20 @@ package final class ServiceNotifier: Sendable {
     }
 
     private let health: Health
+    private let socketName: String?
     private let state = Mutex(State())
 
-    /// Takes the socket from the environment. Call this before the process starts other threads or
-    /// programs.
-    package init(_ health: Health) {
+    /// Creates the client.
+    ///
+    /// - Parameter socketName: A path, or `@` and an abstract name. Nil if systemd does not listen.
+    package init(_ health: Health, socketName: String?) {
         self.health = health
-        _ = NotificationSocket.name
+        self.socketName = socketName
     }
 
     /// The job that reports changes of the status, if systemd listens.
     package var jobs: [Job] {
-        guard NotificationSocket.name != nil else { return [] }
+        guard socketName != nil else { return [] }
         return [
             Job("systemd-status", every: .seconds(1)) { [self] run in
                 if !update() { run.failWithoutLogging() }
@@ -52,7 +54,7 @@ package final class ServiceNotifier: Sendable {
     package func reportStopping(dataDirectory: String) {
         guard !RecoveredDirectory.isPending(in: dataDirectory) else { return }
         state.withLock { $0.isStopping = true }
-        Self.send("STOPPING=1\nSTATUS=Stopping")
+        send("STOPPING=1\nSTATUS=Stopping")
     }
 
     /// Sends the status if necessary, and returns false if that failed.
@@ -64,7 +66,7 @@ package final class ServiceNotifier: Sendable {
             if health.reasons.contains(.waitingForSeeds) { state.isStarted = true }
             guard state.isStarted else {
                 // Validating or repairing a large log can take longer than any fixed timeout.
-                return Self.send(
+                return send(
                     "STATUS=Opening the data directory\n"
                         + "EXTEND_TIMEOUT_USEC=\(Self.extensionMicroseconds)"
                 )
@@ -72,7 +74,7 @@ package final class ServiceNotifier: Sendable {
             let status = Self.describe(health.report)
             guard status != state.status else { return true }
             let ready = state.status.isEmpty ? "READY=1\n" : ""
-            guard Self.send(ready + "STATUS=" + status) else { return false }
+            guard send(ready + "STATUS=" + status) else { return false }
             state.status = status
             return true
         }
@@ -89,10 +91,10 @@ package final class ServiceNotifier: Sendable {
 
     /// Sends one datagram without blocking, and returns whether it was sent.
     @discardableResult
-    private static func send(_ message: String) -> Bool {
+    private func send(_ message: String) -> Bool {
         var address = sockaddr_un()
         address.sun_family = sa_family_t(AF_UNIX)
-        guard var name = NotificationSocket.name.map({ Array($0.utf8) }), !name.isEmpty,
+        guard var name = socketName.map({ Array($0.utf8) }), !name.isEmpty,
             name.count < MemoryLayout.size(ofValue: address.sun_path)
         else { return false }
         if name[0] == UInt8(ascii: "@") { name[0] = 0 }

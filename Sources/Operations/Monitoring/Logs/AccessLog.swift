@@ -1,30 +1,32 @@
 import Glibc
-import HTTPService
+package import HTTPService
 import Logging
-import Observability
-import Platform
+package import Observability
+package import Platform
 import Primitives
 
 /// The log of HTTP requests. Event loops only queue a record, and a job formats and writes the
 /// records once per second.
-final class AccessLog: Sendable {
+package final class AccessLog: Sendable {
     private static let recordsMax = 65_536
 
     let backlog = Backlog<(time: timespec, record: AccessRecord)>()
     private let handler: StructuredLogHandler
 
-    init(_ handler: StructuredLogHandler) {
+    /// Creates a log that writes to `handler`.
+    package init(_ handler: StructuredLogHandler) {
         self.handler = handler
     }
 
-    func add(_ record: AccessRecord) {
+    /// Queues a record without blocking.
+    package func add(_ record: AccessRecord) {
         var time = timespec()
         clock_gettime(CLOCK_REALTIME, &time)
         backlog.add((time, record), limit: Self.recordsMax)
     }
 
     /// The job that writes the records, including those that remain when it stops.
-    var job: Job {
+    package var job: Job {
         Job("access-log", every: .seconds(1), work: { [self] _ in write() }, finish: write)
     }
 

@@ -1,10 +1,10 @@
 import AuditTrail
-import Configuration
+package import Configuration
 import Egress
 import Glibc
-import Logging
+package import Logging
 import Observability
-import Platform
+package import Platform
 import Primitives
 import Synchronization
 
@@ -13,7 +13,7 @@ import Synchronization
 ///
 /// Syslog has no acknowledgements, so lines that were sent just before a connection failed can be
 /// lost or repeated.
-final class SyslogForwarder: Sendable {
+package final class SyslogForwarder: Sendable {
     private static let backlogBytesMax = 4 << 20
     /// The access log may fill only part of the backlog, so that it cannot displace the server log.
     private static let accessBytesMax = 3 << 20
@@ -51,7 +51,7 @@ final class SyslogForwarder: Sendable {
     private let connection = Mutex(Connection())
 
     /// Creates the forwarder. Returns nil if no receiver is configured.
-    init?(_ logging: Configuration.Logging, reportingTo logger: Logger) {
+    package init?(_ logging: Configuration.Logging, reportingTo logger: Logger) {
         guard let host = logging.syslogHost else { return nil }
         var settings = TLSSender.Settings(host: host, port: logging.syslogPort)
         settings.authorityFile = logging.syslogAuthorityFile
@@ -65,7 +65,7 @@ final class SyslogForwarder: Sendable {
     }
 
     /// The job that sends the lines, including those that remain when it stops.
-    var job: Job {
+    package var job: Job {
         Job(
             "log-syslog",
             every: .seconds(1),
