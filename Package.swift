@@ -352,7 +352,13 @@ let package = Package(
         tests("BlobsTests", ["Blobs"]),
         tests("ChangeFeedsTests", ["ChangeFeeds", "TestLiterals"]),
         tests("ClientAPITests", ["GatewayTestSupport", "TestLiterals"]),
-        tests("ClusterServiceTests", ["GatewayTestSupport", "Monitoring"]),
+        tests(
+            "ClusterServiceTests",
+            [
+                "AuditService", "BackupService", "GatewayTestSupport", "Monitoring",
+                "PeerCatalogue", "Programs",
+            ]
+        ),
         tests("CommandsTests", ["Commands", "TestLiterals"]),
         tests("ConfigurationTests", ["Configuration", "Projections", "UnicodeText"]),
         tests("CredentialsTests", ["GatewayTestSupport", "TestLiterals"]),

@@ -1,10 +1,14 @@
 import Accounts
+import Commands
+import Configuration
 import GatewayCore
 import GatewayTestSupport
 import Homeserver
 import IdentityProviders
+import Logging
 import MatrixModel
 import MultiRaft
+import Platform
 import Primitives
 import Projections
 import Queries
@@ -189,6 +193,29 @@ struct SingleSignOnTests: ProviderVisiting {
             try await signIn("ada", as: "1", server, company)
             try await ada.get("/account/whoami")
             #expect(try await sync(server).missing.isEmpty)
+        }
+    }
+
+    @Test("The revalidation job locks a refused user, and fails while the provider is down")
+    func revalidationJob() async throws {
+        try await run { server, company in
+            for name in ["ada", "bob"] { try await signIn(name, as: name, server, company) }
+            var configuration = Configuration()
+            configuration.openIDProviders = [.init()]
+            let logger = Logger(label: "test") { _ in SwiftLogNoOpLogHandler() }
+            let leadership = Leadership { [.control] }
+            let jobs = [
+                try #require(
+                    ProviderSync(.oidc, server.accounts, configuration, leadership, logger)
+                )
+                .job
+            ]
+            company.disable("ada")
+            try await jobs.run("oidc-revalidation")
+            #expect(try await isLocked("ada", at: server))
+            company.setDown(true)
+            #expect(try await !jobs.succeeds("oidc-revalidation"))
+            #expect(try await !isLocked("bob", at: server))
         }
     }
 
