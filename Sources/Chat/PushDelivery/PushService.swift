@@ -25,7 +25,7 @@ package final class PushService: @unchecked Sendable {
         /// The delay before a new leader starts to push. By then, the previous leader's in-flight
         /// requests have completed and been committed.
         package var takeoverMilliseconds: UInt64 = 12_000
-        package var ageMaxMilliseconds: UInt64 = 24 * 3_600 * 1_000
+        package var ageMaxMilliseconds: UInt64 = millisecondsPerDay
 
         package init(_ configuration: Configuration = Configuration()) {
             includesContent = configuration.push.includesContent
@@ -35,34 +35,11 @@ package final class PushService: @unchecked Sendable {
     /// Submits a command to a partition. Returns false if the outcome is unknown.
     package typealias Perform = @Sendable (Command.Action, PartitionID) async -> Bool
 
-    /// An event for which a user's push rules have not been evaluated yet.
-    private struct BacklogEntry {
-        let room: RoomID
-        let position: StreamPosition
-        /// Whether the user was joined at the time of the event, and not only invited.
-        let isJoined: Bool
-        var failures = 0
-    }
-
     /// The maximum length of a user's backlog. The oldest events are dropped.
     private static let backlogMax = 1_000
     /// The number of retries after which unreadable events are skipped.
     private static let readRetriesMax = 3
     private static let readRetryMilliseconds = 1_000
-
-    private struct Session {
-        let partition: PartitionID
-        var reader: PushUser
-        var rooms: Set<RoomID> = []
-        /// The unread count of each room that has been counted.
-        var counts: [RoomID: Int] = [:]
-        var pushers: [PusherID: Pusher] = [:]
-        var backlog: [BacklogEntry] = []
-        /// The CPU time for which the user has not been throttled yet.
-        var spentNanoseconds: UInt64 = 0
-        /// Whether the change feed has skipped events since the session was loaded.
-        var hasMissedChanges = false
-    }
 
     private let settings: Settings
     private let readService: ReadService
