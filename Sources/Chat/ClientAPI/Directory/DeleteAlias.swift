@@ -6,6 +6,7 @@ import MatrixModel
 import MatrixRules
 import Primitives
 import Queries
+import RoomEvents
 
 /// `DELETE /_matrix/client/v3/directory/room/{roomAlias}`
 /// <https://spec.matrix.org/v1.15/client-server-api/#delete_matrixclientv3directoryroomroomalias>

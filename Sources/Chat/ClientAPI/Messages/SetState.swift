@@ -7,6 +7,7 @@ import MatrixModel
 import MatrixRules
 import Primitives
 import Queries
+import RoomEvents
 
 /// `PUT /_matrix/client/v3/rooms/{roomId}/state/{eventType}/{stateKey}`
 /// <https://spec.matrix.org/v1.15/client-server-api/#put_matrixclientv3roomsroomidstateeventtypestatekey>

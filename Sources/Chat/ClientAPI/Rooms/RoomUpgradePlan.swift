@@ -4,6 +4,7 @@ import MatrixModel
 import MatrixRules
 import Primitives
 import Queries
+import RoomEvents
 
 /// The events of the room that replaces an upgraded room.
 ///

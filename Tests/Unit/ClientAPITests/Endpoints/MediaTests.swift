@@ -1,5 +1,6 @@
 import ClientAPI
 import Configuration
+import DataRemoval
 import GatewayCore
 import GatewayTestSupport
 import Homeserver
