@@ -39,20 +39,25 @@ package struct RowBatch: Sendable {
         writes.deleteRange(from: lower, to: upper, in: .state)
         whenAsserting {
             unreadRanges.append((lower, upper))
-            unreadKeys.formUnion(pending.keys.filter { Self.contains((lower, upper), $0) })
+            for (key, value) in pending where value != nil && Self.contains((lower, upper), key) {
+                unreadKeys.insert(key)
+            }
         }
     }
 
     /// Returns the pending value for a key. The result is nil if the batch does not contain the
     /// key, and `.some(nil)` if the batch deletes it.
     package func find(_ key: [UInt8]) -> [UInt8]?? {
-        assert(!isUnread(key), "a fact read the row \(key), which its batch wrote blindly")
+        assert(
+            !unreadKeys.contains(key),
+            "a fact read the row \(key), which its batch wrote blindly"
+        )
         return pending[key]
     }
 
-    private func isUnread(_ key: [UInt8]) -> Bool {
-        unreadKeys.contains(key)
-            || pending[key] == nil && unreadRanges.contains { Self.contains($0, key) }
+    /// Returns whether `deleteUnread` has deleted a key. The result is valid only in assertions.
+    package func isDeletedUnread(_ key: [UInt8]) -> Bool {
+        unreadRanges.contains { Self.contains($0, key) }
     }
 
     private static func contains(_ range: (lower: [UInt8], upper: [UInt8]), _ key: [UInt8]) -> Bool

@@ -144,12 +144,13 @@ package enum SchedulerResponse: Sendable {
 }
 
 extension SchedulerOutput {
+    /// The scheduler's own tokens are exempt, because it repeats their requests.
     var respondsOncePerToken: Bool {
         let tokens = responses.map {
             switch $0 {
             case .command(let token, _), .read(let token, _): token
             }
-        }
+        }.filter { !ResponseTokens.isSchedulerToken($0) }
         return Set(tokens).count == tokens.count
     }
 }

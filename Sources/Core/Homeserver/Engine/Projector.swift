@@ -119,7 +119,12 @@ package struct Projector: Sendable {
     subscript<Value: RowValue>(key: RowKey<Value>) -> Value? {
         get throws {
             if let found = batch.find(key.bytes) { return try found.map { try Value($0) } }
-            return try store.get(key.bytes, in: .state).map { try Value($0) }
+            guard let stored = try store.get(key.bytes, in: .state) else { return nil }
+            assert(
+                !batch.isDeletedUnread(key.bytes),
+                "a fact read the row \(key.bytes), which its batch deleted blindly"
+            )
+            return try Value(stored)
         }
     }
 

@@ -59,6 +59,10 @@ package struct OneTimeKeysVoided: FactPayload {
             let place = UserDeviceID(userID: userID, deviceID: device.id)
             guard var counts = try rows.countsRow(place) else { continue }
             let left = counts.oneTime
+            // A later upload may read these rows before the batch is written.
+            for algorithm in left.keys.sorted() {
+                rows.delete(rows.keys.placeholderKey(userID, device.id, algorithm))
+            }
             counts.oneTime = [:]
             counts.unusedFallbacks = []
             if let last = device.last, left[last.algorithm, default: 0] > 0 {
