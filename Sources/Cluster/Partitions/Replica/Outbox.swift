@@ -35,6 +35,8 @@ struct Outbox: Sendable {
     private struct Usage: Sendable {
         var count = 0
         var bytes = 0
+
+        func reaches(_ limit: Usage) -> Bool { count >= limit.count || bytes >= limit.bytes }
     }
 
     /// The messages that one target has yet to apply. It must be mutated in place to avoid copying
@@ -132,6 +134,7 @@ struct Outbox: Sendable {
     private var full: Set<PartitionID> = []
     /// For each account, the targets in whose queues it had used up its share at the last tick.
     private var exhausted: [ByteString: Set<PartitionID>] = [:]
+    private var share = Usage()
     private var ticks: UInt64 = 0
 
     /// Queues a message for a command of `account`, which is nil if it is unknown.
@@ -145,7 +148,8 @@ struct Outbox: Sendable {
 
     /// Returns the targets for which the commands of an account must queue no message.
     func closedTargets(for account: ByteString?) -> Set<PartitionID> {
-        full.union(account.flatMap { exhausted[$0] } ?? [])
+        let candidates = account.flatMap { exhausted[$0] } ?? []
+        return full.union(candidates.filter { queues[$0]?.usage[account]?.reaches(share) == true })
     }
 
     /// The last message for each target that has not applied all of its messages.
@@ -219,14 +223,14 @@ struct Outbox: Sendable {
         ticks += 1
         backingOff.removeAll(keepingCapacity: true)
         exhausted = [:]
-        let share = Usage(
+        share = Usage(
             count: settings.outboxMessagesPerAccountMax,
             bytes: settings.outboxBytesPerAccountMax
         )
         for (target, queue) in queues where !queue.isEmpty {
             var total = Usage()
             for (account, used) in queue.usage {
-                if let account, used.count >= share.count || used.bytes >= share.bytes {
+                if let account, used.reaches(share) {
                     exhausted[account, default: []].insert(target)
                 }
                 total.count += account == nil ? used.count : min(used.count, share.count)
