@@ -20,7 +20,7 @@ package final class ApprovalMonitor: @unchecked Sendable {
     private var nextReminder = WallTime.zero
     /// The erasures that were in progress at the previous check. Newer erasures are left to the
     /// node that started them.
-    private var seen: Set<String> = []
+    private var seen: Set<ByteString> = []
     /// The held room that each deferred erasure waits for, by request ID.
     private var deferredBy: [ByteString: RoomID] = [:]
 
@@ -42,10 +42,10 @@ package final class ApprovalMonitor: @unchecked Sendable {
         let rows = try roles.gateway.reading.localAccess().approvals()
         let all = rows.map { PendingApproval(id: $0.id, row: $0.row) }
         let erasing = all.filter(\.row.isErasing)
-        for pending in erasing where seen.contains(pending.id) {
+        for pending in erasing where seen.contains(ByteString(pending.id)) {
             run.attempt { try resume(pending.id) }
         }
-        seen = Set(erasing.map(\.id))
+        seen = Set(erasing.map { ByteString($0.id) })
         try remind(of: all)
     }
 
