@@ -41,6 +41,8 @@ def test_weekly_restore_drill_detects_a_corrupt_backup_and_alerts(context):
     anna.close()
     key, target = context.scratch / "recovery", context.scratch / "target"
     node.cli("backup", "start", str(target), "--recovery-file", str(key))
+    # With 30 days, a base backup would be due together with the next drill, and could supersede the corrupt object.
+    node.cli("backup", "keep", "60")
     wait_for_backup(node)
     status = wait_for_drill(node, "passed")
     assert status["healthy"] and status["drills"][0]["recovery_key_tested_at"] is None, status
