@@ -1,7 +1,6 @@
 import IdentityProviders
 import Testing
 
-
 /// Tests the validation of the subjects and names that external identity providers supply.
 @Suite("Users of external identity providers")
 struct ExternalUserTests {

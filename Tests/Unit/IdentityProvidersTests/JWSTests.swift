@@ -4,7 +4,6 @@ import MatrixModel
 import Primitives
 import Testing
 
-
 /// Tests JWS verification with the RFC examples, forged or malformed tokens and unsuitable keys.
 @Suite("JWS verification")
 struct JWSTests {

@@ -6,7 +6,6 @@ import Primitives
 import Synchronization
 import Testing
 
-
 /// Tests OpenID Connect login, signing key refresh, provider outages and back-channel logout.
 @Suite("OpenID Connect login", .timeLimit(.minutes(2)))
 struct OpenIDClientTests {

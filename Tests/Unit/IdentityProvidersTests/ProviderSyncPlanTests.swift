@@ -4,7 +4,6 @@ import Primitives
 import TestLiterals
 import Testing
 
-
 /// Tests the users that an LDAP sync locks and unlocks, and the detection of suspicious syncs.
 @Suite("LDAP sync planning")
 struct ProviderSyncPlanTests {

@@ -5,7 +5,6 @@ import Logging
 import MatrixModel
 import Synchronization
 
-
 /// A local OpenID provider whose responses the test controls.
 final class TestProvider: Sendable {
     struct State: Sendable {

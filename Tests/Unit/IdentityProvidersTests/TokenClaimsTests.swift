@@ -3,7 +3,6 @@ import MatrixModel
 import Primitives
 import Testing
 
-
 /// Tests the validation of claims in OpenID Connect ID tokens and logout tokens.
 @Suite("OpenID token claims")
 struct TokenClaimsTests {

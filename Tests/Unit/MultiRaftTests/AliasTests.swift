@@ -7,7 +7,6 @@ import Projections
 import TestLiterals
 import Testing
 
-
 /// Tests of the two-step creation of room aliases, especially confirmations that arrive late.
 @Suite("Room alias reservation and confirmation")
 struct AliasTests {

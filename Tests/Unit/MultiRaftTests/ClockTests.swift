@@ -9,7 +9,6 @@ import Raft
 import TestLiterals
 import Testing
 
-
 /// Tests of how a node validates the clocks of other nodes and guarantees its own clock floor.
 @Suite("Hybrid clocks between nodes")
 struct ClockTests {

@@ -10,7 +10,6 @@ import Raft
 import TestLiterals
 import Testing
 
-
 /// Tests that a fault in one partition is reported and takes only that partition out of service.
 @Suite("A node with a corrupt partition")
 struct FaultTests {

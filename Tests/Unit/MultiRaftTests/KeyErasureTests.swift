@@ -13,7 +13,6 @@ import Synchronization
 import TestLiterals
 import Testing
 
-
 /// An in-memory model of the two key ring files, updated in the same order as `ClusterKeyRingFile`
 /// updates them.
 final class MemoryKeyRingFiles: Sendable {

@@ -13,7 +13,6 @@ import RocksKeyValue
 import TestLiterals
 import Testing
 
-
 /// Tests that a release with a new row layout rebuilds the state store that the previous release
 /// left.
 @Suite("Changes of row layout")

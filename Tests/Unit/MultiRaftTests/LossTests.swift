@@ -9,7 +9,6 @@ import Projections
 import TestLiterals
 import Testing
 
-
 /// Tests of how a single node recovers after an administrator accepts the loss of log entries.
 @Suite("Loss of log entries")
 struct LossTests {

@@ -12,7 +12,6 @@ import Synchronization
 import TestLiterals
 import Testing
 
-
 /// An in-memory durability watermark, kept outside the stores as the real file is.
 final class MemoryWatermarkStore: Sendable {
     private let watermark = Mutex<DurabilityWatermark?>(nil)

@@ -7,7 +7,6 @@ import Projections
 import TestLiterals
 import Testing
 
-
 /// Tests of replay at startup. Replayed changes stay in memory for one pass before they reach the
 /// state store, and no command may be decided in between.
 @Suite("Starting with a state store that is behind the log")

@@ -8,7 +8,6 @@ import Primitives
 import Projections
 import Synchronization
 
-
 /// A cluster of nodes that were bootstrapped together and run in one thread on simulated time.
 /// Messages arrive in order unless the test drops them.
 final class SteppedCluster {

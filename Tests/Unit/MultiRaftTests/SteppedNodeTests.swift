@@ -9,7 +9,6 @@ import Raft
 import Synchronization
 import Testing
 
-
 /// Tests of replication and read barriers on a deterministic three-node cluster.
 @Suite("Nodes stepped in one thread")
 struct SteppedNodeTests {

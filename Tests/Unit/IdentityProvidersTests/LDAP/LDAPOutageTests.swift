@@ -2,7 +2,6 @@ import Glibc
 import IdentityProviders
 import Testing
 
-
 /// Tests that need a working LDAP server are in `Tests/EndToEnd/Accounts/test_ldap.py`.
 @Suite("LDAP outages")
 struct LDAPOutageTests {

@@ -1,7 +1,6 @@
 import IdentityProviders
 import Testing
 
-
 /// Tests the escaping of LDAP filters and the formatting of directory identifiers.
 @Suite("LDAP filters and identifiers")
 struct LDAPTextTests {

@@ -10,7 +10,6 @@ import Synchronization
 import TestLiterals
 import Testing
 
-
 /// Tests of a node's estimate of how stale its replicas are.
 @Suite("Replica staleness")
 struct FreshnessTests {

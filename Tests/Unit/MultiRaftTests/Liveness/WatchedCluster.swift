@@ -10,7 +10,6 @@ import Raft
 import Synchronization
 import TestLiterals
 
-
 /// A single-threaded cluster of production nodes whose network, disks and clocks the test controls.
 final class WatchedCluster {
     typealias Store = MemoryKeyValueStore
