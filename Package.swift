@@ -420,6 +420,29 @@ if variant == "fuzz" {
     )
 }
 
+// SwiftPM compiles a target again only if one of its direct dependencies has changed. Code that uses
+// the outdated layout of a type from an indirect dependency crashes, so all dependencies become direct.
+do {
+    func name(of dependency: Target.Dependency) -> String {
+        switch dependency {
+        case .targetItem(let name, _), .productItem(let name, _, _, _), .byNameItem(let name, _):
+            name
+        @unknown default: fatalError("Package.swift cannot name the dependency \(dependency)")
+        }
+    }
+    let direct = Dictionary(
+        uniqueKeysWithValues: package.targets.map { ($0.name, $0.dependencies.map(name(of:))) }
+    )
+    for target in package.targets {
+        var found: Set<String> = []
+        var pending = direct[target.name] ?? []
+        while let next = pending.popLast() {
+            if found.insert(next).inserted { pending += direct[next] ?? [] }
+        }
+        target.dependencies = dependencies(found.sorted())
+    }
+}
+
 // `-z now` resolves all symbols at start-up, so that the loader can make their table read-only.
 for target in package.targets where target.type == .executable {
     target.linkerSettings = [.unsafeFlags(linkerFlags + ["-Xlinker", "-z", "-Xlinker", "now"])]
