@@ -147,6 +147,8 @@ def test_hanging_events_of_one_user_in_many_rooms_do_not_stop_a_bridge(context):
     recorder.status_for = lambda body: (b"poison" not in body or released.wait()) and 200
     for number, room in enumerate(rooms):
         anna.send(room, str(number), "poison")
+    # The server sends its first probe when the queue is full.
+    recorder.wait_until(lambda: any("probe" in path for path in recorder.transactions))
     bert.send(other, "1", "other user")
     # A request times out after 60 seconds, and only its second timeout rules out an outage.
     recorder.wait_until(lambda: "other user" in recorder.arrivals, 170)
