@@ -2,6 +2,7 @@
 
 import json
 import threading
+import time
 
 import pytest
 
@@ -144,15 +145,72 @@ def test_hanging_events_of_one_user_in_many_rooms_do_not_stop_a_bridge(context):
     wait_until_idle(node)
     released = threading.Event()
     context.cleanup.callback(released.set)
-    recorder.status_for = lambda body: (b"poison" not in body or released.wait()) and 200
+    hanging = threading.Semaphore(0)
+    recorder.status_for = lambda body: (b"poison" not in body or hanging.release() or released.wait()) and 200
     for number, room in enumerate(rooms):
         anna.send(room, str(number), "poison")
-    # The server sends its first probe when the queue is full.
-    recorder.wait_until(lambda: any("probe" in path for path in recorder.transactions))
+    # One user can have four requests in flight.
+    assert all(hanging.acquire(timeout=30) for _ in range(4))
     bert.send(other, "1", "other user")
-    # A request times out after 60 seconds, and only its second timeout rules out an outage.
-    recorder.wait_until(lambda: "other user" in recorder.arrivals, 170)
-    assert {one["sender"] for one in integration_status(node)["set_aside_events"]} == {anna.user}
+    recorder.wait_until(lambda: "other user" in recorder.arrivals, 30)
+    released.set()
+    assert "set_aside" not in wait_until_idle(node)
+    assert recorder.bodies().count("poison") == len(rooms)
+
+
+@pytest.mark.timeout(360)
+def test_hanging_events_of_one_user_do_not_hold_back_another_member(context):
+    context.transport = Transport.TLS
+    cluster = Cluster(context, 3, DELIVERY_SETTINGS | {"rate_limits": None, "limits": None})
+    node, anna, recorder, ghost, _ = start_recorder(context, cluster.nodes["a"], rooms=0)
+    bert = Client.register(node.port, "bert")
+    room = anna.create_room(preset="public_chat")
+    ghost.join(room)
+    bert.join(room)
+    anna.send(room, "before", "before")
+    recorder.wait_for("before")
+    arrived, released = threading.Event(), threading.Event()
+    context.cleanup.callback(released.set)
+    recorder.status_for = lambda body: (b"poison" not in body or arrived.set() or released.wait()) and 200
+    poison = [f"poison {number}" for number in range(90)]
+    for number, body in enumerate(poison):
+        anna.send(room, str(number), body)
+        assert arrived.wait(30)
+    bert.send(room, "1", "other member")
+    # A request times out after 60 seconds.
+    recorder.wait_until(lambda: "other member" in recorder.arrivals, 140)
+    eventually(lambda: integration_status(node)["backlog"] == len(poison), "the status counts the waiting events")
+    for victim in cluster.nodes.values():
+        victim.kill()
+        cluster.revive(victim)
+        cluster.wait_until(lambda status: status["failure_tolerance"] == 1)
+    released.set()
+    recorder.wait_for(poison[-1])
+    assert recorder.bodies() == ["before", "other member", *poison] and not recorder.reused_ids
+
+
+@pytest.mark.parametrize("count", [1, 100])
+@pytest.mark.timeout(120)
+def test_backlog_of_one_user_at_a_slow_bridge_delays_no_other_room(context, count):
+    node, anna, recorder, ghost, rooms = start_recorder(context, rooms=count)
+    bert = Client.register(node.port, "bert")
+    # Some of these rooms share a partition with the backlog.
+    others = [bert.create_room(invite=[ghost.user]) for _ in range(60)]
+    for room in others:
+        ghost.join(room)
+    wait_until_idle(node)
+    node.cli("integration", "pause", "recorder")
+    for number in range(200):
+        say(anna, rooms[number % count], "large", padding="a" * 60_000)
+    for number, room in enumerate(others):
+        bert.send(room, str(number), "other user")
+    recorder.status_for = lambda body: time.sleep(2 if b"large" in body else 0) or 200
+    node.cli("integration", "resume", "recorder")
+    recorder.wait_until(lambda: recorder.bodies().count("other user") == len(others), 100)
+    assert recorder.bodies().count("large") <= 40
+    recorder.status_for = lambda _: 200
+    assert "set_aside" not in wait_until_idle(node)
+    assert recorder.bodies().count("large") == 200
 
 
 @pytest.mark.timeout(180)

@@ -11,7 +11,7 @@ enum GoldenDelivery {
         cursor.positions = [
             DeliveryPosition(partition: PartitionID(3), position: StreamPosition(9))
         ]
-        cursor.laggingRooms = [.init(roomID: "!r:t", position: StreamPosition(7))]
+        cursor.roomPositions = [.init(roomID: "!r:t", position: StreamPosition(7))]
         cursor.pending = [.init(id: "0-7", events: [setAside.location], failure: setAside.failure)]
         (cursor.failure, cursor.missedAt) = (.init(since: 5, reason: "x"), 6)
         return cursor

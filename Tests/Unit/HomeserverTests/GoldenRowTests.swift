@@ -114,6 +114,13 @@ struct GoldenRowTests {
         try check(GoldenDelivery.cursor, "01" + GoldenDelivery.cursorHex)
         try check(DeliveryCursor(), "01" + "00000000000000000000")
         try check(GoldenDelivery.setAside, "01" + GoldenDelivery.setAsideHex)
+        var waiting = DeliveryCursor()
+        waiting.pending = [.init(id: "7", events: [])]
+        waiting.pending[0].backlog = .init(from: GoldenDelivery.setAside.location, sender: "@a:t")
+        waiting.pending[0].backlog?.end = StreamPosition(9)
+        waiting.pending[0].backlog?.count = 1
+        let backlogHex = "0421723a7408" + "09" + "0440613a74" + "01"
+        try check(waiting, "01" + "00000000" + "0101370002" + backlogHex + "0000000000")
     }
 
     @Test("Audit log rows match their golden bytes")

@@ -11,6 +11,7 @@ struct DeliveryQueueTests {
     private struct Loop {
         var queue: DeliveryQueue
         var waiting: [DeliveryCursor.PendingEvent]
+        let timeline: [DeliveryCursor.PendingEvent]
         var now = MonotonicTime.zero
         var accepted: [UInt64] = []
         var setAside: [UInt64] { queue.newlySetAside.map(\.location.position.raw) }
@@ -20,6 +21,8 @@ struct DeliveryQueueTests {
         var hanging: [ByteString: MonotonicTime] = [:]
         /// Returns the number of the user who has sent an event.
         var sender: (UInt64) -> UInt64 = { _ in 0 }
+        /// The time that the receiver needs to accept a transaction.
+        var responseMilliseconds: UInt64 = 0
 
         /// - Parameter rooms: The room of each event.
         /// - Parameter batch: The events in a transaction, or nil for concurrent delivery.
@@ -32,6 +35,7 @@ struct DeliveryQueueTests {
                     position: StreamPosition(UInt64($0.offset))
                 )
             }
+            timeline = waiting
         }
 
         /// Responds with `status` to each transaction that contains a failing event. Status 0 is a
@@ -44,8 +48,11 @@ struct DeliveryQueueTests {
                     hanging[id] = nil
                     queue.finish(id, failure, at: now, time: .zero)
                 }
+                queue.update(at: now, time: .zero)
+                readBacklogs()
                 let hasRead = read()
                 guard let next = queue.start(at: now) else {
+                    if queue.beginRound(at: now, hasUnread: hasRead) { continue }
                     let times = Array(hanging.values) + [queue.nextDeadline(after: now) ?? end]
                     if !hasRead { now = times.min() ?? end }
                     continue
@@ -57,6 +64,7 @@ struct DeliveryQueueTests {
                     queue.finish(next.id, .notSent, at: now, time: .zero)
                 } else if !(numbers.isEmpty ? [UInt64.max] : numbers).contains(where: fails) {
                     accepted += numbers
+                    now = now.adding(milliseconds: responseMilliseconds)
                     queue.finish(next.id, .accepted, at: now, time: .zero)
                 } else if status == 0 {
                     hanging[next.id] = now.adding(milliseconds: 15_000)
@@ -66,15 +74,51 @@ struct DeliveryQueueTests {
             }
         }
 
-        private mutating func read() -> Bool {
-            let (limit, postponed) = queue.demand(at: now)
-            let events = Array(waiting.filter { !postponed.contains($0.roomID) }.prefix(limit))
-            guard let first = events.first else { return false }
-            waiting.removeAll(where: Set(events).contains)
-            queue.cursor.pending.append(.init(id: "\(first.position.raw)", events: events))
-            for event in events {
-                queue.senders[event] = UserID(trusted: "@u\(sender(event.position.raw)):t")
+        private func user(_ event: DeliveryCursor.PendingEvent) -> UserID {
+            UserID(trusted: "@u\(sender(event.position.raw)):t")
+        }
+
+        private mutating func readBacklogs() {
+            for (index, transaction) in queue.cursor.pending.enumerated().reversed() {
+                guard transaction.events.isEmpty, let backlog = transaction.backlog else {
+                    continue
+                }
+                let next = timeline[Int(backlog.start.position.raw)..<Int(backlog.end.raw)].first {
+                    $0.roomID == backlog.start.roomID && user($0) == backlog.sender
+                }
+                queue.advanceBacklog(
+                    at: index,
+                    to: next?.position.next ?? backlog.end,
+                    next: next.map { .init(id: "\($0.position.raw)", events: [$0]) }
+                )
             }
+        }
+
+        private mutating func read() -> Bool {
+            let demand = queue.demand(at: now)
+            guard demand.limit > 0 else { return false }
+            let byRoom =
+                demand.postponedSenders.isEmpty ? [:] : Dictionary(grouping: waiting, by: \.roomID)
+            let alone = byRoom.mapValues { Set($0.map(user)) }.filter {
+                $0.value.count == 1 && $0.value.isSubset(of: demand.postponedSenders)
+                    || byRoom[$0.key]?.first.map(user).map(demand.blockedSenders.contains) == true
+            }
+            let postponed = demand.postponedRooms.union(alone.keys)
+            var events: [DeliveryCursor.PendingEvent] = []
+            waiting = waiting.filter { event in
+                guard events.count < demand.limit, !postponed.contains(event.roomID) else {
+                    return true
+                }
+                if demand.backlogSenders[event.roomID] == user(event) {
+                    queue.addToBacklog(event, sender: user(event))
+                } else {
+                    events.append(event)
+                }
+                return false
+            }
+            guard let first = events.first else { return false }
+            queue.cursor.pending.append(.init(id: "\(first.position.raw)", events: events))
+            for event in events { queue.senders[event] = user(event) }
             #expect(queue.cursor.pendingEventCount <= DeliveryCursor.pendingEventsMax)
             return true
         }
@@ -157,7 +201,61 @@ struct DeliveryQueueTests {
         loop.sender = { $0 / 600 }
         loop.run(seconds: 60, status: 0) { $0 < 600 }
         #expect(loop.accepted == [600])
-        #expect(loop.setAside.count + loop.queue.cursor.pendingEventCount == 600)
+        #expect(
+            loop.setAside.count + loop.queue.cursor.pendingEventCount + loop.waiting.count == 600
+        )
+    }
+
+    @Test(
+        "One user's failing events do not hold back another member, and none of them is lost",
+        arguments: [0, 400, 500, 502],
+        [1, 100]
+    )
+    func sharedRoom(status: Int, batch: Int) {
+        var loop = Loop(String(repeating: "a", count: 302), batch: batch)
+        loop.sender = { $0 == 290 || $0 == 301 ? 1 : 0 }
+        loop.run(seconds: 120, status: status) { $0 < 301 && $0 != 290 }
+        #expect(loop.accepted == [290, 301])
+        loop.run(seconds: 120, status: status) { _ in false }
+        #expect(loop.setAside + loop.accepted.dropFirst(2) == (0..<301).filter { $0 != 290 })
+    }
+
+    @Test(
+        "An outage keeps the order of a conversation",
+        arguments: [0, 400, 401, 500, 503],
+        [1, 100]
+    )
+    func conversationInOutage(status: Int, batch: Int) {
+        var loop = Loop(String(repeating: "a", count: 30), batch: batch)
+        loop.sender = { $0 / 5 % 3 }
+        let later = loop.waiting.dropFirst()
+        loop.waiting.removeLast(later.count)
+        loop.run(seconds: 1, status: status) { _ in true }
+        loop.waiting += later
+        loop.run(seconds: 900, status: status) { _ in true }
+        loop.run(seconds: 120, status: status) { _ in false }
+        #expect(loop.accepted == Array(0..<30))
+    }
+
+    @Test("A refused event does not block the backlog that an outage has put behind it")
+    func refusalAfterOutage() {
+        var loop = Loop("aaaa", batch: 1)
+        loop.run(seconds: 120, status: 503) { _ in true }
+        loop.run(seconds: 120, status: 400) { $0 < 2 }
+        #expect(loop.setAside == [0, 1] && loop.accepted == [2, 3])
+    }
+
+    @Test(
+        "One user's backlog at a slow receiver delays no other room",
+        arguments: [1, 300],
+        [1, 4]
+    )
+    func slowReceiver(rooms: Int, batch: Int) {
+        // The user has also sent the first event of the other room.
+        var loop = Loop((0..<300).map { $0 % rooms } + [300, 300], batch: batch)
+        (loop.sender, loop.responseMilliseconds) = ({ $0 / 301 }, 2_500)
+        loop.run(seconds: 15, status: 0) { _ in false }
+        #expect(loop.accepted.filter { $0 >= 300 } == [300, 301])
     }
 
     @Test("An outage with a full queue sets nothing aside", arguments: [0, 401, 503])
@@ -180,5 +278,13 @@ struct DeliveryQueueTests {
         loop.sender = { $0 / 15 }
         loop.run(seconds: 4, status: 0) { $0 < 300 }
         #expect(loop.accepted == [300] && loop.declined.count == 45)
+    }
+
+    @Test("Replies to a user's backlog in many rooms do not let that user fill the queue")
+    func repliesToBacklog() {
+        var loop = Loop(Array(0..<300) + Array(0...300), batch: 1)
+        (loop.sender, loop.responseMilliseconds) = ({ $0 / 300 }, 2_500)
+        loop.run(seconds: 15, status: 0) { _ in false }
+        #expect(loop.accepted.contains(600))
     }
 }

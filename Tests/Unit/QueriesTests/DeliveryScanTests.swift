@@ -54,7 +54,7 @@ struct DeliveryScanTests {
     private func store(_ progress: DeliveryProgress) {
         var cursor = progress.cursor
         cursor.positions = progress.scan.positions
-        cursor.laggingRooms = progress.scan.laggingRooms
+        cursor.roomPositions = progress.scan.roomPositions
         let fact = DeliveryCursorSet(userID: bot, row: cursor)
         world.apply([.deliveryCursorSet(fact)], in: world.map.partition(of: bot))
     }
@@ -101,7 +101,84 @@ struct DeliveryScanTests {
             #expect(texts(try step(&progress, limit: 1)) == [text])
         }
         #expect(try step(&progress).events.isEmpty)
-        #expect(progress.scan.laggingRooms.isEmpty)
+        #expect(progress.scan.roomPositions.isEmpty)
+    }
+
+    @Test("A postponed sender's room is read as soon as another user waits in it")
+    func postponedSender() async throws {
+        world.member(room, "@bert:t", "join")
+        world.member(room, bot, "join")
+        follow()
+        var progress = try await load()
+        _ = try step(&progress)
+        progress.scan.postpone([], senders: [anna])
+        for text in ["1", "2"] { world.send(room, text == "1" ? anna : bot, text) }
+        #expect(try step(&progress).events.isEmpty && !progress.scan.hasWork)
+        world.send(room, "@bert:t", "3")
+        world.send(room, anna, "4")
+        progress.scan.postpone([], senders: [anna], blocked: [anna])
+        #expect(try step(&progress).events.isEmpty)
+        progress.scan.postpone([], senders: [anna])
+        #expect(texts(try step(&progress)) == ["1", "2", "3"])
+    }
+
+    @Test(
+        "More postponed rooms than the cursor holds delay no other room, and each event is read once",
+        arguments: [(1_100, 5), (300, 900)]
+    )
+    func manyPostponedRooms(postponedCount: Int, otherCount: Int) async throws {
+        let rooms = (0..<6_000).map { RoomID(trusted: "!m\($0):t") }
+            .filter { world.map.partition(of: $0) == world.map.partition(of: room) }
+            .prefix(postponedCount + otherCount)
+        for room in rooms {
+            world.room(room, by: anna)
+            world.member(room, bot, "join")
+        }
+        for room in rooms { world.send(room, anna, "text") }
+        var received: [RoomID: [String]] = [:]
+        func read(postponing postponed: ArraySlice<RoomID>, steps: Int = .max) async throws {
+            var progress = try await load()
+            progress.scan.postpone(Set(postponed))
+            for _ in 0..<steps {
+                let batch = try step(&progress)
+                for (event, text) in zip(batch.events, texts(batch)) {
+                    received[event.roomID, default: []].append(text)
+                }
+                #expect(progress.scan.roomPositions.count <= DeliveryCursor.roomPositionsMax)
+                if !progress.scan.hasWork { break }
+            }
+            store(progress)
+        }
+        try await read(postponing: rooms.prefix(postponedCount))
+        #expect(rooms.suffix(otherCount).allSatisfy { received[$0] == ["join", "text"] })
+        if otherCount == 5 { #expect(received.count == otherCount) }
+        for part in 1...4 {
+            try await read(postponing: rooms.prefix(postponedCount / part), steps: 6)
+        }
+        try await read(postponing: [])
+        #expect(rooms.allSatisfy { received[$0] == ["join", "text"] })
+        #expect(try await load().cursor.roomPositions.isEmpty)
+    }
+
+    @Test("The scan of a backlog omits events that were sent while the bot was not joined")
+    func backlog() async throws {
+        world.member(room, bot, "join")
+        var backlog = DeliveryCursor.Backlog(
+            from: .init(roomID: room, position: world.nextPosition(of: room)),
+            sender: anna
+        )
+        for membership in ["leave", "join"] {
+            world.member(room, bot, membership)
+            world.send(room, anna, "after \(membership)")
+        }
+        backlog.end = world.nextPosition(of: room)
+        world.send(room, anna, "beyond")
+        let (progress, view) = (try await load(), world.service.localView())
+        var scan = progress.scan.restricted(to: backlog, in: view)
+        let batch = try scan.step(in: view, limit: 100, skipsUnreadable: false) {
+            $0.stateKey == nil
+        }
+        #expect(texts(batch) == ["after join"] && scan.positions.map(\.position) == [backlog.end])
     }
 
     @Test(
@@ -235,6 +312,7 @@ struct DeliveryScanTests {
                 events: [.init(roomID: room, position: StreamPosition(LogIndex(900), 0))]
             )
         ]
+        cursor.roomPositions = cursor.pending[0].events
         let fact = DeliveryCursorSet(userID: bot, row: cursor)
         world.apply([.deliveryCursorSet(fact)], in: world.map.partition(of: bot))
         let restored = ClusterRestored(

@@ -9,11 +9,38 @@ package import Primitives
 /// failing after the receiver has accepted another transaction, because no status code reliably
 /// separates a bad event from an outage. Attempts are counted in memory, so a new leader starts
 /// counting again.
+///
+/// A sender whose events keep failing in this way is *isolated*: the events of other senders pass
+/// that sender's events, which wait in backlogs of constant size.
 package struct DeliveryQueue: Sendable {
     package typealias Pending = DeliveryCursor.PendingTransaction
 
+    /// The events that the queue needs for a new transaction.
+    package struct Demand {
+        /// The maximum number of events, which is zero if no transaction is needed.
+        package var limit = 0
+        /// The rooms that must not be read.
+        package var postponedRooms: Set<RoomID> = []
+        /// The senders whose events must be read only if another user waits behind them.
+        package var postponedSenders: Set<UserID> = []
+        /// The senders whose events must not be read at all, because they hold too many places.
+        package var blockedSenders: Set<UserID> = []
+        /// For each room, the sender whose events must be passed to `addToBacklog`.
+        package var backlogSenders: [RoomID: UserID] = [:]
+    }
+
+    /// A summary of the pending transactions of one room.
+    struct RoomSummary {
+        var count = 0
+        /// Whether a later transaction may be tried once, directly after a failure.
+        var isOpen = true
+        /// The senders. A transaction with several events counts as nil.
+        var senders: Set<UserID?> = []
+        var lastSender: UserID?
+    }
+
     /// The failed attempts of one transaction.
-    private struct Attempts {
+    struct Attempts {
         let firstStartedAt: MonotonicTime
         var kind = DeliveryFailure.Kind.unavailable
         /// The number of failures. It restarts at `suspectedAt`.
@@ -23,24 +50,31 @@ package struct DeliveryQueue: Sendable {
         var suspectedAt: MonotonicTime?
     }
 
-    private static let firstPauseMilliseconds: UInt64 = 250
+    static let firstPauseMilliseconds: UInt64 = 250
     private static let pauseMillisecondsMax: UInt64 = 60_000
     private static let retryAfterSecondsMax: UInt16 = 3_600
     /// The time after which other rooms no longer wait for a response.
-    private static let slowMilliseconds: UInt64 = 3_000
+    static let slowMilliseconds: UInt64 = 3_000
     private static let suspectFailuresMax = 3
-    private static let failuresBeforeOvertaking = 5
-    private static let overtakingErrorsMax = 16
+    static let failuresBeforeOvertaking = 5
+    static let overtakingErrorsMax = 16
+    /// The time for which a sender's events must fail at a working receiver to isolate the sender.
+    static let isolationMilliseconds: UInt64 = 10_000
+    /// The time for which only one sender must fail before another sender's event is tried.
+    static let trialMilliseconds: UInt64 = 30_000
+    /// The interval at which that event is tried again if it fails too.
+    static let trialIntervalMilliseconds: UInt64 = 300_000
     /// The minimum interval between two stored reasons for the same outage.
     private static let reasonMilliseconds: UInt64 = 600_000
     /// The number of pending events beyond which each room can add only one.
     private static let sharedEventsMax = DeliveryCursor.pendingEventsMax / 2
-    private static let inFlightMax = 64
+    static let inFlightMax = 64
     /// The number of transactions in flight beyond which each sender can have only one.
-    private static let sharedInFlightMax = 16
-    private static let inFlightPerSenderMax = 4
+    static let sharedInFlightMax = 16
+    static let inFlightPerSenderMax = 4
+    private static let unsentPerSenderMax = 16
     /// An empty transaction, which is not stored and tests whether the receiver works.
-    private static let probe = Pending(id: "probe", events: [])
+    static let probe = Pending(id: "probe", events: [])
 
     /// The cursor, with the changes that are not stored yet.
     package var cursor: DeliveryCursor
@@ -52,20 +86,24 @@ package struct DeliveryQueue: Sendable {
     package private(set) var consecutiveFailures = 0
     /// The transaction in flight that the subscriber must decline, because the queue is full.
     package private(set) var overflow: ByteString?
-    private let order: DeliveryOrder
-    private var attempts: [ByteString: Attempts] = [:]
+    let order: DeliveryOrder
+    var attempts: [ByteString: Attempts] = [:]
     /// The start time of each transaction in flight.
-    private var inFlight: [ByteString: MonotonicTime] = [:]
+    var inFlight: [ByteString: MonotonicTime] = [:]
     /// The transaction that is sent before any other.
     private var urgent: ByteString?
-    private var needsProbe = false
-    /// Whether a probe has been requested since the queue became full.
-    private var hasProbedFullQueue = false
-    /// The senders with pending events who had one fail although the receiver was working.
-    private var provenSenders: Set<UserID?> = []
+    var needsProbe = false
+    var probeAcceptedAt: MonotonicTime?
+    /// The period in which each sender's events have failed although the receiver was working.
+    var faults: [UserID: (since: MonotonicTime, until: MonotonicTime)] = [:]
+    var round = DeliveryRound()
+    /// The transaction in flight whose duration has not been charged to the round.
+    var uncharged: Pending?
     /// The end of the delay that the receiver has requested.
     private var pausedUntil = MonotonicTime.zero
-    private var failedAt = MonotonicTime.zero
+    var failedAt = MonotonicTime.zero
+    /// Whether the latest failure was a timeout, which does not show that the receiver still fails.
+    var hasTimedOut = false
     private var reasonStoredAt = MonotonicTime.zero
 
     package init(_ cursor: DeliveryCursor, _ order: DeliveryOrder) {
@@ -88,20 +126,100 @@ package struct DeliveryQueue: Sendable {
         Set(cursor.pending.filter { $0.failure != nil }.map { sender(of: $0) }).count > 1
     }
 
-    /// Returns the maximum number of events for a new transaction, which is zero if none is needed,
-    /// and the rooms that must not be in it.
-    package func demand(at now: MonotonicTime) -> (limit: Int, postponed: Set<RoomID>) {
-        guard !isFull, maySend(at: now) else { return (0, []) }
+    /// Returns which events to read for a new transaction.
+    package func demand(at now: MonotonicTime) -> Demand {
+        guard !isFull, maySend(at: now) else { return Demand() }
         let failing = cursor.pending.filter { $0.failure != nil }
         guard case .sequential(let size) = order else {
-            return (1, Set(failing.flatMap(\.events).map(\.roomID)))
+            return Demand(limit: 1, postponedRooms: Set(failing.flatMap(\.rooms)))
         }
-        let (due, isOpen) = survey(at: now)
-        guard withinShares(due).allSatisfy({ attempts[$0.id] != nil }) else { return (0, []) }
+        let (due, rooms) = survey(at: now)
+        let unsent = due.filter { attempts[$0.id] == nil }
+        guard !withinShares(unsent).contains(where: hasTurn) else { return Demand() }
         let free = Self.sharedEventsMax - cursor.pendingEventCount
-        // While events are failing, a batch would tie further rooms to the next such event.
-        let limit = failing.isEmpty ? max(1, min(size, free)) : 1
-        return (limit, Set(isOpen.filter { !$0.value || free <= 0 }.keys))
+        let passable = passableSenders(at: now)
+        var demand = Demand(
+            // While events are failing, a batch would tie further rooms to the next such event.
+            limit: failing.isEmpty && passable.isEmpty ? max(1, min(size, free)) : 1,
+            postponedRooms: round.exhaustedRooms,
+            postponedSenders: round.exhaustedSenders.union(unsent.compactMap { sender(of: $0) })
+        )
+        for case (let user?, let held) in Dictionary(grouping: unsent, by: { sender(of: $0) })
+        where held.count >= Self.unsentPerSenderMax && !passable.contains(user) {
+            demand.blockedSenders.insert(user)
+        }
+        for (room, summary) in rooms where !summary.isOpen || free <= 0 {
+            if summary.senders.isSubset(of: passable) {
+                demand.backlogSenders[room] = summary.lastSender
+            } else {
+                demand.postponedRooms.insert(room)
+            }
+        }
+        return demand
+    }
+
+    /// Makes an event wait behind the last transaction of its room, as `Demand` has requested.
+    package mutating func addToBacklog(_ event: DeliveryCursor.PendingEvent, sender: UserID) {
+        guard let index = cursor.pending.lastIndex(where: { $0.rooms.contains(event.roomID) })
+        else { preconditionFailure("Cannot extend a backlog: the room has no transaction") }
+        var backlog = cursor.pending[index].backlog ?? .init(from: event, sender: sender)
+        (backlog.end, backlog.count) = (event.position.next, backlog.count + 1)
+        cursor.pending[index].backlog = backlog
+    }
+
+    /// Records the progress of reading the backlog of a transaction that has no events.
+    ///
+    /// - Parameter next: The transaction with the backlog's next event, if that has been found.
+    package mutating func advanceBacklog(at index: Int, to position: StreamPosition, next: Pending?)
+    {
+        guard var backlog = cursor.pending[index].backlog else { return }
+        backlog.start.position = position
+        if let next {
+            cursor.pending[index] = next
+            for event in next.events { senders[event] = backlog.sender }
+            backlog.count -= min(1, backlog.count)
+        }
+        cursor.pending[index].backlog = position < backlog.end ? backlog : nil
+        if next == nil { cursor.complete(cursor.pending[index].id) }
+    }
+
+    /// Applies the changes that need no result. Call this before `demand` and `start`.
+    ///
+    /// - Parameter time: The time to store with an event that is set aside.
+    package mutating func update(at now: MonotonicTime, time: WallTime) {
+        if maySend(at: now) { charge(Self.slowMilliseconds, at: now) }
+        guard !faults.isEmpty else { return }
+        let waiting = Set(cursor.pending.compactMap { sender(of: $0) })
+        faults = faults.filter {
+            waiting.contains($0.key)
+                || now < $0.value.until.adding(milliseconds: Self.pauseMillisecondsMax)
+        }
+        // The probe shows that an outage is not the reason why the queue is full.
+        guard isFull, let probeAcceptedAt,
+            now < probeAcceptedAt.adding(milliseconds: 2 * Self.slowMilliseconds)
+        else { return }
+        let isolated = isolatedSenders
+        let due = survey(at: now).due.filter {
+            $0.events.count == 1 && isolated.contains(sender(of: $0))
+        }
+        // A transaction gives up its place only after its whole backlog.
+        let shortest = due.map { $0.backlog?.count ?? 0 }.min()
+        guard var excess = excess(among: due.filter { $0.backlog?.count ?? 0 == shortest }) else {
+            return
+        }
+        let reason = "the undelivered events of this sender filled the queue"
+        excess.failure = excess.failure ?? .init(since: time, reason: reason)
+        setAside(excess)
+    }
+
+    /// Begins a new round if nothing is left to do in this one. Call this after `start`.
+    ///
+    /// - Parameter hasUnread: Whether events are waiting that `Demand` has not postponed.
+    /// - Returns: Whether a room or a sender may continue as a result.
+    package mutating func beginRound(at now: MonotonicTime, hasUnread: Bool) -> Bool {
+        guard maySend(at: now), isFull || !hasUnread else { return false }
+        let last = exchange(&round, with: DeliveryRound())
+        return !last.exhaustedRooms.isEmpty || !last.exhaustedSenders.isEmpty
     }
 
     /// Returns a transaction that must be sent now. It is in flight until `finish` is called.
@@ -110,6 +228,7 @@ package struct DeliveryQueue: Sendable {
     package mutating func start(at now: MonotonicTime) -> Pending? {
         guard maySend(at: now), let next = chooseNext(at: now) else { return nil }
         inFlight[next.id] = now
+        if order != .concurrent { uncharged = next }
         return next
     }
 
@@ -118,13 +237,13 @@ package struct DeliveryQueue: Sendable {
         (attempts.values.map(\.dueAt) + slowTimes + [pausedUntil]).filter { $0 > now }.min()
     }
 
-    private var isFull: Bool { cursor.pendingEventCount >= DeliveryCursor.pendingEventsMax }
+    var isFull: Bool { cursor.pendingEventCount >= DeliveryCursor.pendingEventsMax }
 
-    private var sendsProbes: Bool {
+    var sendsProbes: Bool {
         if case .sequential(let size) = order { size > 1 } else { false }
     }
 
-    private var slowTimes: [MonotonicTime] {
+    var slowTimes: [MonotonicTime] {
         inFlight.values.map { $0.adding(milliseconds: Self.slowMilliseconds) }
     }
 
@@ -132,25 +251,25 @@ package struct DeliveryQueue: Sendable {
         now >= pausedUntil && (order == .concurrent || slowTimes.allSatisfy { $0 <= now })
     }
 
-    private func dueTime(_ id: ByteString) -> MonotonicTime { attempts[id]?.dueAt ?? .zero }
+    func dueTime(_ id: ByteString) -> MonotonicTime { attempts[id]?.dueAt ?? .zero }
 
-    private func sender(of transaction: Pending) -> UserID? {
-        transaction.events.first.flatMap { senders[$0] }
+    func sender(of transaction: Pending) -> UserID? {
+        transaction.backlog?.sender ?? transaction.events.first.flatMap { senders[$0] }
     }
 
     private mutating func chooseNext(at now: MonotonicTime) -> Pending? {
         let due = survey(at: now).due
-        let allowed = withinShares(due)
+        var allowed = withinShares(due)
         if let id = exchange(&urgent, with: nil), let next = allowed.first(where: { $0.id == id }) {
             return next
         }
-        if isFull, sendsProbes, !exchange(&hasProbedFullQueue, with: true) { needsProbe = true }
+        allowed = allowed.filter(hasTurn)
         if exchange(&needsProbe, with: false), inFlight[Self.probe.id] == nil { return Self.probe }
         let first = allowed.first { attempts[$0.id] == nil }
         let retries = allowed.filter { attempts[$0.id] != nil }
         let retry = retries.min { dueTime($0.id) < dueTime($1.id) }
-        // Only the further failures of a suspected transaction can free a full queue.
-        if isFull, let next = retries.first(where: { attempts[$0.id]?.suspectedAt != nil }) {
+        // Only the further failures of a suspected transaction can isolate its sender.
+        if let next = retries.first(where: { attempts[$0.id]?.suspectedAt != nil }) {
             return next
         }
         // First attempts and retries take turns, so that neither can starve the other.
@@ -158,66 +277,9 @@ package struct DeliveryQueue: Sendable {
         guard order == .concurrent, isFull, overflow == nil,
             slowTimes.contains(where: { $0 <= now })
         else { return nil }
-        // The sender with the most waiting events gives up a place.
-        let bySender = Dictionary(grouping: due) { sender(of: $0) }
-        let excess = bySender.values.max { $0.count < $1.count }?.last
-        overflow = excess?.id
-        return excess
-    }
-
-    /// Returns the transactions whose senders may have another one in flight.
-    private func withinShares(_ transactions: [Pending]) -> [Pending] {
-        guard inFlight.count < Self.inFlightMax else { return [] }
-        let share = inFlight.count < Self.sharedInFlightMax ? Self.inFlightPerSenderMax : 1
-        var busy: [UserID?: Int] = [:]
-        for transaction in cursor.pending where inFlight[transaction.id] != nil {
-            busy[sender(of: transaction), default: 0] += 1
-        }
-        return transactions.filter { busy[sender(of: $0), default: 0] < share }
-    }
-
-    /// Returns the transactions that are due and that no earlier one holds back. For each room, it
-    /// also returns whether a new transaction may overtake the pending ones.
-    ///
-    /// Only the success of another event shows that repeated failures are not an outage, and an
-    /// integration may have a single room. Each later event of the room is therefore tried once,
-    /// directly after a failure, when an outage has most likely not ended.
-    private func survey(at now: MonotonicTime) -> (due: [Pending], isOpen: [RoomID: Bool]) {
-        let hasJustFailed =
-            consecutiveFailures > 0
-            && now < failedAt.adding(milliseconds: Self.firstPauseMilliseconds)
-        var rooms: [RoomID: (count: Int, isOpen: Bool)] = [:]
-        let due = cursor.pending.filter { transaction in
-            let (tried, isWaiting) = (attempts[transaction.id], inFlight[transaction.id] == nil)
-            var isReady = true
-            for room in Set(transaction.events.map(\.roomID)) where order != .concurrent {
-                let earlier = rooms[room]
-                if let earlier, !earlier.isOpen || tried != nil { isReady = false }
-                let count = (earlier?.count ?? 0) + 1
-                let isOpen =
-                    hasJustFailed && isWaiting && earlier?.isOpen != false
-                    && mayOvertake(transaction, place: count)
-                rooms[room] = (count, isOpen)
-            }
-            return isReady && isWaiting && dueTime(transaction.id) <= now
-        }
-        return (due, rooms.mapValues { $0.isOpen })
-    }
-
-    /// Returns whether to risk the order of a room, in which the transaction has a place from 1.
-    private func mayOvertake(_ transaction: Pending, place: Int) -> Bool {
-        guard let tried = attempts[transaction.id], tried.suspectedAt == nil,
-            place > 1 || tried.count >= Self.failuresBeforeOvertaking,
-            tried.kind == .refused || tried.kind == .error && place < Self.overtakingErrorsMax
-        else { return false }
-        return !trustsProbe(for: transaction, tried.kind)
-    }
-
-    /// Returns whether an accepted probe counts as another transaction. A receiver whose database
-    /// is down can accept probes, so after its errors they only split a batch or free a full queue.
-    private func trustsProbe(for transaction: Pending, _ kind: DeliveryFailure.Kind) -> Bool {
-        guard sendsProbes, kind != .deferred else { return false }
-        return kind == .refused || transaction.events.count > 1 || isFull
+        let declined = excess(among: due)
+        overflow = declined?.id
+        return declined
     }
 
     // MARK: Results
@@ -233,32 +295,38 @@ package struct DeliveryQueue: Sendable {
     ) {
         guard let startedAt = inFlight.removeValue(forKey: id) else { return }
         if overflow == id { overflow = nil }
+        let duration = now.milliseconds(since: startedAt)
+        if uncharged?.id == id { charge(duration, at: now) }
         if case .failed(let failure) = result, let seconds = failure.retryAfterSeconds {
             let delay = UInt64(min(seconds, Self.retryAfterSecondsMax)) * 1_000
             pausedUntil = max(pausedUntil, now.adding(milliseconds: delay))
         }
         guard let index = cursor.pending.firstIndex(where: { $0.id == id }) else {
             guard case .accepted = result else { return }
-            suspect(before: startedAt, afterProbe: true, now: now)
-            return setAsideExcess(at: time)
+            probeAcceptedAt = startedAt
+            return suspect(before: startedAt, afterProbe: true, now: now)
         }
+        let transaction = cursor.pending[index]
         switch result {
         case .accepted:
             // If a retry has succeeded, the other failures may have been the same outage.
-            if attempts[id] != nil, cursor.pending[index].failure != nil {
-                (attempts, provenSenders) = ([:], [])
+            if attempts[id] != nil, transaction.failure != nil {
+                attempts = [:]
+                if let user = sender(of: transaction) { faults[user] = nil }
             }
             (cursor.failure, consecutiveFailures) = (nil, 0)
-            remove(at: index)
+            complete(transaction)
             if order != .concurrent { suspect(before: startedAt, afterProbe: false, now: now) }
         case .notSent:
-            if remove(at: index).failure != nil, cursor.pending.allSatisfy({ $0.failure == nil }) {
+            complete(transaction)
+            if transaction.failure != nil, cursor.pending.allSatisfy({ $0.failure == nil }) {
                 cursor.failure = nil
             }
         case .tooLarge: split(at: index)
         case .failed(let failure):
             (failedAt, consecutiveFailures) = (now, consecutiveFailures + 1)
-            let since = cursor.pending[index].failure?.since
+            hasTimedOut = failure.kind == .unavailable && duration >= Self.slowMilliseconds
+            let since = transaction.failure?.since
             let cause = DeliveryCursor.Failure(since: since ?? time, reason: failure.reason)
             // Further attempts write nothing, unless the reason has changed for some time.
             if since == nil || now >= reasonStoredAt.adding(milliseconds: Self.reasonMilliseconds) {
@@ -291,39 +359,14 @@ package struct DeliveryQueue: Sendable {
         }
     }
 
-    /// Sets aside the newest events of a proven sender who holds more than half of a full queue.
-    ///
-    /// Events that hang leave the queue slowly, so one user could otherwise keep all other events
-    /// out. A webhook has too few rooms to fill its queue.
-    private mutating func setAsideExcess(at time: WallTime) {
-        let bySender = Dictionary(grouping: cursor.pending.flatMap(\.events)) { senders[$0] }
-        guard isFull, let heaviest = bySender.first(where: { $1.count > Self.sharedEventsMax }),
-            provenSenders.contains(heaviest.key)
-        else { return }
-        let waiting = cursor.pending.filter {
-            $0.events.count == 1 && inFlight[$0.id] == nil && sender(of: $0) == heaviest.key
-        }
-        let reason = "the undelivered events of this sender filled the queue"
-        for excess in waiting.suffix(heaviest.value.count - Self.sharedEventsMax) {
-            guard let index = cursor.pending.firstIndex(where: { $0.id == excess.id })
-            else { continue }
-            var transaction = remove(at: index)
-            transaction.failure = transaction.failure ?? .init(since: time, reason: reason)
-            newlySetAside += cursor.setAside(transaction)
-        }
-    }
-
     private mutating func handle(
         _ failure: DeliveryFailure,
         at index: Int,
         startedAt: MonotonicTime,
         now: MonotonicTime
     ) {
-        guard failure.kind != .reported else {
-            remove(at: index)
-            return
-        }
         var transaction = cursor.pending[index]
+        guard failure.kind != .reported else { return complete(transaction) }
         var tried = attempts[transaction.id] ?? Attempts(firstStartedAt: startedAt)
         // Another kind of failure can be the beginning of an outage.
         if tried.kind != failure.kind { tried.suspectedAt = nil }
@@ -337,18 +380,36 @@ package struct DeliveryQueue: Sendable {
         if tried.suspectedAt == nil || isFull, trustsProbe(for: transaction, tried.kind) {
             needsProbe = true
         }
+        if soleFailingSender(at: now)?.needsProbe == true { needsProbe = true }
+        detachBacklog(at: index)
         guard let suspectedAt = tried.suspectedAt, suspectedAt <= startedAt else { return }
-        provenSenders.insert(sender(of: transaction))
+        if transaction.events.count == 1, let user = sender(of: transaction) {
+            faults[user] = (faults[user]?.since ?? suspectedAt, now)
+        }
         let isRepeated = tried.count >= Self.suspectFailuresMax
         let isLasting = now >= suspectedAt.adding(milliseconds: tried.kind.graceMilliseconds)
         if transaction.events.count > 1 {
             // A working receiver that had processed the batch would have acknowledged its ID.
             if isRepeated || isLasting { split(at: index) }
         } else if isRepeated, isLasting {
-            remove(at: index)
             transaction.failure?.reason = failure.reason
-            newlySetAside += cursor.setAside(transaction)
+            setAside(transaction)
         }
+    }
+
+    /// Gives a backlog its own place in the queue if its next event may overtake the transaction.
+    private mutating func detachBacklog(at index: Int) {
+        let transaction = cursor.pending[index]
+        guard let room = transaction.backlog?.start.roomID,
+            cursor.pendingEventCount < Self.sharedEventsMax,
+            mayOvertake(
+                transaction,
+                place: cursor.pending[...index].count { $0.rooms.contains(room) }
+            )
+        else { return }
+        var rest = Pending(id: "\(transaction.id)-b", events: [])
+        rest.backlog = exchange(&cursor.pending[index].backlog, with: nil)
+        cursor.pending.insert(rest, at: index + 1)
     }
 
     /// Replaces a transaction with one for each event. An ID never names two different batches.
@@ -361,13 +422,21 @@ package struct DeliveryQueue: Sendable {
         cursor.pending.insert(contentsOf: parts, at: index)
     }
 
-    @discardableResult
-    private mutating func remove(at index: Int) -> Pending {
-        let transaction = cursor.pending.remove(at: index)
-        (attempts[transaction.id], hasProbedFullQueue) = (nil, false)
+    private mutating func setAside(_ transaction: Pending) {
+        complete(transaction)
+        newlySetAside += cursor.setAside(transaction)
+    }
+
+    private mutating func complete(_ transaction: Pending) {
+        cursor.complete(transaction.id)
+        attempts[transaction.id] = nil
         for event in transaction.events { senders[event] = nil }
-        if !provenSenders.isEmpty { provenSenders.formIntersection(senders.values.map { $0 }) }
-        return transaction
+    }
+}
+
+extension DeliveryCursor.PendingTransaction {
+    var rooms: Set<RoomID> {
+        backlog.map { [$0.start.roomID] } ?? Set(events.map(\.roomID))
     }
 }
 

@@ -63,7 +63,8 @@ struct DeliveryWorker {
     private var queue: DeliveryQueue
     /// The time at which the scan's position must be stored, or nil if it has not moved.
     private var checkpointAt: MonotonicTime?
-    private var readRetries = 0
+    /// The failed attempts to read the next event of a transaction's backlog, or of the scan (nil).
+    private var readRetries: [ByteString?: Int] = [:]
     private let inbox = Inbox()
 
     private var gateway: Gateway { context.accounts.gateway }
@@ -135,9 +136,13 @@ struct DeliveryWorker {
         // One instant for the whole step keeps a slow commit from changing the queue's decisions.
         let now = MonotonicTime.now
         let isValid = progress.scan.update(from: signals.watch)
+        queue.update(at: now, time: gateway.time)
+        if isValid { try await readBacklogs() }
         let newID = isValid ? try await readTransaction(at: now) : nil
         if queue.cursor != progress.cursor || checkpointAt ?? .distantFuture <= now {
             try await commit()
+            // The change can have filled the queue, or left a part of a backlog to read.
+            signals.wake()
         }
         guard isValid else { return false }
         while let pending = queue.start(at: now) {
@@ -158,6 +163,7 @@ struct DeliveryWorker {
             }
         }
         if queue.isIdle(at: now), try await !deliverEphemeralEvents() { return false }
+        if queue.beginRound(at: now, hasUnread: progress.scan.hasWork) { signals.wake() }
         await waitForWork(since: now)
         return true
     }
@@ -168,9 +174,11 @@ struct DeliveryWorker {
         {
             return await Task.yield()
         }
-        // A timer detects the timeout of a typing notification.
-        let typing = progress.scan.awaitsTypingTimeout ? now.adding(milliseconds: 1_000) : nil
-        let time = [typing, checkpointAt, queue.nextDeadline(after: now)].compactMap { $0 }.min()
+        // A timer detects the timeout of a typing notification, and a backlog that is readable again.
+        let polls =
+            progress.scan.awaitsTypingTimeout || queue.cursor.pending.contains { $0.events.isEmpty }
+        let poll = polls ? now.adding(milliseconds: 1_000) : nil
+        let time = [poll, checkpointAt, queue.nextDeadline(after: now)].compactMap { $0 }.min()
         let cancelTimer = time.map {
             gateway.timers.schedule(at: $0) { [signals] in signals.wake() }
         }
@@ -184,39 +192,90 @@ struct DeliveryWorker {
     ///
     /// - Returns: The transaction's ID, if its events were read from the timelines just now.
     private mutating func readTransaction(at now: MonotonicTime) async throws -> ByteString? {
-        let (limit, postponed) = queue.demand(at: now)
-        guard limit > 0 else { return nil }
-        let id: ByteString = "\(String(progress.historyID, radix: 16))-\(queue.cursor.revision + 1)"
-        progress.scan.postpone(postponed)
+        let demand = queue.demand(at: now)
+        guard demand.limit > 0 else { return nil }
+        let id = nextTransactionID
+        progress.scan.postpone(
+            demand.postponedRooms,
+            senders: demand.postponedSenders,
+            blocked: demand.blockedSenders
+        )
         if let number = queue.cursor.resending.first {
-            let event = try gateway.reading.localView().setAsideEvent(number, of: bot)?.location
-            if event.map({ postponed.contains($0.roomID) }) != true {
+            let view = gateway.reading.localView()
+            let event = try view.setAsideEvent(number, of: bot)?.location
+            let mustWait = event.map {
+                demand.postponedRooms.contains($0.roomID) || demand.backlogSenders[$0.roomID] != nil
+                    || (try? view.identity(of: $0)?.sender).map(demand.postponedSenders.contains)
+                        == true
+            }
+            if mustWait != true {
                 queue.cursor.setAside.removeFirst()
                 if let event {
                     queue.cursor.pending.append(.init(id: id, events: [event]))
                     loadSenders(of: [event])
                 }
-                signals.wake()
                 return nil
             }
         }
+        var passed: [DeliveredEvent] = []
         let batch = try progress.scan.step(
             in: gateway.reading.localView(),
-            limit: limit,
-            skipsUnreadable: readRetries >= DeliveryAttempt.readRetriesMax
-        ) { [subscriber, integration] in subscriber.wants($0, for: integration) }
-        if batch.hasGap { try await reportGap() }
+            limit: demand.limit,
+            skipsUnreadable: readRetries[nil, default: 0] >= DeliveryAttempt.readRetriesMax
+        ) { [subscriber, integration] event in
+            guard subscriber.wants(event, for: integration) else { return false }
+            guard demand.backlogSenders[event.roomID] == event.sender else { return true }
+            passed.append(event)
+            return false
+        }
+        for event in passed { queue.addToBacklog(event.location, sender: event.sender) }
+        try await handleUnreadableEvents(of: batch)
         if batch.examinedCount > 0 {
-            readRetries = 0
             checkpointAt = checkpointAt ?? now.adding(milliseconds: Self.checkpointMilliseconds)
-        } else if batch.isBlocked {
-            try await attempt.awaitKeys(after: readRetries)
-            readRetries += 1
         }
         guard !batch.events.isEmpty else { return nil }
         queue.cursor.pending.append(.init(id: id, events: batch.events.map(\.location)))
         for event in batch.events { queue.senders[event.location] = event.sender }
         return id
+    }
+
+    private var nextTransactionID: ByteString {
+        "\(String(progress.historyID, radix: 16))-\(queue.cursor.revision + 1)"
+    }
+
+    /// Looks for the next event of each backlog whose previous event is complete.
+    private mutating func readBacklogs() async throws {
+        for (index, transaction) in queue.cursor.pending.enumerated().reversed() {
+            guard transaction.events.isEmpty, let backlog = transaction.backlog else { continue }
+            let view = gateway.reading.localView()
+            var scan = progress.scan.restricted(to: backlog, in: view)
+            let batch = try scan.step(
+                in: view,
+                limit: 1,
+                skipsUnreadable: readRetries[transaction.id, default: 0]
+                    >= DeliveryAttempt.readRetriesMax
+            ) { subscriber.wants($0, for: integration) }
+            try await handleUnreadableEvents(of: batch, behind: transaction.id)
+            let id: ByteString = "\(nextTransactionID)-b\(index)"
+            queue.advanceBacklog(
+                at: index,
+                to: scan.positions[0].position,
+                next: batch.events.first.map { .init(id: id, events: [$0.location]) }
+            )
+        }
+    }
+
+    private mutating func handleUnreadableEvents(
+        of batch: DeliveryBatch,
+        behind id: ByteString? = nil
+    ) async throws {
+        if batch.hasGap { try await reportGap() }
+        if batch.examinedCount > 0 {
+            readRetries[id] = nil
+        } else if batch.isBlocked {
+            try await attempt.awaitKeys(after: readRetries[id, default: 0])
+            readRetries[id, default: 0] += 1
+        }
     }
 
     /// Looks up the senders of stored events. Unreadable events share the limits of one sender.
@@ -250,6 +309,10 @@ struct DeliveryWorker {
                 context.logger.log(.notice, "delivery to an integration recovered", [.name: name])
             }
             guard case .failed(let failure) = outcome.result else { continue }
+            // A new leader may not have had these events when it loaded the cursor.
+            loadSenders(
+                of: queue.cursor.pending.flatMap(\.events).filter { queue.senders[$0] == nil }
+            )
             if let current = queue.cursor.failure, current != known {
                 context.logger.log(
                     .warning,
@@ -339,7 +402,7 @@ struct DeliveryWorker {
         var cursor = queue.cursor
         cursor.revision += 1
         cursor.positions = progress.scan.positions
-        cursor.laggingRooms = progress.scan.laggingRooms
+        cursor.roomPositions = progress.scan.roomPositions
         _ = try await gateway.perform(
             .advanceDeliveryCursor(
                 AdvanceDeliveryCursor(userID: bot, cursor: cursor, setAside: queue.newlySetAside)

@@ -52,6 +52,10 @@ extension RoomRows {
         return found.map { StreamPosition($0) }
     }
 
+    func sender(at position: StreamPosition) throws -> UserID? {
+        try reader.event(at: position, in: room)?.event.sender
+    }
+
     func isJoined(_ bot: UserID, at position: StreamPosition) throws -> Bool {
         try reader.state("m.room.member", ByteString(bot), in: room, at: position)?.row.word
             == "join"

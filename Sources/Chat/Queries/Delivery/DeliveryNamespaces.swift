@@ -6,7 +6,7 @@ import Projections
 /// The users, rooms and aliases whose events an application service receives.
 package struct DeliveryNamespaces: Sendable {
     private let matchesUser: @Sendable (UserID) -> Bool
-    private let reservesUser: @Sendable (UserID) -> Bool
+    let reservesUser: @Sendable (UserID) -> Bool
     let containsRoom: @Sendable (RoomID) -> Bool
     let containsAlias: (@Sendable (RoomAlias) -> Bool)?
     let includesEphemeralEvents: Bool

@@ -37,7 +37,8 @@ package struct DeliveryBatch: Sendable {
 ///
 /// No table lists the events of a partition in order, so the scan merges the timelines of the
 /// rooms with a min-heap. One position per partition then describes its progress, except for
-/// the rooms that were postponed and have not caught up.
+/// the rooms that were postponed and have not caught up. If too many rooms are postponed, the
+/// partition's position waits for them, and the rooms that are ahead have their own positions.
 package struct DeliveryScan: Sendable {
     /// The maximum number of heap operations in one step. An event takes two.
     private static let stepWork = 512
@@ -59,6 +60,14 @@ package struct DeliveryScan: Sendable {
         var queued: Set<RoomID> = []
         /// The number of the turn in which the partition was last read.
         var turn = 0
+        /// The postponed rooms that have left the heap, each with the sender of its next
+        /// event if that sender is the cause. They still count as queued.
+        var parked: [RoomID: (position: StreamPosition, sender: UserID?)] = [:]
+
+        mutating func unpark(_ room: RoomID) {
+            guard let position = parked.removeValue(forKey: room)?.position else { return }
+            heap.insert(RoomBound(position: position, roomID: room))
+        }
     }
 
     private let bot: UserID
@@ -69,11 +78,15 @@ package struct DeliveryScan: Sendable {
     private var ends: [PartitionID: StreamPosition]
     private let map: PartitionMap
     private var turns = 0
-    /// The first unexamined position of each room that may be behind its partition's position.
-    private var lagging: [RoomID: StreamPosition] = [:]
-    private var postponed: Set<RoomID> = []
-    /// The postponed rooms that have left their heap. They still count as queued.
-    private var parked: Set<RoomID> = []
+    /// The first unexamined position of each room that may differ from its partition's position.
+    private var ownPositions: [RoomID: StreamPosition] = [:]
+    private var postponed: (rooms: Set<RoomID>, senders: Set<UserID>, blocked: Set<UserID>) = (
+        [], [], []
+    )
+    /// The sender of the backlog to which the scan is restricted.
+    private var onlySender: UserID?
+    /// The position up to which only one user is known to wait in a room.
+    private var runEnds: [RoomID: StreamPosition] = [:]
     /// The filter of an application service. Other integrations receive the rooms of their bot.
     private var filter: NamespaceFilter?
     private var ephemeral = EphemeralQueue()
@@ -95,23 +108,47 @@ package struct DeliveryScan: Sendable {
         for stored in cursor.positions {
             queues[stored.partition] = PartitionQueue(position: stored.position)
         }
-        for room in cursor.laggingRooms { lagging[room.roomID] = room.position }
-        for room in Set(rooms).union(lagging.keys) { enqueue(room, at: .zero) }
+        for room in cursor.roomPositions { ownPositions[room.roomID] = room.position }
+        for room in Set(rooms).union(ownPositions.keys) { enqueue(room, at: .zero) }
     }
 
-    /// The lagging rooms to store in the cursor.
-    package var laggingRooms: [DeliveryCursor.PendingEvent] {
-        lagging.sorted { $0.key < $1.key }.map { .init(roomID: $0.key, position: $0.value) }
+    /// The positions of single rooms to store in the cursor.
+    package var roomPositions: [DeliveryCursor.PendingEvent] {
+        ownPositions.sorted { $0.key < $1.key }.map { .init(roomID: $0.key, position: $0.value) }
     }
 
-    /// Leaves the events of these rooms for later steps, and resumes all other rooms.
-    package mutating func postpone(_ rooms: Set<RoomID>) {
-        postponed = rooms
-        for room in parked.subtracting(rooms) {
-            parked.remove(room)
-            queues[map.partition(of: room)]?.queued.remove(room)
-            enqueue(room, at: .zero)
+    /// Leaves the events of some rooms for later steps, and resumes all other rooms.
+    ///
+    /// - Parameter senders: Also postpones each room in which only one of these users is waiting.
+    /// - Parameter blocked: Those of the senders whose rooms wait even if other users are waiting.
+    package mutating func postpone(
+        _ rooms: Set<RoomID>,
+        senders: Set<UserID> = [],
+        blocked: Set<UserID> = []
+    ) {
+        let unchanged = senders.subtracting(postponed.blocked.subtracting(blocked))
+        postponed = (rooms, senders, blocked)
+        for (partition, queue) in queues {
+            for (room, parked) in queue.parked
+            where !rooms.contains(room) && parked.sender.map(unchanged.contains) != true {
+                queues[partition]?.unpark(room)
+            }
         }
+    }
+
+    /// Returns a scan of the range of a backlog. The only element of its `positions` is its progress.
+    package func restricted(to backlog: DeliveryCursor.Backlog, in view: ReadView) -> DeliveryScan {
+        let partition = map.partition(of: backlog.start.roomID)
+        var scan = self
+        scan.queues = [partition: PartitionQueue(position: backlog.start.position)]
+        (scan.ownPositions, scan.postponed, scan.ends) = ([:], ([], [], []), [:])
+        scan.onlySender = backlog.sender
+        if view.served.contains(partition) {
+            scan.ends[partition] = min(backlog.end, .after(view.applied(partition)))
+        }
+        scan.filter = filter.map { NamespaceFilter($0.namespaces) }
+        scan.enqueue(backlog.start.roomID, at: .zero)
+        return scan
     }
 
     /// The positions to store in the cursor.
@@ -161,8 +198,11 @@ package struct DeliveryScan: Sendable {
             queues.removeValue(forKey: partition)
             ?? PartitionQueue(position: starts[partition] ?? .zero)
         if queue.queued.insert(room).inserted {
-            let start = lagging[room] ?? max(position, queue.position)
+            let start = ownPositions[room] ?? max(position, queue.position)
             queue.heap.insert(RoomBound(position: start, roomID: room))
+        } else if queue.parked[room]?.sender != nil {
+            // The new event can be from another user.
+            queue.unpark(room)
         }
         queues[partition] = queue
     }
@@ -217,50 +257,107 @@ package struct DeliveryScan: Sendable {
             guard let end = ends[partition], var queue = queues.removeValue(forKey: partition)
             else { continue }
             defer { queues[partition] = queue }
+            // The partition's position must not pass a parked room that has no position of its own.
+            var limit = queue.parked.reduce(end) {
+                ownPositions[$1.key] == nil ? min($0, $1.value.position) : $0
+            }
             while workLeft > 0, let bound = queue.heap.first, bound.position < end {
                 workLeft -= 1
-                let rows = try view.rows(of: bound.roomID)
-                var next = try rows.flatMap { try find(bound.position, in: $0, view, &hasExpired) }
-                if let rows, next == bound.position {
-                    if park(bound) {
-                        _ = queue.heap.popFirst()
-                        continue
-                    }
-                    if try filter?.selects(bound.position, in: rows, view) == false {
+                let (room, position) = (bound.roomID, bound.position)
+                if position > limit, !canStorePosition(of: room) {
+                    // The cursor is full, so the events are read in their order of arrival.
+                    for room in Array(queue.parked.keys) { queue.unpark(room) }
+                    limit = end
+                    continue
+                }
+                let rows = try view.rows(of: room)
+                var next = try rows.flatMap { try find(position, in: $0, view, &hasExpired) }
+                if let rows, next == position {
+                    if try filter?.selects(position, in: rows, view) == false
+                        || onlySender != nil && rows.sender(at: position) != onlySender
+                    {
                         rejectedCount += 1
+                        if position > limit { ownPositions[room]? = position.next }
+                    } else if try postpones(bound, in: rows, queue: &queue, limit: &limit) {
+                        continue
                     } else {
-                        isStopped = try !consume(rows, bound.position)
+                        isStopped = try !consume(rows, position)
+                        if isStopped { break }
+                        if position > limit { ownPositions[room] = position.next }
                     }
-                    if isStopped { break }
-                    next = bound.position.next
-                    queue.position = max(queue.position, bound.position.next)
+                    next = position.next
+                    queue.position = max(queue.position, min(position.next, limit))
                     turns += 1
                     queue.turn = turns
                 }
-                if lagging[bound.roomID] != nil {
+                if let own = ownPositions[room], own <= queue.position {
                     // This node may not have applied all entries that an earlier leader has passed.
-                    let start = next ?? max(bound.position, .after(view.applied(partition)))
-                    lagging[bound.roomID] = start < queue.position ? start : nil
+                    let start = next ?? max(position, .after(view.applied(partition)))
+                    ownPositions[room] = start < queue.position ? start : nil
                 }
                 if let next {
-                    queue.heap.replaceFirst(with: RoomBound(position: next, roomID: bound.roomID))
+                    queue.heap.replaceFirst(with: RoomBound(position: next, roomID: room))
                 } else {
                     _ = queue.heap.popFirst()
-                    queue.queued.remove(bound.roomID)
+                    queue.queued.remove(room)
+                    runEnds[room] = nil
                 }
             }
-            queue.position = max(queue.position, min(end, queue.heap.first?.position ?? end))
+            queue.position = max(queue.position, min(limit, queue.heap.first?.position ?? end))
+            // The partition's position may have reached rooms that were ahead of it.
+            for (room, own) in ownPositions where own <= queue.position && queue.position <= end {
+                if !queue.queued.contains(room), map.partition(of: room) == partition {
+                    ownPositions[room] = nil
+                }
+            }
         }
         return hasExpired
     }
 
-    /// Records the position of a postponed room, and returns whether the scan may pass the room.
-    private mutating func park(_ bound: RoomBound) -> Bool {
-        guard postponed.contains(bound.roomID),
-            lagging[bound.roomID] != nil || lagging.count < DeliveryCursor.laggingRoomsMax
-        else { return false }
-        lagging[bound.roomID] = bound.position
-        parked.insert(bound.roomID)
+    private func canStorePosition(
+        of room: RoomID,
+        capacity: Int = DeliveryCursor.roomPositionsMax
+    ) -> Bool {
+        ownPositions.count < capacity || ownPositions[room] != nil
+    }
+
+    /// Parks the first room of the heap if it is postponed.
+    ///
+    /// - Returns: Whether the room's next event must not be read now. The room stays in the heap if
+    ///   the decision needs another call, because each call looks ahead by only one event.
+    private mutating func postpones(
+        _ bound: RoomBound,
+        in rows: RoomRows,
+        queue: inout PartitionQueue,
+        limit: inout StreamPosition
+    ) throws -> Bool {
+        let room = bound.roomID
+        guard canStorePosition(of: room) else { return false }
+        var cause: UserID?
+        if !postponed.rooms.contains(room) {
+            guard !postponed.senders.isEmpty, let first = try rows.sender(at: bound.position),
+                postponed.senders.contains(first)
+            else { return false }
+            let start = max(runEnds[room] ?? .zero, bound.position.next)
+            if !postponed.blocked.contains(first),
+                let later = try rows.nextDeliverable(to: bot, from: start, isJoined: true)
+            {
+                // The sender can provoke events of the integration's own users.
+                guard let other = try rows.sender(at: later),
+                    other == first || other == bot || filter?.namespaces.reservesUser(other) == true
+                else { return false }
+                runEnds[room] = later.next
+                return true
+            }
+            cause = first
+        }
+        if canStorePosition(of: room, capacity: DeliveryCursor.roomPositionsMax / 4) {
+            ownPositions[room] = bound.position
+        } else {
+            limit = min(limit, bound.position)
+        }
+        queue.parked[room] = (bound.position, cause)
+        _ = queue.heap.popFirst()
         return true
     }
 

@@ -160,10 +160,8 @@ extension ReadView {
         let failure = cursor.failure ?? cursor.pending.compactMap(\.failure).first
         (status.failingSince, status.failure) = (failure?.since, failure?.reason)
         status.missedAt = cursor.missedAt
-        status.backlog = min(
-            cursor.pendingEventCount + cursor.resending.count,
-            DeliveryStatus.backlogMax
-        )
+        let waiting = cursor.pending.map { $0.events.count + Int($0.backlog?.count ?? 0) }
+        status.backlog = min(waiting.reduce(cursor.resending.count, +), DeliveryStatus.backlogMax)
         for transaction in cursor.pending {
             guard let failure = transaction.failure else { continue }
             let count = DeliveryStatus.listedEventsMax - status.failingEvents.count
@@ -259,18 +257,28 @@ extension ReadView {
             let positions = integration.positions(at: cursor)
             for end in restore.ends {
                 let limit = StreamPosition.after(end.last)
-                guard let position = positions[end.partition], position > limit else { continue }
-                cursor.positions.removeAll { $0.partition == end.partition }
-                cursor.positions.append(DeliveryPosition(partition: end.partition, position: limit))
+                if positions[end.partition] ?? .zero > limit {
+                    cursor.positions.removeAll { $0.partition == end.partition }
+                    cursor.positions.append(.init(partition: end.partition, position: limit))
+                }
                 func isDiscarded(_ event: DeliveryCursor.PendingEvent) -> Bool {
                     store.map.partition(of: event.roomID) == end.partition
                         && event.position >= limit
                 }
-                cursor.laggingRooms.removeAll(where: isDiscarded)
+                cursor.roomPositions = cursor.roomPositions.map {
+                    isDiscarded($0) ? .init(roomID: $0.roomID, position: limit) : $0
+                }
                 for index in cursor.pending.indices {
                     cursor.pending[index].events.removeAll(where: isDiscarded)
+                    if let backlog = cursor.pending[index].backlog,
+                        isDiscarded(.init(roomID: backlog.start.roomID, position: backlog.end))
+                    {
+                        cursor.pending[index].backlog?.end = limit
+                    }
                 }
-                cursor.pending.removeAll { $0.events.isEmpty }
+                for transaction in cursor.pending where transaction.events.isEmpty {
+                    cursor.complete(transaction.id)
+                }
             }
         }
         return cursor

@@ -8,7 +8,7 @@ package import Projections
 package struct DeliveryCursor: Row {
     /// The maximum number of events in all pending transactions.
     package static let pendingEventsMax = 256
-    package static let laggingRoomsMax = 512
+    package static let roomPositionsMax = 1_024
 
     /// The location of an event.
     package struct PendingEvent: Hashable, Sendable {
@@ -52,11 +52,46 @@ package struct DeliveryCursor: Row {
         }
     }
 
+    /// The events of one sender in a range of a room's timeline. The scan has passed over them to
+    /// reach the events of other senders.
+    package struct Backlog: Hashable, Sendable {
+        /// The room, and the first position that has not been read again.
+        package var start: PendingEvent
+        /// The position after the last event.
+        package var end: StreamPosition
+        package var sender: UserID
+        /// The number of events, including those that have since expired.
+        package var count: UInt64 = 0
+
+        package init(from start: PendingEvent, sender: UserID) {
+            self.start = start
+            self.end = start.position
+            self.sender = sender
+        }
+
+        func encode(into writer: inout ByteWriter) {
+            start.encode(into: &writer)
+            writer.varint(end.raw)
+            writer.string(sender)
+            writer.varint(count)
+        }
+
+        init(from reader: inout ByteReader) throws(DecodeError) {
+            start = try PendingEvent(from: &reader)
+            end = StreamPosition(try reader.varint())
+            sender = try reader.string()
+            count = try reader.varint()
+        }
+    }
+
     /// A transaction that the integration has not acknowledged.
     package struct PendingTransaction: Hashable, Sendable {
         package var id: ByteString
+        /// The events. The list is empty while the next event of the backlog has not been read.
         package var events: [PendingEvent]
         package var failure: Failure?
+        /// The events that take this transaction's place in the queue, one after the other.
+        package var backlog: Backlog?
 
         package init(id: ByteString, events: [PendingEvent], failure: Failure? = nil) {
             self.id = id
@@ -68,8 +103,9 @@ package struct DeliveryCursor: Row {
             writer.string(id)
             writer.varint(events.count)
             for event in events { event.encode(into: &writer) }
-            writer.bool(failure != nil)
+            writer.u8((failure == nil ? 0 : 1) | (backlog == nil ? 0 : 2))
             failure?.encode(into: &writer)
+            backlog?.encode(into: &writer)
         }
 
         init(from reader: inout ByteReader) throws(DecodeError) {
@@ -77,7 +113,10 @@ package struct DeliveryCursor: Row {
             events = try reader.list(limit: pendingEventsMax) { reader throws(DecodeError) in
                 try PendingEvent(from: &reader)
             }
-            if try reader.bool() { failure = try Failure(from: &reader) }
+            let flags = try reader.u8()
+            guard flags < 4 else { throw .invalid("unknown transaction flags") }
+            if flags & 1 != 0 { failure = try Failure(from: &reader) }
+            if flags & 2 != 0 { backlog = try Backlog(from: &reader) }
         }
     }
 
@@ -88,9 +127,8 @@ package struct DeliveryCursor: Row {
     /// The first position that has not been examined in each partition. A partition without an
     /// entry is still at the integration's start position.
     package var positions: [DeliveryPosition] = []
-    /// The first unexamined position of each room that has fallen behind its partition, because it
-    /// had to wait for a pending transaction.
-    package var laggingRooms: [PendingEvent] = []
+    /// The first unexamined position of each room that is behind or ahead of its partition.
+    package var roomPositions: [PendingEvent] = []
     /// The pending transactions, oldest first.
     package var pending: [PendingTransaction] = []
     /// The failed attempts since the integration last accepted any transaction.
@@ -104,18 +142,26 @@ package struct DeliveryCursor: Row {
 
     package init() {}
 
-    /// The number of events in all pending transactions.
-    package var pendingEventCount: Int { pending.reduce(0) { $0 + $1.events.count } }
+    /// The number of events in all pending transactions. A backlog reserves the place of one event.
+    package var pendingEventCount: Int { pending.reduce(0) { $0 + max(1, $1.events.count) } }
 
     /// The part of `setAside` that waits to be sent again.
     package var resending: Range<UInt64> {
         setAside.lowerBound..<max(setAside.lowerBound, resendEnd)
     }
 
+    /// Removes a transaction, but keeps its place in the queue if it has a backlog.
+    package mutating func complete(_ id: ByteString) {
+        guard let index = pending.firstIndex(where: { $0.id == id }) else { return }
+        pending[index].events = []
+        pending[index].failure = nil
+        if pending[index].backlog == nil { pending.remove(at: index) }
+    }
+
     /// Ends a failing transaction, and returns the rows that must be stored with the cursor.
     package mutating func setAside(_ transaction: PendingTransaction) -> [SetAsideEvent] {
         guard let cause = transaction.failure else { return [] }
-        pending.removeAll { $0.id == transaction.id }
+        complete(transaction.id)
         if pending.allSatisfy({ $0.failure == nil }) { failure = nil }
         setAside = setAside.lowerBound..<setAside.upperBound + UInt64(transaction.events.count)
         return transaction.events.map { SetAsideEvent($0, timeline: timeline, failure: cause) }
@@ -126,8 +172,8 @@ package struct DeliveryCursor: Row {
         writer.varint(timeline)
         writer.varint(positions.count)
         for position in positions { position.encode(into: &writer) }
-        writer.varint(laggingRooms.count)
-        for room in laggingRooms { room.encode(into: &writer) }
+        writer.varint(roomPositions.count)
+        for room in roomPositions { room.encode(into: &writer) }
         writer.varint(pending.count)
         for transaction in pending { transaction.encode(into: &writer) }
         writer.bool(failure != nil)
@@ -145,7 +191,8 @@ package struct DeliveryCursor: Row {
         positions = try reader.list(limit: PartitionMap.countMax) { reader throws(DecodeError) in
             try DeliveryPosition(from: &reader)
         }
-        laggingRooms = try reader.list(limit: Self.laggingRoomsMax) { reader throws(DecodeError) in
+        roomPositions = try reader.list(limit: Self.roomPositionsMax) {
+            reader throws(DecodeError) in
             try PendingEvent(from: &reader)
         }
         pending = try reader.list(limit: Self.pendingEventsMax) { reader throws(DecodeError) in
