@@ -20,6 +20,17 @@ package enum RateKind: Int, Sendable, CaseIterable {
     /// except for the daily limits and the cases that follow them.
     package var name: String {
         switch self {
+        case .message: "message"
+        case .join: "join"
+        case .invite: "invite"
+        case .profile: "profile"
+        case .report: "report"
+        case .registration: "registration"
+        case .typing: "typing"
+        case .upload: "upload"
+        case .download: "download"
+        case .other: "other"
+        case .search: "search"
         case .createRoom: "create_room"
         case .deviceKeys: "device_keys"
         case .keyClaim: "key_claim"
@@ -29,8 +40,13 @@ package enum RateKind: Int, Sendable, CaseIterable {
         case .failedLogin: "failed_login"
         case .unknownNetworkLogin: "stranger_login"
         case .unknownToken: "unknown_token"
+        case .roomsPerDay: "roomsPerDay"
+        case .invitesPerDay: "invitesPerDay"
         case .unknownNetworkLoginsPerDay: "strangerLoginsPerDay"
-        default: "\(self)"
+        case .bytesPerDay: "bytesPerDay"
+        case .refused: "refused"
+        case .throttledGuess: "throttledGuess"
+        case .throttledRequest: "throttledRequest"
         }
     }
 
