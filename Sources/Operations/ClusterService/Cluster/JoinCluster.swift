@@ -15,40 +15,40 @@ import RocksKeyValue
 /// The operation that initialises an empty data directory as a new cluster node. It requests
 /// admission from a member and stores the response. The next start fetches all other data.
 package struct JoinCluster {
+    /// The cluster member that receives the join request.
+    typealias Member = (address: PeerAddress, key: PeerKey)
+    /// A function that returns the secret of the join request for this machine's key and address.
+    private typealias RequestSecret = (PeerKey, PeerAddress) -> [UInt8]
+
+    /// The proof that this machine may join.
+    private enum Credential {
+        /// The text of a join token, or `-` to read the token from standard input.
+        case token(String)
+        /// The join secret of a seed list.
+        case seeds(SeedList, through: Member)
+    }
+
     let configuration: Configuration
     let mode: StoreMode
-    let token: String
+    private let credential: Credential
     /// The address at which other nodes reach this machine, optionally with a port. If it is empty,
     /// the member uses the source address of the connection.
     let host: String
     /// A snapshot to load initially, and the file that contains its recovery key.
     package var snapshot: (path: String, recoveryFile: String)?
 
-    /// The seeds, if the join secret takes the place of the token's secret.
-    private var seeds: SeedList?
-
     /// Prepares a join through a seed that has proved that it knows the join secret.
-    init(
-        configuration: Configuration,
-        mode: StoreMode,
-        _ seeds: SeedList,
-        through member: (address: PeerAddress, key: PeerKey)
-    ) {
-        let unused = [UInt8](repeating: 0, count: JoinRequest.secretCount)
-        let token = EncodedJoinToken(host: member.key, secret: unused, address: member.address)
-        self.init(
-            configuration: configuration,
-            mode: mode,
-            token: token.description,
-            host: seeds.own.description
-        )
-        self.seeds = seeds
+    init(configuration: Configuration, mode: StoreMode, _ seeds: SeedList, through member: Member) {
+        self.configuration = configuration
+        self.mode = mode
+        credential = .seeds(seeds, through: member)
+        host = seeds.own.description
     }
 
     package init(configuration: Configuration, mode: StoreMode, token: String, host: String) {
         self.configuration = configuration
         self.mode = mode
-        self.token = token
+        credential = .token(token)
         self.host = host
     }
 
@@ -84,7 +84,7 @@ package struct JoinCluster {
                     + "single-node server. Nothing was changed. Use an empty data directory."
             )
         }
-        let token = try readToken()
+        let (member, secret) = try readCredential()
         guard host.isEmpty || PeerAddress.parts(of: host) != nil else {
             throw StartFailure(
                 .joinAddress,
@@ -101,7 +101,7 @@ package struct JoinCluster {
             root: root.secret,
             creatingAt: BuildInfo.release.levels.upperBound
         )
-        let admission = try requestAdmission(token, with: ClusterLinks.key(of: ring))
+        let admission = try requestAdmission(from: member, secret, with: ClusterLinks.key(of: ring))
         guard let own = admission.peers.first(where: { $0.peer.node == admission.node }),
             let port = own.peer.address?.port
         else {
@@ -111,7 +111,7 @@ package struct JoinCluster {
             )
         }
         guard
-            admission.peers.contains(where: { $0.peer.key == token.host && $0.peer.address != nil })
+            admission.peers.contains(where: { $0.peer.key == member.key && $0.peer.address != nil })
         else {
             throw StartFailure(
                 .joinUnreachable,
@@ -148,9 +148,19 @@ package struct JoinCluster {
         return result(identity, own, isNew: true)
     }
 
-    private func readToken() throws -> EncodedJoinToken {
+    private func readCredential() throws -> (member: Member, secret: RequestSecret) {
+        switch credential {
+        case .token(let text):
+            let token = try readToken(text)
+            return ((token.address, token.host), { _, _ in token.secret })
+        case .seeds(let seeds, let member):
+            return (member, { seeds.proof(of: .join, client: $0, at: $1, server: member.key) })
+        }
+    }
+
+    private func readToken(_ text: String) throws -> EncodedJoinToken {
         // Standard input is supported because other users can see command-line arguments.
-        let typed = token == "-" ? readLine() ?? "" : token
+        let typed = text == "-" ? readLine() ?? "" : text
         guard let token = EncodedJoinToken(typed.trimmingWhitespace) else {
             throw StartFailure(
                 .joinToken,
@@ -165,8 +175,8 @@ package struct JoinCluster {
     /// is rejected, because the machine would remain in its current cluster.
     private func repeatResult(_ file: PeersFile, _ own: NamedPeer) throws -> JSONValue {
         let directory = configuration.data.directory
-        let token = try readToken()
-        guard file.nodes.contains(where: { $0.peer.key == token.host }) else {
+        let member = try readCredential().member
+        guard file.nodes.contains(where: { $0.peer.key == member.key }) else {
             throw StartFailure(
                 .joinData,
                 "\(directory) contains the data of a cluster member, but the join token "
@@ -235,7 +245,8 @@ package struct JoinCluster {
     }
 
     private func requestAdmission(
-        _ token: EncodedJoinToken,
+        from member: Member,
+        _ secret: RequestSecret,
         with key: NodeKey
     ) throws -> JoinAcceptance {
         let given = PeerAddress.parts(of: host)
@@ -247,9 +258,8 @@ package struct JoinCluster {
             reply(.retryLater("the node is joining a cluster"))
         }
         defer { try? blocking { await listener.stop() } }
-        let proof = seeds?.proof(of: .join, client: key.peerKey, at: own, server: token.host)
         let request = JoinRequest(
-            secret: proof ?? token.secret,
+            secret: secret(key.peerKey, own),
             address: own,
             levels: BuildInfo.release.levels
         )
@@ -258,12 +268,17 @@ package struct JoinCluster {
             let reply: JoinReply
             do {
                 reply = try blocking {
-                    try await JoinClient.send(request, at: token.address, of: token.host, with: key)
+                    try await JoinClient.send(
+                        request,
+                        at: member.address,
+                        of: member.key,
+                        with: key
+                    )
                 }
             } catch {
                 throw StartFailure(
                     .joinUnreachable,
-                    "Cannot connect to the cluster at \(token.address): \(error)"
+                    "Cannot connect to the cluster at \(member.address): \(error)"
                 )
             }
             switch reply {
@@ -274,8 +289,8 @@ package struct JoinCluster {
             case .seedState: reason = "the reply is not a join reply"
             }
             // `SeedBootstrap` reports the reason and tries the other seeds.
-            guard seeds == nil else { break }
-            writeError("\(token.address) cannot add this node yet (\(reason)). Retrying.")
+            guard case .token = credential else { break }
+            writeError("\(member.address) cannot add this node yet (\(reason)). Retrying.")
             if attempt < Self.attemptsMax { sleep(1) }
         }
         throw StartFailure(
