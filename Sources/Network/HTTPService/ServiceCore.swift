@@ -243,29 +243,3 @@ final class ResponseReservation: Sendable {
 
     deinit { budget.release(bytes, for: address) }
 }
-
-/// A response together with its memory reservation, if it is large enough to need one.
-struct ReservedResponse {
-    let response: HTTPResponse
-    let hold: ResponseReservation?
-
-    /// Reserves memory for the response, or replaces it with status 503 if the budget is exhausted.
-    ///
-    /// - Parameter threshold: The largest body size that is written immediately and needs no
-    ///   reservation.
-    init(
-        _ response: HTTPResponse,
-        above threshold: Int,
-        to address: IPAddress,
-        _ service: ServiceCore
-    ) {
-        let bytes = response.source?.bufferedBytes ?? response.body.count
-        guard bytes > threshold else {
-            self.response = response
-            hold = nil
-            return
-        }
-        hold = service.reserveResponse(bytes, to: address)
-        self.response = hold == nil ? service.response(to: .overloaded) : response
-    }
-}

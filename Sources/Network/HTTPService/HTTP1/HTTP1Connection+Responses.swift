@@ -11,17 +11,15 @@ extension HTTP1Connection: ExchangeCarrier, Flushable {
         case .responding(let current) where current === exchange: break
         case .receiving(let current, let intake) where current === exchange:
             isEarly = true
-            exchange.requestBodyBytes = intake.received
-            context.service.releaseBody(intake)
+            exchange.discardBody(intake)
         default: return
         }
-        let held = ReservedResponse(
+        let held = exchange.prepare(
             response,
-            above: Self.chunkBytes,
-            to: exchange.remoteAddress,
-            context.service
+            reservingAbove: Self.chunkBytes,
+            isHTTP2: false,
+            isTLS: isTLS
         )
-        exchange.log(held.response, isHTTP2: false, isTLS: isTLS)
         context.batch {
             write(
                 held.response,

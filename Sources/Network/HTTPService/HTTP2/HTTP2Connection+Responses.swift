@@ -12,17 +12,15 @@ extension HTTP2Connection: ExchangeCarrier, Flushable {
         case .responding(let current) where current === exchange: break
         case .receiving(let current, let intake) where current === exchange:
             hasMore = true
-            exchange.requestBodyBytes = intake.received
-            context.service.releaseBody(intake)
+            exchange.discardBody(intake)
         default: return
         }
-        let held = ReservedResponse(
+        let held = exchange.prepare(
             response,
-            above: Self.inlineBodyBytesMax,
-            to: exchange.remoteAddress,
-            context.service
+            reservingAbove: Self.inlineBodyBytesMax,
+            isHTTP2: true,
+            isTLS: true
         )
-        exchange.log(held.response, isHTTP2: true, isTLS: true)
         context.batch {
             write(
                 held.response,

@@ -206,7 +206,35 @@ final class Exchange: WheelEntry, @unchecked Sendable {
 }
 
 extension Exchange {
-    func log(_ response: HTTPResponse, isHTTP2: Bool, isTLS: Bool) {
+    /// Stops receiving the request body, because the handler has responded before its end.
+    func discardBody(_ reader: RequestBodyReader) {
+        requestBodyBytes = reader.received
+        context.service.releaseBody(reader)
+    }
+
+    /// Reserves memory for a response and writes the access log. If the memory budget is exhausted,
+    /// the returned response has status 503.
+    ///
+    /// - Parameter threshold: The largest body size that is written immediately and needs no
+    ///   reservation.
+    func prepare(
+        _ response: HTTPResponse,
+        reservingAbove threshold: Int,
+        isHTTP2: Bool,
+        isTLS: Bool
+    ) -> (response: HTTPResponse, hold: ResponseReservation?) {
+        var response = response
+        var hold: ResponseReservation?
+        let bytes = response.source?.bufferedBytes ?? response.body.count
+        if bytes > threshold {
+            hold = context.service.reserveResponse(bytes, to: remoteAddress)
+            if hold == nil { response = context.service.response(to: .overloaded) }
+        }
+        log(response, isHTTP2: isHTTP2, isTLS: isTLS)
+        return (response, hold)
+    }
+
+    private func log(_ response: HTTPResponse, isHTTP2: Bool, isTLS: Bool) {
         guard let accessLog = context.service.accessLog else { return }
         accessLog(
             AccessRecord(
