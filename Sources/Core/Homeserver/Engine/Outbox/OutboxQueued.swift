@@ -38,13 +38,7 @@ package struct OutboxQueued: FactPayload {
         let lastAssigned = try rows[rows.keys.outboxNext(target)]?.value ?? 0
         let sequence = max(lastAssigned, try rows.loadOutboxFloor()) + 1
         rows.put(rows.keys.outboxNext(target), Counter(sequence))
-        let key = rows.keys.outboxRow(target, sequence)
-        // `KeyLogBegun` reads the outbox of the key partition.
-        if rows.partition == .keys {
-            rows.put(key, BareRow(message))
-        } else {
-            rows.putBlind(key, BareRow(message))
-        }
+        rows.put(rows.keys.outboxRow(target, sequence), BareRow(message))
         rows.notify(.outbox(target: target, sequence: sequence, message: message))
     }
 }

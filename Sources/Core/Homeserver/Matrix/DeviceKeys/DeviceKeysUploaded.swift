@@ -105,6 +105,15 @@ extension NamedKey {
 }
 
 extension Projector {
+    /// Deletes the unclaimed one-time keys of a device. Call it before resetting their counts.
+    mutating func deleteOneTimeKeys(of device: UserDeviceID) throws {
+        // A later upload may read the placeholders before this batch is written.
+        for algorithm in try countsRow(device)?.oneTime.keys.sorted() ?? [] {
+            delete(keys.placeholderKey(device.userID, device.deviceID, algorithm))
+        }
+        deleteBlind(keys.oneTimeKeys(device.userID, device.deviceID))
+    }
+
     /// Deletes the keys and pending to-device messages of a device that logged out.
     ///
     /// - Returns: Whether the device had published identity keys.
@@ -113,13 +122,8 @@ extension Projector {
         let isKnown = try self[key]?.published.isEmpty == false
         delete(key)
         let place = UserDeviceID(userID: user, deviceID: device)
-        // These rows are deleted individually because a later upload may read them before this
-        // batch is written.
-        for algorithm in try countsRow(place)?.oneTime.keys.sorted() ?? [] {
-            delete(keys.placeholderKey(user, device, algorithm))
-        }
+        try deleteOneTimeKeys(of: place)
         deleteDeviceCounts(place)
-        deleteBlind(keys.oneTimeKeys(user, device))
         deleteBlind(keys.oneTimeKeyNames(user, device))
         deleteBlind(keys.toDevice(user, device))
         // A new device may reuse the ID with different keys.

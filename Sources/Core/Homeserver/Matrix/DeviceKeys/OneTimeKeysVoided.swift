@@ -55,14 +55,10 @@ package struct OneTimeKeysVoided: FactPayload {
         at place: FactPosition
     ) throws {
         for device in devices {
-            rows.deleteBlind(rows.keys.oneTimeKeys(userID, device.id))
             let place = UserDeviceID(userID: userID, deviceID: device.id)
+            try rows.deleteOneTimeKeys(of: place)
             guard var counts = try rows.countsRow(place) else { continue }
             let left = counts.oneTime
-            // A later upload may read these rows before the batch is written.
-            for algorithm in left.keys.sorted() {
-                rows.delete(rows.keys.placeholderKey(userID, device.id, algorithm))
-            }
             counts.oneTime = [:]
             counts.unusedFallbacks = []
             if let last = device.last, left[last.algorithm, default: 0] > 0 {
