@@ -2,6 +2,9 @@ package import Primitives
 
 /// The clock by which messages expire. If the wall clock jumps ahead, this clock follows only after
 /// one to two hours, so a brief clock error deletes nothing.
+///
+/// `StateReader.uptimeCutoff` complements this clock. That limit survives a restart and a lasting
+/// error, but alone it would let a message expire after 90 % of its lifetime.
 package struct ExpiryClock: Sendable {
     private static let holdMilliseconds: UInt64 = 3_600_000
 
