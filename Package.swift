@@ -264,7 +264,7 @@ let package = Package(
         effectful("Operations/BackupService", ["ClusterService"]),
         effectful(
             "Operations/Monitoring",
-            ["Accounts", "Alerting", "AuditTrail", "ClusterService", "Detectors"]
+            ["Alerting", "AuditTrail", "ClusterService", "Detectors", "GatewayCore"]
         ),
         effectful(
             "Operations/AdminAPI",

@@ -1,3 +1,4 @@
+import Accounts
 import AdminProtocol
 import Alerting
 import ClusterService
@@ -37,7 +38,11 @@ struct MonitoringJobTests {
         }) { test in
             let policy = EgressPolicy(test.configuration.outbound)
             let alerts = try AlertService(test.configuration, policy, test.logger)
-            alerts.attach(test.gateway) { check in
+            alerts.attach(test.gateway.reading) { text, id, members in
+                try test.gateway.waiting {
+                    try await ServerNotices(test.gateway).sendAlert(text, as: id, to: members)
+                }
+            } check: { check in
                 guard check == .backups else { throw CheckFailure() }
                 return AlertObservation()
             }

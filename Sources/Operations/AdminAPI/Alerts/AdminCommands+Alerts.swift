@@ -16,7 +16,11 @@ extension AdminCommands {
 
     /// Gives the alerts access to the parts of the node that have now started.
     package func attach(to alerts: AlertService) {
-        alerts.attach(gateway) { check in
+        alerts.attach(gateway.reading) { text, id, members in
+            try gateway.waiting {
+                try await ServerNotices(gateway).sendAlert(text, as: id, to: members)
+            }
+        } check: { check in
             switch check {
             case .backups: try checkBackups()
             case .integrations: try checkIntegrations()

@@ -1,7 +1,6 @@
 import Alerting
 import ClusterReports
 import ClusterService
-import GatewayCore
 import Homeserver
 import MultiRaft
 import Partitions
@@ -55,8 +54,8 @@ extension AlertService {
         observation.add(AlertObservation(upgrade: cluster.upgrade))
         for found in checked.withLock({ $0 }).values { observation.add(found) }
         // Only the notifying node needs the detections, because their alerts have no hold time.
-        if engine.withLock({ $0.isNotifier }), let gateway = started.withLock({ $0?.gateway }),
-            let open = try? gateway.reading.openDetections(at: cluster.time)
+        if engine.withLock({ $0.isNotifier }), let reading = started.withLock({ $0?.reading }),
+            let open = try? reading.openDetections(at: cluster.time)
         {
             let detections = open.map { (id: "\($0.row.id)", kind: $0.row.kind.name) }
             observation.add(AlertObservation(detections: detections, firing: firing))

@@ -1,9 +1,7 @@
-import Accounts
 package import Alerting
 package import ClusterService
 package import Configuration
 package import Egress
-package import GatewayCore
 import Homeserver
 import KeyFiles
 package import Logging
@@ -13,7 +11,8 @@ import NodeStorage
 import Observability
 import Partitions
 package import Platform
-import Primitives
+package import Primitives
+package import Queries
 import Synchronization
 
 /// The service that runs a node's `AlertEngine`.
@@ -27,9 +26,13 @@ package final class AlertService: Sendable {
         case backups, integrations
     }
 
+    /// Sends a text to the alert room once per ID, and blocks until the message is stored.
+    package typealias RoomSender = @Sendable (String, CommandID, _ members: [String]) throws -> Void
+
     /// The parts of the node that exist once it has started.
     struct Started: Sendable {
-        let gateway: Gateway
+        let reading: ReadService
+        let sendToRoom: RoomSender
         let check: @Sendable (SlowCheck) throws -> AlertObservation
     }
 
@@ -96,10 +99,11 @@ package final class AlertService: Sendable {
 
     /// Enables the room and the alerts about backups, integrations and detections.
     package func attach(
-        _ gateway: Gateway,
+        _ reading: ReadService,
+        sendToRoom: @escaping RoomSender,
         check: @escaping @Sendable (SlowCheck) throws -> AlertObservation
     ) {
-        started.withLock { $0 = Started(gateway: gateway, check: check) }
+        started.withLock { $0 = Started(reading: reading, sendToRoom: sendToRoom, check: check) }
     }
 
     private func evaluate(_ view: ClusterView, _ health: Health, _ run: JobRun) {
@@ -200,14 +204,11 @@ package final class AlertService: Sendable {
         case .webhook:
             try webhook?.post(notification.webhookBody(server: server) { utc($0) })
         case .room:
-            guard let gateway = started.withLock({ $0?.gateway }) else {
+            guard let node = started.withLock({ $0 }) else {
                 throw MatrixError.unavailable("The node is still starting.")
             }
             let text = notification.text(server: server) { utc($0) }
-            let members = configuration.alerts.roomMembers
-            try gateway.waiting {
-                try await ServerNotices(gateway).sendAlert(text, as: notification.id, to: members)
-            }
+            try node.sendToRoom(text, notification.id, configuration.alerts.roomMembers)
         }
     }
 }
