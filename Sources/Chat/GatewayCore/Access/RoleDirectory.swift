@@ -25,6 +25,9 @@ package struct RoleDirectory: Sendable {
     /// request.
     package func role(of userID: UserID) -> Role { roles.role(of: userID) }
 
+    /// Returns the users who have gained permissions since the previous call, with their new roles.
+    package func takePromotions() -> [UserID: Role] { roles.takePromotions() }
+
     /// Returns a user's current role and account status, including changes made on other nodes.
     package func holder(_ user: UserID) async throws -> RoleHolder {
         // The role row must be read before the account, because `keepingAnOwner` relies on that

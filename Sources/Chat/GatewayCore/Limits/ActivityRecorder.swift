@@ -102,9 +102,6 @@ extension Gateway {
     /// The users who have a privileged role, according to the in-memory cache.
     package var privilegedUsers: [UserID] { roles.users { $0.isPrivileged } }
 
-    /// Returns the users who have gained permissions since the previous call, with their new roles.
-    package func takePromotions() -> [UserID: Role] { roles.takePromotions() }
-
     /// Records an admin command.
     ///
     /// - Throws: `M_LIMIT_EXCEEDED` if a detection throttles the user.

@@ -1,4 +1,5 @@
 package import ClusterService
+import Commands
 package import Configuration
 import Credentials
 import Detectors
@@ -28,7 +29,9 @@ package final class AnomalyMonitor: @unchecked Sendable {
     /// search does not suffice, because a deletion fails while its partition has no leader.
     private static let deletionIntervalMilliseconds: UInt64 = 60_000
 
-    private let gateway: Gateway
+    private let commands: CommandClient
+    private let recorder: ActivityRecorder
+    private let roles: RoleDirectory
     private let cluster: ClusterLinks
     private let leadership: Leadership
     private let logger: Logger
@@ -53,7 +56,9 @@ package final class AnomalyMonitor: @unchecked Sendable {
         _ configuration: Configuration,
         _ logger: Logger
     ) {
-        self.gateway = gateway
+        commands = gateway.commands
+        recorder = gateway.activity
+        roles = RoleDirectory(gateway)
         self.cluster = cluster
         self.leadership = leadership
         self.logger = logger
@@ -68,35 +73,39 @@ package final class AnomalyMonitor: @unchecked Sendable {
         settings.dayMilliseconds = UInt64(configuration.testing.detectionDaySeconds) * 1_000
         settings.volumeScale = Double(configuration.testing.detectionVolumePercent) / 100
         detectors = AnomalyDetectors(settings)
+        if isEnabled { Self.recordLogins(of: gateway) }
+    }
+
+    private static func recordLogins(of gateway: Gateway) {
+        let hasher = NetworkHasher(key: gateway.node.permanentKey)
+        gateway.onLogin { [recorder = gateway.activity] attempt in
+            switch attempt.outcome {
+            case .succeeded, .wrongPassword, .wrongSecondFactor: break
+            // A denied login had the right credentials, and a token is too long to guess. An
+            // attacker can exhaust a limit, so its refusals are no evidence against the caller.
+            case .denied, .wrongToken, .rateLimited: return
+            }
+            guard let name = attempt.claimedUser else { return }
+            let login = Activity.Login(
+                userID: attempt.user,
+                nameHash: UInt32(truncatingIfNeeded: hasher.name(of: name.raw)),
+                network: attempt.address.site,
+                succeeded: attempt.outcome == .succeeded
+            )
+            recorder.record(login)
+        }
     }
 
     /// Starts the service and returns its job. If every kind of detection is off, it only deletes old data.
     package func start() -> [Job] {
         if isEnabled {
-            gateway.activity.enable()
+            recorder.enable()
             // The role changes that the node applied while it started may be old.
-            _ = gateway.takePromotions()
-            let hasher = NetworkHasher(key: gateway.node.permanentKey)
-            gateway.onLogin { [recorder = gateway.activity] attempt in
-                switch attempt.outcome {
-                case .succeeded, .wrongPassword, .wrongSecondFactor: break
-                // A denied login had the right credentials, and a token is too long to guess. An
-                // attacker can exhaust a limit, so its refusals are no evidence against the caller.
-                case .denied, .wrongToken, .rateLimited: return
-                }
-                guard let name = attempt.claimedUser else { return }
-                let login = Activity.Login(
-                    userID: attempt.user,
-                    nameHash: UInt32(truncatingIfNeeded: hasher.name(of: name.raw)),
-                    network: attempt.address.site,
-                    succeeded: attempt.outcome == .succeeded
-                )
-                recorder.record(login)
-            }
+            _ = roles.takePromotions()
             cluster.handle(PeerActivity.self) { [reports] report, _ in
                 reports.withLock { if $0.count < Self.reportsMax { $0.append(report.activity) } }
             }
-            gateway.reading.whenDeactivated { [deactivated] user in
+            commands.reading.whenDeactivated { [deactivated] user in
                 deactivated.withLock { _ = $0.insert(user) }
             }
         }
@@ -104,14 +113,14 @@ package final class AnomalyMonitor: @unchecked Sendable {
     }
 
     private func tick(_ run: JobRun) {
-        let now = gateway.time
+        let now = commands.time
         let isLeader = leadership.leads(.control)
         let found = isEnabled ? detect(at: now, isLeader: isLeader) : []
         run.attempt {
             try responder.readStoredDetections(at: now)
             if isLeader, !usesBaselines, unsaved.isEmpty, now >= nextDeletion {
                 nextDeletion = now.adding(milliseconds: Self.deletionIntervalMilliseconds)
-                for user in try gateway.reading.localView().usersWithBaseline() {
+                for user in try commands.reading.localView().usersWithBaseline() {
                     unsaved[user] = []
                 }
             }
@@ -122,7 +131,7 @@ package final class AnomalyMonitor: @unchecked Sendable {
     }
 
     private func detect(at now: WallTime, isLeader: Bool) -> [Detection] {
-        let own = gateway.activity.take()
+        let own = recorder.take()
         if !own.isEmpty {
             for peer in cluster.reachable where peer.isUp {
                 cluster.send(PeerActivity(own), to: peer.node)
@@ -132,7 +141,7 @@ package final class AnomalyMonitor: @unchecked Sendable {
         if isLeader { unsaved.merge(learned.mapValues { $0.withVersion() }) { $1 } }
         let activities = reports.withLock { exchange(&$0, with: []) } + [own]
         // The promotions are taken last, so that they include those that preceded the activity.
-        for (user, role) in gateway.takePromotions() {
+        for (user, role) in roles.takePromotions() {
             detectors.noteRoleChange(of: user, to: role.name, at: now, stored: storedBaseline)
         }
         var found: [Detection] = []
@@ -145,7 +154,7 @@ package final class AnomalyMonitor: @unchecked Sendable {
 
     /// Returns a user's stored baseline. An unreadable baseline is learned again.
     private func storedBaseline(of user: UserID) -> Baseline? {
-        let bytes = try? gateway.reading.localView().account(user)?
+        let bytes = try? commands.reading.localView().account(user)?
             .item({ $0.baseline(user) }, boundTo: .baseline(user))
         return bytes.flatMap { try? Baseline(versioned: $0[...]) }
     }
@@ -156,17 +165,17 @@ package final class AnomalyMonitor: @unchecked Sendable {
         guard !unsaved.isEmpty, !isStoringBaselines.withLock({ exchange(&$0, with: true) }) else {
             return
         }
-        let commands = unsaved.prefix(Self.baselinesPerSecond).map {
+        let batch = unsaved.prefix(Self.baselinesPerSecond).map {
             SetBaseline(userID: $0.key, content: $0.value)
         }
-        for command in commands { unsaved[command.userID] = nil }
-        gateway.run("baselines") { [gateway, isStoringBaselines, writeFailure] in
+        for command in batch { unsaved[command.userID] = nil }
+        commands.run("baselines") { [commands, isStoringBaselines, writeFailure] in
             await withDiscardingTaskGroup { group in
-                for command in commands {
-                    let partition = gateway.node.map.partition(of: command.userID)
+                for command in batch {
+                    let partition = commands.node.map.partition(of: command.userID)
                     group.addTask {
                         do {
-                            _ = try await gateway.perform(.setBaseline(command), in: partition)
+                            _ = try await commands.perform(.setBaseline(command), in: partition)
                         } catch { writeFailure.withLock { $0 = error } }
                     }
                 }

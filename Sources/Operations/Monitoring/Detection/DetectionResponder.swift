@@ -44,7 +44,10 @@ final class DetectionResponder {
         var endsAt: WallTime { detectedAt.adding(milliseconds: Detection.openMilliseconds) }
     }
 
-    private let gateway: Gateway
+    private let commands: CommandClient
+    private let recorder: ActivityRecorder
+    private let roles: RoleDirectory
+    private let random: @Sendable (Int) -> [UInt8]
     private let responses: [DetectionKind: DetectionResponse]
     private let logger: Logger
     private let hasher: NetworkHasher
@@ -72,7 +75,10 @@ final class DetectionResponder {
         writeFailure: Shared<(any Error)?>
     ) {
         self.writeFailure = writeFailure
-        self.gateway = gateway
+        commands = gateway.commands
+        recorder = gateway.activity
+        roles = RoleDirectory(gateway)
+        random = gateway.node.random
         self.responses = responses
         self.logger = logger
         hasher = NetworkHasher(key: gateway.node.permanentKey)
@@ -80,7 +86,7 @@ final class DetectionResponder {
 
     /// Reads the stored detections from the local replica, if they may have changed.
     func readStoredDetections(at now: WallTime) throws {
-        let view = gateway.reading.localView()
+        let view = commands.reading.localView()
         guard view.controlIndex != rowsIndex else { return }
         rows = try view.detectionRows()
         latestRows = Dictionary(rows.map { ($0.subjectHash, $0) }) { $1 }
@@ -106,7 +112,7 @@ final class DetectionResponder {
         for detection in found { open(detection, at: now) }
         cases = cases.mapValues { $0.filter { $1.endsAt > now && !isDismissed($1) } }
         let all = cases.values.flatMap(\.values)
-        gateway.activity.throttle(
+        recorder.throttle(
             all.filter { $0.response == .throttle }.map(\.detection.subject)
                 + storedThrottles.filter { $0.endsAt > now }.map(\.subject)
         )
@@ -116,14 +122,14 @@ final class DetectionResponder {
         for pending in due.prefix(Self.writesMax - writes) { write(pending, at: now) }
         if now >= nextExpiry, rows.contains(where: { $0.isExpired(at: now) }) {
             nextExpiry = now.adding(milliseconds: Self.expiryIntervalMilliseconds)
-            writeInBackground { [gateway] in
-                _ = try await gateway.perform(.expireDetections(ExpireDetections()), in: .control)
+            writeInBackground { [commands] in
+                _ = try await commands.perform(.expireDetections(ExpireDetections()), in: .control)
             }
         }
     }
 
     private func writeInBackground(_ body: @escaping @Sendable () async throws -> Void) {
-        gateway.run("detections") { [writeFailure] in
+        commands.run("detections") { [writeFailure] in
             do { try await body() } catch { writeFailure.withLock { $0 = error } }
         }
     }
@@ -197,17 +203,19 @@ final class DetectionResponder {
         let isNew = (latestRows[pending.subjectHash]?.endsAt ?? .zero) <= pending.detectedAt
         let isOmitted =
             isNew && subject.origin.network != nil && hasReachedHourlyLimit(subject.kind, at: now)
-        writeInBackground { [gateway, finished, pending] in
+        writeInBackground { [commands, roles, random, finished, pending] in
             var one = pending
             defer { finished.withLock { [one] in $0.append(one) } }
             // The response comes first, so that it does not depend on the list of detections.
-            if !one.isAnswered { try await Self.answer(&one, through: gateway) }
+            if !one.isAnswered { try await Self.answer(&one, through: commands, roles: roles) }
             one.isAnswered = true
             if isOmitted {
                 // Without the account and the network, all of these share one counter.
-                gateway.count(Self.omission(of: subject.kind), of: nil, from: IPAddress.none)
+                let network = IPAddress.none.site.description
+                commands.count(Self.omission(of: subject.kind), of: nil, network: network)
             } else {
-                try await Self.store(one, isNew: isNew, through: gateway)
+                let id = ByteString(hexadecimal(random(6)))
+                try await Self.store(one, as: id, isNew: isNew, through: commands)
             }
             one.isStored = true
         }
@@ -226,7 +234,11 @@ final class DetectionResponder {
 
     /// Signs out or locks the account, if the response asks for it. If the server refuses, as it
     /// does for the last owner, the response becomes an alert.
-    private static func answer(_ one: inout Case, through gateway: Gateway) async throws {
+    private static func answer(
+        _ one: inout Case,
+        through commands: CommandClient,
+        roles: RoleDirectory
+    ) async throws {
         let (detection, response) = (one.detection, one.response)
         guard let user = detection.subject.userID, response == .signOut || response == .lock else {
             return
@@ -234,7 +246,7 @@ final class DetectionResponder {
         do {
             try await AuditScope.recording(event("detection.respond", one)) {
                 guard response == .signOut else {
-                    return try await RoleDirectory(gateway).lock(user, for: .byAdministrator, true)
+                    return try await roles.lock(user, for: .byAdministrator, true)
                 }
                 let action: Command.Action =
                     if let device = detection.deviceID {
@@ -242,11 +254,11 @@ final class DetectionResponder {
                     } else {
                         .revokeCredentials(RevokeCredentials(userID: user))
                     }
-                let partition = gateway.node.map.partition(of: user)
-                _ = try await gateway.perform(action, in: partition)
+                let partition = commands.node.map.partition(of: user)
+                _ = try await commands.perform(action, in: partition)
                 if detection.deviceID?.namesCredential == true {
                     // This command also ends the user's CLI logins and agent grants.
-                    _ = try await gateway.perform(
+                    _ = try await commands.perform(
                         .endBrowserSessions(EndBrowserSessions(of: user)),
                         in: partition
                     )
@@ -261,10 +273,15 @@ final class DetectionResponder {
         }
     }
 
-    private static func store(_ one: Case, isNew: Bool, through gateway: Gateway) async throws {
+    private static func store(
+        _ one: Case,
+        as id: ByteString,
+        isNew: Bool,
+        through commands: CommandClient
+    ) async throws {
         let subject = one.detection.subject
         let row = DetectionRow(
-            id: ByteString(hexadecimal(gateway.node.random(6))),
+            id: id,
             kind: subject.kind,
             response: one.response,
             subjectHash: one.subjectHash,
@@ -275,18 +292,18 @@ final class DetectionResponder {
         var raised = event("detection.raise", one)
         raised.details.append(AuditDetail("id", row.id.raw))
         raised.personal = AuditDetail.split("evidence", one.detection.evidence)
-        let keys = try await gateway.commands.draft(of: raised)
+        let keys = try await commands.draft(of: raised)
         let keyID = subject.userID == nil ? keys.month.details : keys.subjectKey
         guard keyID != 0 else { return }
         let command = RecordDetection(row, one.detection, keyID: keyID)
         do {
             _ = try await AuditScope.recording(isNew ? raised : nil) {
-                try await gateway.perform(.recordDetection(command), in: .control)
+                try await commands.perform(.recordDetection(command), in: .control)
             }
         } catch let error as MatrixError where error.isFinal {
             // The origin has reached its limit. The audit log aggregates such detections.
-            let omitted = omission(of: subject.kind)
-            gateway.count(omitted, of: subject.userID, from: subject.network ?? IPAddress.none)
+            let network = (subject.network ?? IPAddress.none).site.description
+            commands.count(omission(of: subject.kind), of: subject.userID, network: network)
         }
     }
 
