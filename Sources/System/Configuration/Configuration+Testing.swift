@@ -1,3 +1,5 @@
+import Primitives
+
 /// The test-only settings and their hidden schema section.
 extension Configuration {
     /// Test-only settings that shorten long intervals, so that integration tests do not wait for them.
@@ -14,16 +16,16 @@ extension Configuration {
         package var clockCheckSeconds = 30
         package var alertHoldSeconds = 60
         package var autoFinalizeSeconds = 86_400
-        package var balanceSeconds = 120
+        package var balanceSeconds = SettingDefaults.balanceSeconds
         package var backupRetrySeconds = 10
-        package var snapshotLogBytes = 4 << 20
-        package var snapshotIntervalSeconds = 7 * 86_400
-        package var truncationWaitSeconds = 7 * 86_400
+        package var snapshotLogBytes = SettingDefaults.snapshotLogBytes
+        package var snapshotIntervalSeconds = SettingDefaults.snapshotIntervalSeconds
+        package var truncationWaitSeconds = SettingDefaults.truncationWaitSeconds
         package var backupDaySeconds = 86_400
         package var backupCheckSeconds = 86_400
         package var expiryIntervalSeconds = 60
         package var roomRetentionDelaySeconds = 86_400
-        package var commandResultSeconds = 86_400
+        package var commandResultSeconds = SettingDefaults.commandResultSeconds
         package var searchIndex = true
         package var searchIndexQuietSeconds = 5
         package var detectionDaySeconds = 86_400

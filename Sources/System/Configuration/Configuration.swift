@@ -207,9 +207,9 @@ package struct Configuration: Sendable, Equatable {
         package var pageItems = 1_000
         package var invitesPerCreateRoom = 100
         package var initialStateEvents = 50
-        package var devicesPerUser = 50
+        package var devicesPerUser = SettingDefaults.devicesPerUser
         package var pushRulesPerUser = 500
-        package var filtersPerUser = 100
+        package var filtersPerUser = SettingDefaults.filtersPerUser
         package var roomsPerUserPerDay = 50
         package var invitesPerUserPerDay = 500
         package var megabytesPerUserPerDay = 1_024
@@ -229,7 +229,7 @@ package struct Configuration: Sendable, Equatable {
     /// The limits and retention for uploaded files.
     package struct Media: Sendable, Equatable {
         package var uploadBytes = 100 << 20
-        package var bytesPerUser = 10 << 30
+        package var bytesPerUser = SettingDefaults.mediaBytesPerUser
         package var bytes = 1 << 40
         package var keepDays = 0
         package var hasURLPreviews = false

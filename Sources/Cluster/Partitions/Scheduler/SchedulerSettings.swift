@@ -69,8 +69,8 @@ package struct SchedulerSettings: Sendable {
     /// The time for which a node must be up before leaders return to it (10 s).
     package var steadyTicks: UInt64 = 100
     /// Without a placement policy, the time for which all voters must be up and unchanged before
-    /// the leaders are spread over them (2 min).
-    package var balanceTicks: UInt64 = 1_200
+    /// the leaders are spread over them.
+    package var balanceTicks = UInt64(SettingDefaults.balanceSeconds) * 10
     /// Whether a learner is promoted only after its node reports that it has all uploaded files.
     package var requiresFilesToVote = false
     package var snapshots = SnapshotSettings()

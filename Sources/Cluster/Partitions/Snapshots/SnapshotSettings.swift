@@ -1,14 +1,15 @@
+import Primitives
 import RaftSnapshots
 
 /// The thresholds for Raft snapshots and log truncation.
 package struct SnapshotSettings: Sendable {
     /// A snapshot is due when the log since the last one exceeds this size and half the size of the
     /// last snapshot. The second condition keeps the total work proportional to the writes.
-    package var logBytes = 4 << 20
+    package var logBytes = SettingDefaults.snapshotLogBytes
     /// The longest time for which a partition that has changed goes without a snapshot.
-    package var intervalSeconds = 7 * 86_400
+    package var intervalSeconds = SettingDefaults.snapshotIntervalSeconds
     /// The longest time for which truncation waits for a backup target.
-    package var truncationWaitSeconds = 7 * 86_400
+    package var truncationWaitSeconds = SettingDefaults.truncationWaitSeconds
     package var chunkBytes = RaftSnapshotWriter.defaultChunkBytes
 
     package init() {}

@@ -4,10 +4,10 @@ package import Primitives
 
 /// The resource limits of one account.
 package struct AccountLimits: Sendable, Hashable {
-    package var devices = 50
-    package var filters = 100
+    package var devices = SettingDefaults.devicesPerUser
+    package var filters = SettingDefaults.filtersPerUser
     /// The maximum total size of one user's uploaded files, in bytes.
-    package var mediaBytes: UInt64 = 10 << 30
+    package var mediaBytes = UInt64(SettingDefaults.mediaBytesPerUser)
     /// The longest time for which the result of a command is stored for a retry.
     package var resultMilliseconds = Command.clientLifetime
     /// Whether an encrypted room discards a delayed message that is not encrypted.

@@ -15,7 +15,7 @@ package struct Command: Hashable, Sendable {
     /// The approximate size of a log entry apart from its content: names, hashes, keys and
     /// authentication tags.
     package static let entryOverheadBytes = 1_024
-    package static let clientLifetime = millisecondsPerDay
+    package static let clientLifetime = UInt64(SettingDefaults.commandResultSeconds) * 1_000
     package static let generatedIDLifetime: UInt64 = 10 * 60 * 1_000
 
     package init(id: CommandID, resultLifetime: UInt64, action: Action) {
