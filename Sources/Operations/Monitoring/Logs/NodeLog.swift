@@ -34,7 +34,7 @@ package struct NodeLog: Sendable {
         let syslog = isServing ? SyslogForwarder(settings, reportingTo: local) : nil
         func destination(_ file: LogSink, isAccessLog: Bool) -> any LogDestination {
             guard let syslog else { return file }
-            return SyslogForwarder.Stream(forwarder: syslog, isAccessLog: isAccessLog)
+            return syslog.destination(isAccessLog: isAccessLog)
         }
         let server = destination(file, isAccessLog: false)
         LoggingSystem.bootstrap { handler($0, server) }

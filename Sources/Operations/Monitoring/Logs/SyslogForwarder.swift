@@ -3,7 +3,7 @@ package import Configuration
 import Egress
 import Glibc
 package import Logging
-import Observability
+package import Observability
 package import Platform
 import Primitives
 import Synchronization
@@ -19,7 +19,7 @@ package final class SyslogForwarder: Sendable {
     private static let accessBytesMax = 3 << 20
 
     /// The destination of one of the two logs.
-    struct Stream: LogDestination {
+    private struct Stream: LogDestination {
         let forwarder: SyslogForwarder
         let isAccessLog: Bool
 
@@ -62,6 +62,11 @@ package final class SyslogForwarder: Sendable {
         gethostname(&name, name.count - 1)
         let bytes = name.prefix { $0 != 0 }.map { UInt8(bitPattern: $0) }
         format = SyslogFormat(host: String(decoding: bytes, as: UTF8.self))
+    }
+
+    /// Returns the destination for the lines of the server log or the access log.
+    package func destination(isAccessLog: Bool) -> any LogDestination {
+        Stream(forwarder: self, isAccessLog: isAccessLog)
     }
 
     /// The job that sends the lines, including those that remain when it stops.
