@@ -46,6 +46,25 @@ struct AuditJobTests {
         }
     }
 
+    @Test("The syslog receiver gets each audit entry once", .needsOpenSSL)
+    func syslog() async throws {
+        try await SyslogReceiver.run { receiver in
+            try await TestNode.run({
+                ($0.audit.syslogHost, $0.audit.syslogPort) = ("127.0.0.1", receiver.port)
+                $0.audit.syslogAuthorityFile = receiver.authorityFile
+            }) { test in
+                let audit = service(test, Leadership { [.audit] })
+                let jobs = await onThread { audit.start() }
+                for reason in ["first-reason", "second-reason"] {
+                    let details = [AuditDetail("reason", reason)]
+                    try await test.commands.record([AuditEvent("config.reload", details: details)])
+                    try await jobs.run("audit-syslog")
+                }
+                #expect(await receiver.count(of: "first-reason", through: "second-reason") == 1)
+            }
+        }
+    }
+
     @Test(
         "Only the leader contacts the syslog receiver and stores the error",
         arguments: [true, false]

@@ -11,13 +11,14 @@ import Glibc
 import HTTPService
 import Homeserver
 import KeyFiles
+import Logging
 import MatrixModel
 import Monitoring
 import MultiRaft
 import NodeStorage
+import Observability
 import Platform
 import Primitives
-import Programs
 import Queries
 import Testing
 
@@ -27,14 +28,18 @@ struct MonitoringJobTests {
 
     // MARK: Alerts
 
-    /// Runs `body` with an alert service that has no hold times, and whose webhook is unreachable.
+    /// Runs `body` with an alert service without hold times. The default webhook is unreachable.
     private func withAlerts(
+        webhook: String = "https://127.0.0.1:1/alerts",
+        check: @escaping @Sendable (AlertService.SlowCheck) throws -> AlertObservation = { _ in
+            throw CheckFailure()
+        },
         _ body: (TestNode, AlertService, [Job]) async throws -> Void
     ) async throws {
         try await TestNode.run({
             $0.testing.alertHoldSeconds = 0
             $0.alerts.roomMembers = ["alice"]
-            $0.alerts.webhookURL = Secret("https://127.0.0.1:1/alerts")
+            $0.alerts.webhookURL = Secret(webhook)
         }) { test in
             let policy = EgressPolicy(test.configuration.outbound)
             let alerts = try AlertService(test.configuration, policy, test.logger)
@@ -42,9 +47,8 @@ struct MonitoringJobTests {
                 try test.gateway.waiting {
                     try await ServerNotices(test.gateway).sendAlert(text, as: id, to: members)
                 }
-            } check: { check in
-                guard check == .backups else { throw CheckFailure() }
-                return AlertObservation()
+            } check: {
+                try check($0)
             }
             try await body(test, alerts, alerts.start(test.view, test.health))
         }
@@ -57,11 +61,41 @@ struct MonitoringJobTests {
         try await withAlerts { _, _, jobs in
             #expect(try await !jobs.succeeds("alert-backups"))
             try await jobs.run("alert-evaluation")
-            try await jobs.run("alert-backups")
-            await #expect(throws: CheckFailure.self) {
-                try await jobs.succeeds("alert-integrations")
+            for name in ["alert-backups", "alert-integrations"] {
+                await #expect(throws: CheckFailure.self) { try await jobs.succeeds(name) }
             }
         }
+    }
+
+    @Test(
+        "The finding of a slow check reaches the webhook once",
+        arguments: ["backups", "integrations"]
+    )
+    func findings(name: String) async throws {
+        let check: @Sendable (AlertService.SlowCheck) -> AlertObservation = { check in
+            let kind: AlertKind = check == .backups ? .backupStale : .integrationFailing
+            var found = AlertObservation(of: [kind])
+            found.add(kind, "target", isCritical: false, "a problem with \(check)")
+            return found
+        }
+        let posted = CapturedLog()
+        var router = Router<HTTPRoute>()
+        let route = HTTPRoute { request, responder in
+            posted.write(line: String(decoding: request.body, as: UTF8.self), level: .info)
+            responder.respond(HTTPResponse(json: Array("{}".utf8)))
+        }
+        router.add(.post, "/alerts", route)
+        try await withHTTPServer(router: router) { _, port in
+            try await withAlerts(webhook: "http://127.0.0.1:\(port)/alerts", check: check) {
+                _,
+                _,
+                jobs in
+                for job in ["evaluation", name, "evaluation", "webhook", "evaluation", "webhook"] {
+                    try await jobs.run("alert-" + job)
+                }
+            }
+        }
+        #expect(posted.count(of: "a problem with \(name)") == 1)
     }
 
     @Test("An alert is stored, stays pending for each channel that fails, and is resolved")
@@ -150,6 +184,24 @@ struct MonitoringJobTests {
         #expect(log.count(of: "method=GET route=- status=404") == 1)
     }
 
+    @Test("The syslog receiver gets each log line once", .needsOpenSSL)
+    func syslog() async throws {
+        try await SyslogReceiver.run { receiver in
+            var settings = Configuration().logging
+            (settings.syslogHost, settings.syslogPort) = ("127.0.0.1", receiver.port)
+            settings.syslogAuthorityFile = receiver.authorityFile
+            let forwarder = try #require(
+                SyslogForwarder(settings, reportingTo: CapturedLog().logger)
+            )
+            // The first run only connects.
+            for line in ["first line", "second line", "third line"] {
+                forwarder.destination(isAccessLog: false).write(line: line, level: .info)
+                try await [forwarder.job].run("log-syslog")
+            }
+            #expect(await receiver.count(of: "first line", through: "third line") == 1)
+        }
+    }
+
     @Test("Log forwarding fails while the receiver is unreachable, and logs that once")
     func unreachableSyslog() async throws {
         var settings = Configuration().logging
@@ -165,35 +217,24 @@ struct MonitoringJobTests {
 
     @Test(
         "A changed certificate is loaded at the second check, and a warning precedes its expiry",
-        .enabled(if: access("/usr/bin/openssl", X_OK) == 0, "openssl is not installed")
+        .needsOpenSSL
     )
     func certificates() async throws {
         try await withDirectory { directory in
-            let (chain, key) = (directory + "/chain.pem", directory + "/key.pem")
-            func issue(days: Int) throws {
-                let request = "openssl req -x509 -newkey ec -pkeyopt ec_paramgen_curve:P-256 -nodes"
-                let files = [
-                    "-subj", "/CN=test", "-days", "\(days)", "-keyout", key, "-out", chain,
-                ]
-                let words = request.split(separator: " ").map { String($0) } + files
-                let hasSucceeded = try Program(words).finish().hasSucceeded
-                try #require(hasSucceeded)
-            }
-            try issue(days: 30)
-            let tls = TLSSettings(certificateChainPath: chain, privateKeyPath: key)
+            let tls = try issueCertificate(in: directory, days: 30)
             let log = CapturedLog()
             let watcher = CertificateWatcher(tls, log.logger)
             try await withHTTPServer(tls: tls) { server, _ in
                 let jobs = watcher.jobs(for: server)
                 func days() -> Int? { server.certificateDates.map { ($0.end - $0.begin) / 86_400 } }
-                try issue(days: 3)
+                try issueCertificate(in: directory, days: 3)
                 for (loaded, warnings) in [(30, 0), (3, 1)] {
                     try await jobs.run("certificate-reload")
                     try await jobs.run("certificate-expiry")
                     #expect(days() == loaded)
                     #expect(log.count(of: "expires soon") == warnings)
                 }
-                try replaceFile(Array("not a certificate".utf8), at: chain)
+                try replaceFile(Array("not a certificate".utf8), at: tls.certificateChainPath)
                 try await jobs.run("certificate-reload")
                 #expect(try await !jobs.succeeds("certificate-reload"))
                 #expect(days() == 3)

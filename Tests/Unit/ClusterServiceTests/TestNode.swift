@@ -272,16 +272,17 @@ func withDirectory(_ body: (String) async throws -> Void) async throws {
     try await body(path)
 }
 
-/// Runs `body` with an HTTP server that has no routes, and with the server's port.
+/// Runs `body` with an HTTP server and the server's port.
 func withHTTPServer(
     tls: TLSSettings? = nil,
+    router: Router<HTTPRoute> = Router(),
     accessLog: (@Sendable (AccessRecord) -> Void)? = nil,
     _ body: (HTTPServer, Int) async throws -> Void
 ) async throws {
     let server = try HTTPServer(
         listeners: [HTTPListener(host: "127.0.0.1", port: 0)],
         tls: tls,
-        router: Router(),
+        router: router,
         accessLog: accessLog,
         logger: CapturedLog().logger
     )
