@@ -1,5 +1,6 @@
 import Accounts
 import AdminProtocol
+import AuditLog
 import Blobs
 import ClusterService
 import Commands
@@ -10,6 +11,7 @@ import GatewayCore
 import GatewayTestSupport
 import Homeserver
 import KeyFiles
+import KeyValue
 import MatrixModel
 import Media
 import MultiRaft
@@ -18,6 +20,7 @@ import Observability
 import Platform
 import Primitives
 import Projections
+import RocksKeyValue
 import Testing
 
 @Suite("Jobs that maintain the data directory", .timeLimit(.minutes(5)))
@@ -76,7 +79,36 @@ struct StorageJobTests {
         }
     }
 
-    @Test("The remaining maintenance jobs leave a healthy single node unchanged")
+    @Test("Rows that become obsolete after the start are deleted, and current rows remain")
+    func replacedRows() async throws {
+        /// Stores a row in a generation of an old layout, and returns the row's key.
+        func addOldRow(to test: TestNode) throws -> [UInt8] {
+            var generations = try RowGenerations(of: .audit, in: test.files.state)
+            let key = RowSpace(.audit, generations.begin(RowLayout(1))).prefix + [0xF0]
+            var batch = WriteBatch()
+            batch.put(key, [1], in: .state)
+            batch.put(RowGenerations.key(of: .audit), generations.encoded, in: .state)
+            try test.files.state.write(batch, sync: false)
+            try test.files.state.flush(wait: true)
+            return key
+        }
+        try await withDirectory { directory in
+            let configuration = try TestNode.configuration(in: directory)
+            // The job looks for other layouts only if the node has found one at its start.
+            try await TestNode.run(with: configuration) { _ = try addOldRow(to: $0) }
+            try await TestNode.run(with: configuration) { test in
+                try await test.commands.record([AuditEvent("config.reload")])
+                let jobs = await startMaintenance(test.makeMaintenance())
+                try await test.repeatUntil { test.log.count(of: "deleted obsolete") == 1 }
+                let key = try addOldRow(to: test)
+                try await jobs.run("replaced-rows")
+                #expect(try test.files.state.get(key, in: .state) == nil)
+                #expect(try test.auditActions().contains("config.reload"))
+            }
+        }
+    }
+
+    @Test("Maintenance jobs without work leave a healthy single node unchanged")
     func nothingToDo() async throws {
         try await TestNode.run { test in
             let alice = try await test.createUser("alice")

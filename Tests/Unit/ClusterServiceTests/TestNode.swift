@@ -230,9 +230,10 @@ final class TestNode: Sendable {
         try await body(replicator)
     }
 
-    func makeMaintenance() -> NodeMaintenance {
+    /// Returns the maintenance of this node, or of another node that borrows its directory and log.
+    func makeMaintenance(of other: RocksNode? = nil) -> NodeMaintenance {
         NodeMaintenance(
-            node: node,
+            node: other ?? node,
             feed: feed,
             disk: disk,
             health: health,
