@@ -2,12 +2,11 @@
 
 import json
 import shutil
-import time
 from pathlib import Path
 
 import pytest
 
-from harness.backups import backup_status, control_leader, restore, verify_backup, wait_for_backup
+from harness.backups import backup_status, control_leader, restore, restore_point, verify_backup, wait_for_backup
 from harness.cluster import Cluster
 from harness.eventually import eventually
 from harness.matrix import Client, Refused
@@ -29,14 +28,6 @@ def _corrupt(file):
 
 def _newest(target, kind):
     return max((target / kind).glob("[0-9a-f]*[0-9a-f]"))
-
-
-def _next_second():
-    """Returns a restore point that is later than all earlier writes and earlier than all later ones."""
-    time.sleep(1.1 - time.time() % 1)
-    moment = time.strftime("%Y-%m-%d %H:%M:%S", time.gmtime())
-    time.sleep(1.1 - time.time() % 1)
-    return moment
 
 
 def _status_of(call):
@@ -214,7 +205,7 @@ def test_restore_passes_a_gap_only_on_request_and_then_ends_sessions(context):
     thief = Client.login(server.node.port, server.anna.user)
     token = thief.post(f"/_matrix/client/v3/user/{thief.user}/openid/request_token", {})["access_token"]
     early = server.send()
-    moment = _next_second()
+    moment = restore_point()
     server.send()
     before = set((server.target / "log").iterdir())
     thief.post("/_matrix/client/v3/logout", {})
@@ -273,7 +264,7 @@ def test_restore_uses_an_older_key_set_only_on_request_and_keeps_erasures(contex
 def test_purged_file_stays_in_the_target_for_seven_days_and_can_be_restored(context):
     server = Server(context, context.node(settings=_settings(snapshot_interval_seconds=1)).start())
     messages = server.send()
-    moment = _next_second()
+    moment = restore_point()
     server.node.cli("media", "purge", f"mxc://{server.file}", input="yes\n")
     await_snapshots(server.node)
     wait_for_backup(server.node)

@@ -10,7 +10,7 @@ from datetime import datetime, timezone
 
 import pytest
 
-from harness.backups import FAST_RETRY, backup_status, control_leader, restore, wait_for_backup
+from harness.backups import FAST_RETRY, backup_status, control_leader, restore, restore_point, wait_for_backup
 from harness.cluster import Cluster
 from harness.corruption import with_flipped_bit
 from harness.defaults import FEW, PASSWORD
@@ -201,9 +201,7 @@ def test_erased_data_stays_erased_at_every_restore_point(context):
         anna.send(room, "t", secret + room)
     key, target = context.scratch / "recovery", context.scratch / "target"
     node.cli("backup", "start", str(target), "--recovery-file", str(key))
-    time.sleep(1.1 - time.time() % 1)
-    moment = time.strftime("%Y-%m-%d %H:%M:%S", time.gmtime())
-    time.sleep(1.1 - time.time() % 1)
+    moment = restore_point()
     wait_for_backup(node)
     node.cli("keys", "shred-room", doomed, "--yes")
     anna.send(other, "later", "and on we go")

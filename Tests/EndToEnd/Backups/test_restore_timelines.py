@@ -1,12 +1,11 @@
 """Which later changes a restore carries over if names were reused in other timelines, or if entries are missing."""
 
 import json
-import time
 
 import pytest
 
 from harness.appservices import add_service, registration, rotate_tokens
-from harness.backups import restore, wait_for_backup
+from harness.backups import restore, restore_point, wait_for_backup
 from harness.defaults import FEW
 from harness.matrix import Client
 from harness.raft_snapshots import SHORT_SNAPSHOTS, await_snapshots
@@ -17,14 +16,6 @@ pytestmark = pytest.mark.timeout(120)
 
 V3 = "/_matrix/client/v3"
 OTHER_PASSWORD = "the password of another carol"
-
-
-def _now():
-    # Restore points have a resolution of one second.
-    time.sleep(1.1 - time.time() % 1)
-    moment = time.strftime("%Y-%m-%d %H:%M:%S", time.gmtime())
-    time.sleep(1.1 - time.time() % 1)
-    return moment
 
 
 def _change_password(client):
@@ -65,10 +56,10 @@ class Timelines:
 
 def test_later_changes_apply_to_the_same_account_but_not_to_another_one_with_its_name(context):
     server, names = Timelines(context), ("alerts", "builds", "carol")
-    before = _now()
+    before = restore_point()
     for name in names:
         server.register(name)
-    after = _now()
+    after = restore_point()
 
     server.restore(before)
     for name in ("alerts", "builds"):
@@ -94,16 +85,16 @@ def test_password_of_another_account_is_not_carried_over_if_its_creation_is_not_
     # A log is then truncated only while backups are off.
     testing = SHORT_SNAPSHOTS["testing"] | {"truncation_wait_seconds": 600}
     server = Timelines(context, FEW | {"testing": testing} if hidden_by == "truncation" else FEW)
-    before = _now()
+    before = restore_point()
     server.register("carol")
-    after = _now()
+    after = restore_point()
 
     server.restore(before)
     other = server.register("carol")
     if hidden_by == "truncation":
         await_snapshots(server.node)
     server.start_backup()
-    unchanged = _now()
+    unchanged = restore_point()
     _change_password(other)
     if hidden_by == "restore":
         server.restore(unchanged)
@@ -117,7 +108,7 @@ def test_password_of_another_account_is_not_carried_over_if_its_creation_is_not_
 def test_integrations_are_paused_if_a_later_rotation_may_be_lost(context):
     server, leaked = Timelines(context), registration("irc")
     add_service(context, server.node, leaked)
-    moment = _now()
+    moment = restore_point()
 
     def ship_account(name):
         server.register(name)

@@ -10,7 +10,7 @@ import pytest
 from harness.appservices import add_service, as_user, registration
 from harness.assistant import say, start_assistant
 from harness.audit_log import audit, line, lines
-from harness.backups import control_leader, restore, wait_for_backup
+from harness.backups import control_leader, restore, restore_point, wait_for_backup
 from harness.cluster import Cluster
 from harness.defaults import FEW
 from harness.eventually import eventually
@@ -170,10 +170,7 @@ def test_point_in_time_restore_does_not_undo_a_removal_pause_rotation_or_stop(co
     hooks = {name: add_incoming(node, name, anna, room) for name in ("paused", "removed", "rotated", "unchanged")}
     key = context.scratch / "recovery"
     node.cli("backup", "start", str(context.scratch / "target"), "--recovery-file", str(key))
-    # Restore points have a resolution of one second.
-    time.sleep(1.1 - time.time() % 1)
-    moment = time.strftime("%Y-%m-%d %H:%M:%S", time.gmtime())
-    time.sleep(1.1 - time.time() % 1)
+    moment = restore_point()
     anna.send(room, "late", "undone")
     add_incoming(node, "later", anna, room)
     node.cli("integration", "pause", "paused")

@@ -17,6 +17,15 @@ def backup_status(node):
     return json.loads(node.cli("backup", "status", "--json", check=False).stdout)
 
 
+def restore_point():
+    """Returns a restore point that is later than all earlier writes and earlier than all later ones."""
+    # Restore points have a resolution of one second.
+    time.sleep(1.1 - time.time() % 1)
+    moment = time.strftime("%Y-%m-%d %H:%M:%S", time.gmtime())
+    time.sleep(1.1 - time.time() % 1)
+    return moment
+
+
 def control_leader(cluster):
     """Returns the leader of the control partition, which is the node that runs the backup."""
     (leader,) = (
