@@ -207,12 +207,13 @@ static const char *enter_sandbox(const struct launch *launch) {
     return NULL;
 }
 
-/// Runs in the child, which may only make async-signal-safe calls.
+/// Runs in the child, which may only make async-signal-safe calls. Returns the exit status, because
+/// the sanitizers add system calls to `_exit` that the filter forbids.
 static int run_child(void *argument) {
     struct launch *launch = argument;
     launch->failed_step = enter_sandbox(launch);
     if (!launch->failed_step) {
-        if (!launch->arguments[0]) _exit(0);
+        if (!launch->arguments[0]) return 0;
         // The server's signal handlers must not run in this process.
         const struct sigaction default_action = {.sa_handler = SIG_DFL};
         for (int number = 1; number < NSIG; number++) sigaction(number, &default_action, NULL);
@@ -223,7 +224,7 @@ static int run_child(void *argument) {
         launch->failed_step = "execute the program";
     }
     launch->error = errno;
-    _exit(127);
+    return 127;
 }
 
 pid_t warbler_sandbox_spawn(const warbler_sandbox *sandbox, char *const *arguments,
