@@ -21,6 +21,10 @@ let (compilerFlags, linkerFlags): ([String], [String]) =
     case "test": (["-assert-config", "Debug", "-DPLANTED_BUGS", "-DTEST_FEATURE_LEVEL"], [])
     case "fuzz":
         (["-assert-config", "Debug", "-sanitize=fuzzer,address"], ["-sanitize=fuzzer,address"])
+    // The end of this file adds the sanitizer to the C targets.
+    case "address": (["-Onone"], ["-sanitize=address"])
+    case "thread":
+        (["-Onone", "-Xfrontend", "-gline-tables-only", "-sanitize=thread"], ["-sanitize=thread"])
     default: ([], [])
     }
 
@@ -452,6 +456,31 @@ for target in package.targets where target.type == .executable {
 // times as fast, whereas optimizing for size saves almost nothing.
 for target in package.targets where ["Console", "warbler"].contains(target.name) {
     target.swiftSettings = unoptimized
+}
+
+if let variant, ["address", "thread"].contains(variant) {
+    for target in package.targets where target.path?.hasPrefix("Sources/CLibraries/") == true {
+        // SwiftPM passes these flags to the C++ compiler too.
+        target.cSettings = [.unsafeFlags(["-fsanitize=\(variant)"])]
+    }
+}
+
+if variant == "thread" {
+    let wrapped = [
+        "$s15Synchronization12_MutexHandleV9_lockSlowyys6UInt32VF",
+        "$s15Synchronization12_MutexHandleV11_unlockSlowyyF", "sem_clockwait", "clone",
+    ]
+    package.targets.append(
+        .target(
+            name: "CSanitizerHooks",
+            path: "Tests/Sanitizers/Hooks",
+            publicHeadersPath: ".",
+            linkerSettings: wrapped.map { .unsafeFlags(["-Xlinker", "--wrap=\($0)"]) }
+        )
+    )
+    for target in package.targets where target.type == .executable {
+        target.dependencies.append("CSanitizerHooks")
+    }
 }
 
 // All test targets link into one program. `Deploy/check --only` keeps a single one, so that the
