@@ -96,6 +96,17 @@ def test_doctor_reports_a_failing_integration(context):
     assert "integration-delivery" in check_ids(run_doctor(node), "passed")
 
 
+@pytest.mark.timeout(120)
+def test_skip_reports_the_events_that_still_wait(context):
+    node = context.node(settings=DELIVERY_SETTINGS).start()
+    anna, (room, _), _ = _start_webhook(context, node, 503)
+    for number in range(3):
+        anna.send(room, str(number), "poison")
+    wait_until_failing(node)
+    status = json.loads(node.cli("integration", "skip", "recorder", "--json").stdout)
+    assert (status["set_aside"], status["backlog"]) == (1, 2)
+
+
 @pytest.mark.parametrize("fault", ["firewall", "closed connection"])
 @pytest.mark.timeout(120)
 def test_failing_event_does_not_hold_the_other_rooms_of_its_transaction(context, fault):

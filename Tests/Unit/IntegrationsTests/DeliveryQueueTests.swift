@@ -54,7 +54,7 @@ struct DeliveryQueueTests {
                 guard let next = queue.start(at: now) else {
                     if queue.beginRound(at: now, hasUnread: hasRead) { continue }
                     let times = Array(hanging.values) + [queue.nextDeadline(after: now) ?? end]
-                    if !hasRead { now = times.min() ?? end }
+                    if !hasRead { now = min(end, times.min() ?? end) }
                     continue
                 }
                 let numbers = next.events.map(\.position.raw)
@@ -286,5 +286,46 @@ struct DeliveryQueueTests {
         (loop.sender, loop.responseMilliseconds) = ({ $0 / 300 }, 2_500)
         loop.run(seconds: 15, status: 0) { _ in false }
         #expect(loop.accepted.contains(600))
+    }
+
+    @Test("The successful retries of other events do not protect a failing event")
+    func repeatedRecoveries() {
+        var loop = Loop("aa" + String(repeating: "b", count: 12), batch: 1)
+        loop.sender = { $0 == 1 ? 1 : 0 }
+        loop.waiting.removeLast(12)
+        var tried: Set<UInt64> = [1]
+        for event in loop.timeline.dropFirst(2) {
+            loop.waiting.append(event)
+            loop.run(seconds: 6, status: 503) { $0 == 0 || tried.insert($0).inserted }
+        }
+        #expect(loop.setAside == [0] && loop.accepted.contains(1))
+    }
+
+    @Test("An event that crashes the receiver does not make every retry of another room fail")
+    func crashLoop() {
+        var loop = Loop("ab", batch: 1)
+        loop.sender = { $0 }
+        var restartedAt = 0
+        for second in 0..<120 {
+            loop.run(seconds: 1, status: 502) {
+                guard second >= restartedAt else { return true }
+                if $0 == 0 { restartedAt = second + 2 }
+                return $0 == 0
+            }
+        }
+        #expect(loop.accepted == [1])
+    }
+
+    @Test("A rate limit on one user stops no other user and sets nothing aside")
+    func rateLimitedSender() {
+        var loop = Loop(Array(0...300) + [0], batch: 1)
+        loop.sender = { $0 / 300 }
+        loop.waiting.removeLast(2)
+        loop.run(seconds: 400, status: 429) { $0 < 300 }
+        loop.waiting += loop.timeline.suffix(2)
+        loop.run(seconds: 2, status: 429) { $0 < 300 }
+        #expect(loop.accepted.first == 300)
+        loop.run(seconds: 60, status: 429) { $0 < 300 }
+        #expect(loop.accepted == [300, 301] && loop.setAside.isEmpty)
     }
 }

@@ -56,6 +56,7 @@ package struct DeliveryQueue: Sendable {
     /// The time after which other rooms no longer wait for a response.
     static let slowMilliseconds: UInt64 = 3_000
     private static let suspectFailuresMax = 3
+    private static let recoveriesMax = 4
     static let failuresBeforeOvertaking = 5
     static let overtakingErrorsMax = 16
     /// The time for which a sender's events must fail at a working receiver to isolate the sender.
@@ -67,14 +68,15 @@ package struct DeliveryQueue: Sendable {
     /// The minimum interval between two stored reasons for the same outage.
     private static let reasonMilliseconds: UInt64 = 600_000
     /// The number of pending events beyond which each room can add only one.
-    private static let sharedEventsMax = DeliveryCursor.pendingEventsMax / 2
+    static let sharedEventsMax = DeliveryCursor.pendingEventsMax / 2
     static let inFlightMax = 64
     /// The number of transactions in flight beyond which each sender can have only one.
     static let sharedInFlightMax = 16
     static let inFlightPerSenderMax = 4
-    private static let unsentPerSenderMax = 16
+    /// The number of unsent or deferred transactions at which a sender's further events wait.
+    private static let waitingPerSenderMax = 16
     /// An empty transaction, which is not stored and tests whether the receiver works.
-    static let probe = Pending(id: "probe", events: [])
+    private static let probe = Pending(id: "probe", events: [])
 
     /// The cursor, with the changes that are not stored yet.
     package var cursor: DeliveryCursor
@@ -88,11 +90,15 @@ package struct DeliveryQueue: Sendable {
     package private(set) var overflow: ByteString?
     let order: DeliveryOrder
     var attempts: [ByteString: Attempts] = [:]
+    /// The number of times that the attempts of each transaction were forgotten.
+    private var recoveries: [ByteString: Int] = [:]
+    private var acceptedAt = MonotonicTime.zero
     /// The start time of each transaction in flight.
     var inFlight: [ByteString: MonotonicTime] = [:]
     /// The transaction that is sent before any other.
     private var urgent: ByteString?
-    var needsProbe = false
+    private var generator = SeededGenerator(seed: 0)
+    private var needsProbe = false
     var probeAcceptedAt: MonotonicTime?
     /// The period in which each sender's events have failed although the receiver was working.
     var faults: [UserID: (since: MonotonicTime, until: MonotonicTime)] = [:]
@@ -121,6 +127,8 @@ package struct DeliveryQueue: Sendable {
     /// Returns whether no transaction is in flight and the receiver has requested no delay.
     func isIdle(at now: MonotonicTime) -> Bool { inFlight.isEmpty && now >= pausedUntil }
 
+    var isFailing: Bool { cursor.failure != nil || cursor.pending.contains { $0.failure != nil } }
+
     /// Whether the events of more than one sender are failing.
     var failsForSeveralSenders: Bool {
         Set(cursor.pending.filter { $0.failure != nil }.map { sender(of: $0) }).count > 1
@@ -144,9 +152,11 @@ package struct DeliveryQueue: Sendable {
             postponedRooms: round.exhaustedRooms,
             postponedSenders: round.exhaustedSenders.union(unsent.compactMap { sender(of: $0) })
         )
-        for case (let user?, let held) in Dictionary(grouping: unsent, by: { sender(of: $0) })
-        where held.count >= Self.unsentPerSenderMax && !passable.contains(user) {
-            demand.blockedSenders.insert(user)
+        let waiting = unsent + failing.filter { attempts[$0.id]?.kind == .deferred }
+        for case (let user?, let held) in Dictionary(grouping: waiting, by: { sender(of: $0) })
+        where held.count >= Self.waitingPerSenderMax {
+            demand.postponedSenders.insert(user)
+            if !passable.contains(user) { demand.blockedSenders.insert(user) }
         }
         for (room, summary) in rooms where !summary.isOpen || free <= 0 {
             if summary.senders.isSubset(of: passable) {
@@ -201,6 +211,7 @@ package struct DeliveryQueue: Sendable {
         let isolated = isolatedSenders
         let due = survey(at: now).due.filter {
             $0.events.count == 1 && isolated.contains(sender(of: $0))
+                && attempts[$0.id]?.kind != .deferred
         }
         // A transaction gives up its place only after its whole backlog.
         let shortest = due.map { $0.backlog?.count ?? 0 }.min()
@@ -296,10 +307,12 @@ package struct DeliveryQueue: Sendable {
         guard let startedAt = inFlight.removeValue(forKey: id) else { return }
         if overflow == id { overflow = nil }
         let duration = now.milliseconds(since: startedAt)
-        if uncharged?.id == id { charge(duration, at: now) }
         if case .failed(let failure) = result, let seconds = failure.retryAfterSeconds {
             let delay = UInt64(min(seconds, Self.retryAfterSecondsMax)) * 1_000
             pausedUntil = max(pausedUntil, now.adding(milliseconds: delay))
+        }
+        if uncharged?.id == id {
+            charge(max(now, pausedUntil).milliseconds(since: startedAt), at: now)
         }
         guard let index = cursor.pending.firstIndex(where: { $0.id == id }) else {
             guard case .accepted = result else { return }
@@ -309,14 +322,12 @@ package struct DeliveryQueue: Sendable {
         let transaction = cursor.pending[index]
         switch result {
         case .accepted:
-            // If a retry has succeeded, the other failures may have been the same outage.
-            if attempts[id] != nil, transaction.failure != nil {
-                attempts = [:]
-                if let user = sender(of: transaction) { faults[user] = nil }
-            }
-            (cursor.failure, consecutiveFailures) = (nil, 0)
+            let isRetry = attempts[id] != nil && transaction.failure != nil
+            let user = sender(of: transaction)
+            (cursor.failure, consecutiveFailures, acceptedAt) = (nil, 0, now)
             complete(transaction)
             if order != .concurrent { suspect(before: startedAt, afterProbe: false, now: now) }
+            if isRetry { forgetFailures(afterRetryOf: user) }
         case .notSent:
             complete(transaction)
             if transaction.failure != nil, cursor.pending.allSatisfy({ $0.failure == nil }) {
@@ -335,6 +346,20 @@ package struct DeliveryQueue: Sendable {
                 reasonStoredAt = now
             }
             handle(failure, at: index, startedAt: startedAt, now: now)
+        }
+    }
+
+    /// Restarts the attempts after a successful retry, because the other failures may have been the
+    /// same outage. A transaction that has outlasted several such recoveries keeps its record.
+    private mutating func forgetFailures(afterRetryOf user: UserID?) {
+        for id in attempts.keys where recoveries[id, default: 0] < Self.recoveriesMax {
+            recoveries[id, default: 0] += 1
+            attempts[id] = nil
+        }
+        if let user,
+            !cursor.pending.contains(where: { $0.failure != nil && sender(of: $0) == user })
+        {
+            faults[user] = nil
         }
     }
 
@@ -370,7 +395,10 @@ package struct DeliveryQueue: Sendable {
         var tried = attempts[transaction.id] ?? Attempts(firstStartedAt: startedAt)
         // Another kind of failure can be the beginning of an outage.
         if tried.kind != failure.kind { tried.suspectedAt = nil }
-        tried.dueAt = now.adding(milliseconds: Self.pause(after: tried.count))
+        // Without jitter, each retry could follow that of an event that crashes the receiver.
+        let pause = Self.pause(after: tried.count)
+        let jitter = pause > Self.slowMilliseconds ? generator.next() % (pause / 2) : 0
+        tried.dueAt = now.adding(milliseconds: pause - jitter)
         (tried.kind, tried.count) = (failure.kind, tried.count + 1)
         if tried.kind == .unavailable, tried.count == 1, tried.suspectedAt == nil {
             // The response may have been lost, and some receivers remember only the last ID.
@@ -382,6 +410,13 @@ package struct DeliveryQueue: Sendable {
         }
         if soleFailingSender(at: now)?.needsProbe == true { needsProbe = true }
         detachBacklog(at: index)
+        // A receiver can limit the rate of one sender. Such events are passed, but not set aside.
+        if failure.retryAfterSeconds != nil, let user = sender(of: transaction),
+            acceptedAt >= tried.firstStartedAt.adding(milliseconds: Self.trialMilliseconds)
+        {
+            guard transaction.events.count == 1 else { return split(at: index) }
+            faults[user] = (faults[user]?.since ?? tried.firstStartedAt, now)
+        }
         guard let suspectedAt = tried.suspectedAt, suspectedAt <= startedAt else { return }
         if transaction.events.count == 1, let user = sender(of: transaction) {
             faults[user] = (faults[user]?.since ?? suspectedAt, now)
@@ -415,7 +450,7 @@ package struct DeliveryQueue: Sendable {
     /// Replaces a transaction with one for each event. An ID never names two different batches.
     private mutating func split(at index: Int) {
         let batch = cursor.pending.remove(at: index)
-        attempts[batch.id] = nil
+        (attempts[batch.id], recoveries[batch.id]) = (nil, nil)
         let parts = batch.events.enumerated().map {
             Pending(id: "\(batch.id)-\($0.offset)", events: [$0.element])
         }
@@ -429,7 +464,7 @@ package struct DeliveryQueue: Sendable {
 
     private mutating func complete(_ transaction: Pending) {
         cursor.complete(transaction.id)
-        attempts[transaction.id] = nil
+        (attempts[transaction.id], recoveries[transaction.id]) = (nil, nil)
         for event in transaction.events { senders[event] = nil }
     }
 }

@@ -200,15 +200,11 @@ struct DeliveryWorker {
             senders: demand.postponedSenders,
             blocked: demand.blockedSenders
         )
-        if let number = queue.cursor.resending.first {
-            let view = gateway.reading.localView()
-            let event = try view.setAsideEvent(number, of: bot)?.location
-            let mustWait = event.map {
-                demand.postponedRooms.contains($0.roomID) || demand.backlogSenders[$0.roomID] != nil
-                    || (try? view.identity(of: $0)?.sender).map(demand.postponedSenders.contains)
-                        == true
-            }
-            if mustWait != true {
+        if let number = queue.cursor.resending.first,
+            queue.cursor.pendingEventCount < DeliveryQueue.sharedEventsMax
+        {
+            let event = try gateway.reading.localView().setAsideEvent(number, of: bot)?.location
+            if event.map({ demand.postponedRooms.contains($0.roomID) }) != true {
                 queue.cursor.setAside.removeFirst()
                 if let event {
                     queue.cursor.pending.append(.init(id: id, events: [event]))
@@ -303,9 +299,9 @@ struct DeliveryWorker {
         try Task.checkCancellation()
         for outcome in outcomes {
             if outcome.hasGap { try await reportGap() }
-            let known = queue.cursor.failure
+            let (known, wasFailing) = (queue.cursor.failure, queue.isFailing)
             queue.finish(outcome.id, outcome.result, at: .now, time: gateway.time)
-            if case .accepted = outcome.result, known != nil, queue.cursor.failure == nil {
+            if case .accepted = outcome.result, wasFailing, !queue.isFailing {
                 context.logger.log(.notice, "delivery to an integration recovered", [.name: name])
             }
             guard case .failed(let failure) = outcome.result else { continue }

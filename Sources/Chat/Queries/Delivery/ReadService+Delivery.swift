@@ -77,7 +77,8 @@ extension ReadService {
     /// Returns the status of an integration after a read barrier.
     ///
     /// - Parameter isActive: Whether events are being delivered. The backlog is then zero unless a
-    ///   transaction is pending, because the cursor is not stored after every ignored event.
+    ///   transaction is pending or set aside, because the cursor is not stored after every ignored
+    ///   event.
     package func deliveryStatus(
         of integration: IntegrationRow,
         namespaces: DeliveryNamespaces?,
@@ -88,7 +89,7 @@ extension ReadService {
         let restores = try view.reader(.control).restorations()
         let cursor = try view.deliveryCursor(of: integration, after: restores)
         var status = try view.status(of: bot, cursor)
-        if isActive, cursor.pending.isEmpty { return status }
+        if isActive, cursor.pending.isEmpty, cursor.setAside.isEmpty { return status }
         let rooms = try await view.candidateRooms(of: integration, cursor, namespaces)
         let partitions = Set(rooms.map { map.partition(of: $0) }).intersection(view.served)
         let current = try await latest(in: partitions, .confirmedIfReachable)

@@ -122,7 +122,7 @@ struct IntegrationSkip: ParsableCommand {
     static let configuration = CommandConfiguration(
         commandName: "skip",
         abstract: "Set aside the events whose delivery is failing.",
-        discussion: "The later events of their rooms are then delivered."
+        discussion: "The server then tries the next events of their rooms."
     )
 
     @Argument(help: "The name of the integration.") var name: String
