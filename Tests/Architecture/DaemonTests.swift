@@ -45,6 +45,18 @@ struct DaemonTests {
         }
     }
 
+    /// The check compares names, so it cannot detect a second job of a tested type.
+    @Test("The unit tests use every type that declares a job")
+    func jobTests() throws {
+        let tests = ["../Tests/Unit", "../Tests/Support"].flatMap(SourceTree.swiftFiles)
+        let tested = try SourceTree.words(#"\b([A-Z]\w+)"#, in: tests)
+        let types = try SourceTree.swiftFiles(under: ".")
+            .filter { try !SourceTree.words(#"\b(Job)\("#, in: [$0]).isEmpty }
+            .map { String(URL(filePath: $0).lastPathComponent.prefix { $0 != "." && $0 != "+" }) }
+        // The tests reach this type through `AuditService`.
+        #expect(types.filter { !tested.contains($0) } == ["SyslogShipper"])
+    }
+
     @Test("Only Platform creates timers")
     func timers() throws {
         let platform = try Self.files(ofModuleWith: "JobRunner.swift")

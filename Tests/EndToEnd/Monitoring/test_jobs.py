@@ -23,7 +23,7 @@ DELAYED = {
 
 def _declared_jobs():
     sources = "".join(path.read_text() for path in SOURCES.rglob("*.swift"))
-    return set(re.findall(r'\b[Jj]ob\(\s*"([a-z-]+)",', sources))
+    return set(re.findall(r'\b[Jj]ob\(\s*"([^"\\]+)",', sources))
 
 
 def _last_successes(node):
