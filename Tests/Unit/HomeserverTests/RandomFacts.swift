@@ -16,6 +16,9 @@ struct RandomFacts {
         let clock: HybridTimestamp
     }
 
+    static let users: [UserID] = ["@u0:t", "@u1:t", "@u2:t", "@u3:t"]
+    static let devices: [DeviceID] = ["D0", "D1", "D2"]
+
     private var generator: SeededGenerator
     private var now: WallTime = 1_700_000_000_000
     private var events: [EventID] = []
@@ -31,9 +34,9 @@ struct RandomFacts {
 
     private mutating func below(_ bound: Int) -> Int { Int(generator.next() % UInt64(bound)) }
     private mutating func one<Value>(of values: [Value]) -> Value { values[below(values.count)] }
-    private mutating func user() -> UserID { "@u\(below(4)):t" }
+    private mutating func user() -> UserID { one(of: Self.users) }
     private mutating func room() -> RoomID { "!r\(below(3)):t" }
-    private mutating func device() -> DeviceID { "D\(below(3))" }
+    private mutating func device() -> DeviceID { one(of: Self.devices) }
     private mutating func alias() -> RoomAlias { "#a\(below(3)):t" }
     private mutating func mac() -> [UInt8] { [UInt8](repeating: UInt8(below(6)), count: 32) }
     private mutating func sealed() -> [UInt8] { [UInt8(below(256)), UInt8(below(256))] }
