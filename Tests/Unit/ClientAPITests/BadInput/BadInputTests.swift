@@ -121,7 +121,8 @@ struct BadInputTests {
     ) -> [Attempt] {
         guard route.method != .get else { return [] }
         var attempts: [Attempt] = []
-        for path in paths(route.template, samples) {
+        let query = route.template.contains("/room_keys/keys") ? "?version=1" : ""
+        for path in paths(route.template, samples).map({ $0 + query }) {
             attempts += badBodies.map {
                 Attempt(method: route.method.name, path: path, body: $0)
             }

@@ -14,6 +14,15 @@ struct SampleRequests {
         let someone: [(field: String, json: String)] = [
             ("user_id", #""\#(user)""#), ("reason", #""why""#),
         ]
+        let backup = [("algorithm", #""a""#), ("auth_data", "{}")]
+        let sessions = #"{"s":\#(ReadyRequests.backupKey)}"#
+        let deviceKeys = [
+            (
+                "device_keys",
+                #"{"user_id":"\#(user)","device_id":"D","algorithms":[],"keys":{},"signatures":{}}"#
+            ), ("one_time_keys", #"{"signed_curve25519:A":{"key":"x"}}"#),
+            ("fallback_keys", #"{"signed_curve25519:B":{"key":"x"}}"#),
+        ]
         return [
             "POST /login": [
                 ("type", #""m.login.password""#),
@@ -44,12 +53,24 @@ struct SampleRequests {
             "POST /account/deactivate": [("auth", auth), ("erase", "true")],
             "PUT /devices/{deviceId}": [("display_name", #""Pot""#)],
             "DELETE /devices/{deviceId}": [("auth", auth)],
-            "POST /keys/upload": [
+            "POST /keys/upload": deviceKeys,
+            "PUT /org.matrix.msc3814.v1/dehydrated_device": deviceKeys + [
+                ("device_id", #""D""#), ("device_data", #"{"algorithm":"a"}"#),
+            ],
+            "POST /keys/device_signing/upload": [
                 (
-                    "device_keys",
-                    #"{"user_id":"\#(user)","device_id":"D","algorithms":[],"keys":{},"signatures":{}}"#
-                ), ("one_time_keys", #"{"signed_curve25519:A":{"key":"x"}}"#),
-                ("fallback_keys", #"{"signed_curve25519:B":{"key":"x"}}"#),
+                    "master_key",
+                    #"{"user_id":"\#(user)","usage":["master"],"keys":{"ed25519:k":"k"}}"#
+                )
+            ],
+            "POST /keys/signatures/upload": [(user, #"{"D":{"signatures":{}}}"#)],
+            "POST /room_keys/version": backup,
+            "PUT /room_keys/version/{version}": backup,
+            "PUT /room_keys/keys": [("rooms", #"{"\#(room)":{"sessions":\#(sessions)}}"#)],
+            "PUT /room_keys/keys/{roomId}": [("sessions", sessions)],
+            "PUT /room_keys/keys/{roomId}/{sessionId}": [
+                ("first_message_index", "1"), ("forwarded_count", "0"), ("is_verified", "true"),
+                ("session_data", "{}"),
             ],
             "POST /keys/query": [("device_keys", #"{"\#(user)":[]}"#), ("timeout", "10")],
             "POST /keys/claim": [
@@ -73,6 +94,7 @@ struct SampleRequests {
             ],
             "PUT /profile/{userId}/displayname": [("displayname", #""Al""#)],
             "PUT /profile/{userId}/avatar_url": [("avatar_url", #""mxc://a/b""#)],
+            "PUT /profile/{userId}/{keyName}": [("m.tz", #""UTC""#)],
             "PUT /presence/{userId}/status": [
                 ("presence", #""online""#), ("status_msg", #""hi""#),
             ],
@@ -80,6 +102,10 @@ struct SampleRequests {
                 ("new_version", #""11""#), ("additional_creators", #"["@bob:test.example"]"#),
             ],
             "POST /users/{userId}/report": [("reason", #""why""#)],
+            "POST /rooms/{roomId}/report": [("reason", #""why""#)],
+            "POST /rooms/{roomId}/report/{eventId}": [("reason", #""why""#)],
+            "PUT /admin/lock/{userId}": [("locked", "false")],
+            "PUT /admin/suspend/{userId}": [("suspended", "false")],
             "POST /search": [("search_categories", #"{"room_events":{"search_term":"a"}}"#)],
             "POST /user_directory/search": [("search_term", #""a""#), ("limit", "5")],
             "POST /createRoom": [
@@ -144,7 +170,7 @@ struct SampleRequests {
         [
             ("membership", #""join""#), ("displayname", #""d""#), ("users", "{}"),
             ("join_rule", #""public""#), ("alias", #""\#(alias)""#), ("alt_aliases", "[]"),
-            ("is_direct", "true"), ("redacts", #""\#(event)""#),
+            ("is_direct", "true"), ("redacts", #""\#(event)""#), ("topic", #""T""#),
         ]
     }
 
@@ -159,7 +185,8 @@ struct SampleRequests {
         case "receiptType": ["m.read"]
         case "txnId": ["t"]
         case "deviceId": ["D"]
-        case "keyName": ["displayname"]
+        case "keyName": ["displayname", "m.tz"]
+        case "version": ["1"]
         case "type": ["m.direct"]
         case "tag": ["u.x"]
         case "filterId": ["f"]

@@ -180,7 +180,7 @@ enum ReadyRequests {
         },
     ]
 
-    private static let backupKey =
+    static let backupKey =
         #"{"first_message_index":1,"forwarded_count":0,"is_verified":true,"session_data":{}}"#
 
     /// Creates a backup that contains one key, and returns a request for that backup.
@@ -421,7 +421,7 @@ enum ReadyRequests {
         "PUT /rooms/{roomId}/state/{eventType}/{stateKey}": {
             ReadyRequest(
                 pathParameters: ["roomId": $0.room, "eventType": "org.x", "stateKey": "k"],
-                body: #"{"a":1}"#
+                body: #"{"topic":"tea"}"#
             )
         },
         "PUT /rooms/{roomId}/typing/{userId}": {

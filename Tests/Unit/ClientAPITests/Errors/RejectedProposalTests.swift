@@ -27,6 +27,16 @@ struct RejectedProposalTests {
         }
 
         var isUnlogged: Bool { ReadyRequests.unlogged[name] != nil }
+
+        /// The fields of the JSON body that `BadInputTests` does not test with invalid values.
+        var fieldsWithoutSample: [String] {
+            guard let body = request.body,
+                case .object(let members) = try? JSONValue(parsing: Array(body.utf8))
+            else { return [] }
+            let samples = SampleRequests(user: scene.alice.id, room: "", event: "", alias: "")
+            let listed = samples.bodies()[name, default: []].map(\.field)
+            return members.map { "\($0.key)" }.filter { !listed.contains($0) }
+        }
     }
 
     /// Prepares a request for every route other than GET, and records an issue for each route that
@@ -89,6 +99,7 @@ struct RejectedProposalTests {
             let attempts = try await attempts(server)
             var withoutLogEntry: Set<String> = []
             for attempt in attempts {
+                #expect(attempt.fieldsWithoutSample == [], "add to SampleRequests: \(attempt.name)")
                 try await server.settle()
                 let before = server.positions()
                 let response = try await attempt.ask()
