@@ -122,6 +122,8 @@ _FILTER = {"types": ["m.*"], "not_types": ["a"], "senders": [_ME], "rooms": ["!R
 _ROOM = {"timeline_limit": 1, "required_state": [["m.room.name", ""]]}
 _SCOPE = {"enabled": True, "lists": ["a"], "rooms": ["!ROOM"]}
 _LEVELS = {"users": {_PEER: 1}, "events": {"a": 1}, "notifications": {"room": 1}}
+#: Also the body for routes that accept any content or ignore it.
+_PROFILE = {"displayname": "a", "avatar_url": "mxc://a/b"}
 _BODIES = {
     "POST /createRoom": [{
         "name": "a", "topic": "a", "preset": "public_chat", "visibility": "public", "room_version": "12",
@@ -163,6 +165,10 @@ _BODIES = {
     }],
     "POST /org.matrix.msc3814.v1/dehydrated_device/{deviceId}/events": [{"next_batch": "a"}],
     "POST /org.matrix.msc4140/delayed_events/{delayId}": [{"action": "restart"}],
+    "POST /org.matrix.msc4140/delayed_events/{delayId}/{action}": [_PROFILE],
+    "PUT /rooms/{roomId}/state/{eventType}": [_PROFILE],
+    "PUT /profile/{userId}/displayname": [_PROFILE],
+    "PUT /profile/{userId}/avatar_url": [_PROFILE],
     "POST /warbler/clients": [{
         "client_name": "a", "client_uri": "https://a.org/", "redirect_uris": ["https://a.org/"],
         "application_type": "web", "grant_types": ["authorization_code"], "response_types": ["code"],
@@ -225,8 +231,10 @@ def all_cases():
             name = f"{endpoint.method} {template.partition('/unstable')[2]}"
         query = known[0].query if known else _PAGE_FIELDS if "/warbler/" in template else ["pos", "from", "access_token"]
         sample = known[0].body if known else None
+        if not known and endpoint.method in ("POST", "PUT"):
+            assert name in _BODIES or name in _FORMS, f"add a valid request for {name} to _BODIES or _FORMS"
         if endpoint.method != "GET" and sample is None:
-            sample = {"displayname": "a", "avatar_url": "mxc://a/b"}
+            sample = _PROFILE
         if sample and "auth" in sample:
             sample = {**sample, "auth": _AUTH}
         variants = [({}, body) for body in _FORMS.get(name) or _BODIES.get(name) or [sample]]
