@@ -200,6 +200,36 @@ def test_hanging_events_of_one_user_do_not_hold_back_another_member(context):
     assert recorder.bodies() == ["before", "other member", *poison] and not recorder.reused_ids
 
 
+@pytest.mark.parametrize(("status", "restart_seconds"), [(502, 2), (429, 0)])
+@pytest.mark.timeout(480)
+def test_event_that_makes_a_bridge_unavailable_does_not_stop_the_only_room(context, status, restart_seconds):
+    node, anna, recorder, ghost, _ = start_recorder(context, rooms=0)
+    bert = Client.register(node.port, "bert")
+    room = anna.create_room(preset="public_chat")
+    ghost.join(room)
+    bert.join(room)
+    wait_until_idle(node)
+    restarted_at = 0
+
+    def respond(body):
+        nonlocal restarted_at
+        if time.monotonic() < restarted_at:
+            return status
+        if b"poison" not in body:
+            return 200
+        restarted_at = time.monotonic() + restart_seconds
+        return status
+
+    recorder.status_for = respond
+    anna.send(room, "1", "poison")
+    wait_until_failing(node)
+    later = [f"later {number}" for number in range(30)]
+    for number, body in enumerate(later):
+        bert.send(room, str(number), body)
+    recorder.wait_until(lambda: later[-1] in recorder.arrivals, 420)
+    assert recorder.bodies() == later
+
+
 @pytest.mark.parametrize("count", [1, 100])
 @pytest.mark.timeout(120)
 def test_backlog_of_one_user_at_a_slow_bridge_delays_no_other_room(context, count):

@@ -74,6 +74,19 @@ struct DeliveryQueueTests {
             }
         }
 
+        /// Runs a receiver that fails every request for some time after an event that crashes it.
+        mutating func run(seconds: Int, status: Int, restartSeconds: Int, crashes: (UInt64) -> Bool)
+        {
+            var restartedAt = 0
+            for second in 0..<seconds {
+                run(seconds: 1, status: status) {
+                    guard second >= restartedAt else { return true }
+                    if crashes($0) { restartedAt = second + restartSeconds }
+                    return crashes($0)
+                }
+            }
+        }
+
         private func user(_ event: DeliveryCursor.PendingEvent) -> UserID {
             UserID(trusted: "@u\(sender(event.position.raw)):t")
         }
@@ -305,15 +318,42 @@ struct DeliveryQueueTests {
     func crashLoop() {
         var loop = Loop("ab", batch: 1)
         loop.sender = { $0 }
-        var restartedAt = 0
-        for second in 0..<120 {
-            loop.run(seconds: 1, status: 502) {
-                guard second >= restartedAt else { return true }
-                if $0 == 0 { restartedAt = second + 2 }
-                return $0 == 0
-            }
-        }
+        loop.run(seconds: 120, status: 502, restartSeconds: 2) { $0 == 0 }
         #expect(loop.accepted == [1])
+    }
+
+    @Test(
+        "Events that crash the receiver or are always deferred do not stop the only active room",
+        arguments: [(429, 0), (502, 2), (502, 12), (500, 2), (404, 2)],
+        [(1, 1), (1, 20), (100, 1), (100, 20)]
+    )
+    func onlyRoom(receiver: (status: Int, restart: Int), sizes: (batch: Int, failing: Int)) {
+        let failing = UInt64(sizes.failing)
+        var loop = Loop(String(repeating: "a", count: sizes.failing + 30), batch: sizes.batch)
+        loop.sender = { $0 < failing ? 0 : 1 }
+        loop.run(seconds: 600, status: receiver.status, restartSeconds: receiver.restart) {
+            $0 < failing
+        }
+        #expect(loop.accepted == Array(failing..<failing + 30))
+    }
+
+    @Test(
+        "Outages of any length rarely reorder a webhook, and never a bridge",
+        arguments: [1, 100]
+    )
+    func endOfOutage(batch: Int) {
+        var loop = Loop("aaaa", batch: batch)
+        loop.sender = { $0 % 2 }
+        var reordered = 0
+        for _ in 0..<1_000 {
+            loop.run(seconds: 3, status: 503) { _ in true }
+            var recovered = loop
+            recovered.run(seconds: 120, status: 503) { _ in false }
+            if recovered.accepted == [0, 1, 2, 3] { continue }
+            #expect(recovered.accepted == [1, 0, 2, 3])
+            reordered += 1
+        }
+        #expect(reordered <= (batch == 1 ? 60 : 0))
     }
 
     @Test("A rate limit on one user stops no other user and sets nothing aside")

@@ -45,7 +45,7 @@ extension DeliveryQueue {
     func soleFailingSender(at now: MonotonicTime) -> (id: UserID, needsProbe: Bool)? {
         var since: [UserID?: MonotonicTime] = [:]
         for transaction in cursor.pending {
-            guard let tried = attempts[transaction.id], tried.kind != .deferred,
+            guard let tried = attempts[transaction.id],
                 now < tried.dueAt.adding(milliseconds: Self.trialIntervalMilliseconds)
             else { continue }
             let user = sender(of: transaction)
@@ -54,7 +54,12 @@ extension DeliveryQueue {
         guard since.count == 1, let only = since.first, let user = only.key,
             now >= only.value.adding(milliseconds: Self.trialMilliseconds)
         else { return nil }
-        return (user, sendsProbes && probeAcceptedAt.map { $0 >= only.value } != true)
+        return (user, lacksProbe(since: min(only.value, stall?.since ?? now)))
+    }
+
+    /// Returns whether the receiver is a bridge that has accepted no probe since a time.
+    func lacksProbe(since time: MonotonicTime) -> Bool {
+        sendsProbes && probeAcceptedAt.map { $0 >= time } != true
     }
 
     /// Returns the senders whose events the events of other senders may pass.

@@ -51,7 +51,7 @@ package struct DeliveryQueue: Sendable {
     }
 
     static let firstPauseMilliseconds: UInt64 = 250
-    private static let pauseMillisecondsMax: UInt64 = 60_000
+    static let pauseMillisecondsMax: UInt64 = 60_000
     private static let retryAfterSecondsMax: UInt16 = 3_600
     /// The time after which other rooms no longer wait for a response.
     static let slowMilliseconds: UInt64 = 3_000
@@ -76,7 +76,7 @@ package struct DeliveryQueue: Sendable {
     /// The number of unsent or deferred transactions at which a sender's further events wait.
     private static let waitingPerSenderMax = 16
     /// An empty transaction, which is not stored and tests whether the receiver works.
-    private static let probe = Pending(id: "probe", events: [])
+    static let probe = Pending(id: "probe", events: [])
 
     /// The cursor, with the changes that are not stored yet.
     package var cursor: DeliveryCursor
@@ -93,6 +93,7 @@ package struct DeliveryQueue: Sendable {
     /// The number of times that the attempts of each transaction were forgotten.
     private var recoveries: [ByteString: Int] = [:]
     private var acceptedAt = MonotonicTime.zero
+    var stall: Stall?
     /// The start time of each transaction in flight.
     var inFlight: [ByteString: MonotonicTime] = [:]
     /// The transaction that is sent before any other.
@@ -105,8 +106,8 @@ package struct DeliveryQueue: Sendable {
     var round = DeliveryRound()
     /// The transaction in flight whose duration has not been charged to the round.
     var uncharged: Pending?
-    /// The end of the delay that the receiver has requested.
-    private var pausedUntil = MonotonicTime.zero
+    /// The end of the delay that the receiver has requested, or of a quiet period.
+    var pausedUntil = MonotonicTime.zero
     var failedAt = MonotonicTime.zero
     /// Whether the latest failure was a timeout, which does not show that the receiver still fails.
     var hasTimedOut = false
@@ -269,6 +270,7 @@ package struct DeliveryQueue: Sendable {
     }
 
     private mutating func chooseNext(at now: MonotonicTime) -> Pending? {
+        if let trial = endQuietPeriod() { return trial }
         let due = survey(at: now).due
         var allowed = withinShares(due)
         if let id = exchange(&urgent, with: nil), let next = allowed.first(where: { $0.id == id }) {
@@ -316,6 +318,9 @@ package struct DeliveryQueue: Sendable {
         }
         guard let index = cursor.pending.firstIndex(where: { $0.id == id }) else {
             guard case .accepted = result else { return }
+            if stallNeedsProbe {
+                stall?.nextQuietAt = now.adding(milliseconds: Self.stallMilliseconds)
+            }
             probeAcceptedAt = startedAt
             return suspect(before: startedAt, afterProbe: true, now: now)
         }
@@ -324,14 +329,14 @@ package struct DeliveryQueue: Sendable {
         case .accepted:
             let isRetry = attempts[id] != nil && transaction.failure != nil
             let user = sender(of: transaction)
-            (cursor.failure, consecutiveFailures, acceptedAt) = (nil, 0, now)
+            (cursor.failure, consecutiveFailures, acceptedAt, stall) = (nil, 0, now, nil)
             complete(transaction)
             if order != .concurrent { suspect(before: startedAt, afterProbe: false, now: now) }
             if isRetry { forgetFailures(afterRetryOf: user) }
         case .notSent:
             complete(transaction)
             if transaction.failure != nil, cursor.pending.allSatisfy({ $0.failure == nil }) {
-                cursor.failure = nil
+                (cursor.failure, stall) = (nil, nil)
             }
         case .tooLarge: split(at: index)
         case .failed(let failure):
@@ -346,6 +351,7 @@ package struct DeliveryQueue: Sendable {
                 reasonStoredAt = now
             }
             handle(failure, at: index, startedAt: startedAt, now: now)
+            beginQuietPeriodIfDue(at: now)
         }
     }
 
@@ -411,13 +417,24 @@ package struct DeliveryQueue: Sendable {
         if soleFailingSender(at: now)?.needsProbe == true { needsProbe = true }
         detachBacklog(at: index)
         // A receiver can limit the rate of one sender. Such events are passed, but not set aside.
-        if failure.retryAfterSeconds != nil, let user = sender(of: transaction),
-            acceptedAt >= tried.firstStartedAt.adding(milliseconds: Self.trialMilliseconds)
-        {
-            guard transaction.events.count == 1 else { return split(at: index) }
-            faults[user] = (faults[user]?.since ?? tried.firstStartedAt, now)
+        if failure.retryAfterSeconds != nil, let user = sender(of: transaction) {
+            let threshold = tried.firstStartedAt.adding(milliseconds: Self.trialMilliseconds)
+            if transaction.events.count > 1, max(acceptedAt, probeAcceptedAt ?? .zero) >= threshold
+            {
+                return split(at: index)
+            }
+            if acceptedAt >= threshold {
+                faults[user] = (faults[user]?.since ?? tried.firstStartedAt, now)
+            }
         }
         guard let suspectedAt = tried.suspectedAt, suspectedAt <= startedAt else { return }
+        // If this event has crashed the receiver, the next failures of other users prove nothing.
+        for other in cursor.pending
+        where attempts[other.id]?.count == 0 && inFlight[other.id] == nil
+            && sender(of: other) != sender(of: transaction)
+        {
+            attempts[other.id]?.suspectedAt = nil
+        }
         if transaction.events.count == 1, let user = sender(of: transaction) {
             faults[user] = (faults[user]?.since ?? suspectedAt, now)
         }
