@@ -177,8 +177,8 @@ struct LoginPageTests {
     @Test(
         "The page uses the language that the client requests, or else the browser's language",
         arguments: [
-            ("de-AT,en;q=0.5", "", "de", "Passwort"), ("fr, zh-CN", "", "zh", "密码"),
-            ("fr", "", "en", "Password"), ("en", "pt zh-TW", "zh", "密码"),
+            ("de-AT,en;q=0.5", "", "de", "Passwort"), ("xx, zh-CN", "", "zh", "密码"),
+            ("xx", "", "en", "Password"), ("en", "xx zh-TW", "zh", "密码"),
         ]
     )
     func language(accepted: String, requested: String, code: String, word: String) async throws {
