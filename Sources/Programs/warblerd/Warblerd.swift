@@ -289,9 +289,8 @@ struct Warblerd: ParsableCommand {
             overrides: overrides
         )
         // Offline commands run no background work, and the CLI starts them without this option.
-        if offline == nil, !allowTestingSettings, variables["WARBLER_ALLOW_TESTING_SETTINGS"] != "1"
-        {
-            try loaded.rejectTestingSettings()
+        if offline == nil, !allowTestingSettings {
+            try loaded.rejectTestingSettings(environment: variables)
         }
         if bench {
             guard loaded.listen.allSatisfy(\.isLoopback) else {

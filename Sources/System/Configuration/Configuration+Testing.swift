@@ -4,7 +4,7 @@ import Primitives
 extension Configuration {
     /// Test-only settings that shorten long intervals, so that integration tests do not wait for them.
     ///
-    /// The default of each setting is also its maximum. A shorter interval causes more background work,
+    /// The default of most settings is also the maximum. A shorter interval causes more background work,
     /// and a shorter retention period deletes old data sooner. Do not add an interval that affects
     /// the safety of acknowledged writes, such as the watchdog's timeout.
     ///
@@ -40,8 +40,10 @@ extension Configuration {
             "The `testing` section shortens internal intervals. Remove it on a production server."
     }
 
-    /// Throws an error for each test-only setting that differs from its default.
-    package func rejectTestingSettings() throws(ConfigurationErrors) {
+    /// Throws an error for each test-only setting that differs from its default, unless the
+    /// environment contains `WARBLER_ALLOW_TESTING_SETTINGS=1`.
+    package func rejectTestingSettings(environment: [String: String]) throws(ConfigurationErrors) {
+        guard environment["WARBLER_ALLOW_TESTING_SETTINGS"] != "1" else { return }
         let defaults = Configuration()
         let errors = ConfigurationSchema.testing.settings
             .filter { $0.show(self) != $0.show(defaults) }

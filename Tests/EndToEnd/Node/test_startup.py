@@ -59,6 +59,9 @@ def test_testing_settings_need_the_start_option(context):
     assert refusal.value.status == 78
     last_line = node.log_text().splitlines()[-1]
     assert last_line.startswith("testing.backup_day_seconds: ") and "--allow-testing-settings" in last_line
+    # Upgrades rely on this check before they restart a node.
+    check = node.cli("config", "check", str(node.config), check=False)
+    assert check.returncode == 78 and last_line in check.stderr
 
     node.flags = ["--allow-testing-settings"]
     node.start()

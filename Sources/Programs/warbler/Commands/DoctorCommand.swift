@@ -160,9 +160,16 @@ struct DoctorCommand: ParsableCommand {
                 ? "No configuration file was found. Pass --config FILE."
                 : "The configuration is invalid."
         )
+        let next = loaded.map { loaded in
+            Result { () throws(ConfigurationErrors) -> Configuration in
+                let next = try loaded.get()
+                try next.rejectTestingSettings(environment: environment())
+                return next
+            }
+        }
         var snapshot = DoctorSnapshot(
             configuration: settings.map { .success($0) } ?? .failure(missing),
-            next: loaded.map { .success($0) } ?? .failure(missing),
+            next: next.map { .success($0) } ?? .failure(missing),
             nodeState: path == nil
                 ? "The admin socket is unknown. Pass --socket PATH." : "The node is not running."
         )

@@ -97,7 +97,7 @@ struct ConfigCheck: ParsableCommand {
     @OptionGroup var node: NodeOptions
 
     func run() throws {
-        let configuration = try load(file, node)
+        let configuration = try load(file, node, allowsTesting: false)
         let note = configuration.oauthDisabledReason
         let ldapResult = configuration.ldap.addresses.isEmpty ? nil : try testLDAP()
         if node.json {
@@ -150,7 +150,9 @@ struct ConfigShow: ParsableCommand {
     ) var file: String?
     @OptionGroup var node: NodeOptions
 
-    func run() throws { Terminal.show(try load(file, node).text(commented: false)) }
+    func run() throws {
+        Terminal.show(try load(file, node, allowsTesting: true).text(commented: false))
+    }
 }
 
 struct ConfigDefault: ParsableCommand {
@@ -219,7 +221,11 @@ private func changed(_ file: String?, _ changes: [String]) throws -> Configurati
     }
 }
 
-private func load(_ named: String?, _ node: NodeOptions) throws -> Configuration {
+private func load(
+    _ named: String?,
+    _ node: NodeOptions,
+    allowsTesting: Bool
+) throws -> Configuration {
     guard let file = named ?? node.configurationFile else {
         throw Outcome.fail(
             "Cannot find a configuration file. Pass its path as an argument.",
@@ -227,7 +233,9 @@ private func load(_ named: String?, _ node: NodeOptions) throws -> Configuration
         )
     }
     do throws(ConfigurationErrors) {
-        return try Configuration.load(file: file, environment: environment())
+        let loaded = try Configuration.load(file: file, environment: environment())
+        if !allowsTesting { try loaded.rejectTestingSettings(environment: environment()) }
+        return loaded
     } catch {
         if node.json {
             let rows = error.errors.map { item -> JSONValue in
