@@ -82,7 +82,6 @@ final class HTTPFrontend: Sendable {
         metrics.family(.certificateExpiry) { [server] in
             server.certificateDates.map { [Metrics.Sample(Double($0.end))] } ?? []
         }
-        certificateWatcher?.warnOfExpiry(server)
         metrics.counter(.httpRefusedConnections) { [server] in
             Double(server.statistics.connectionsRefused)
         }

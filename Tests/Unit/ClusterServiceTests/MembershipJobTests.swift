@@ -57,6 +57,24 @@ struct MembershipJobTests {
         }
     }
 
+    @Test("Every attempt to reread an invalid seed list fails")
+    func invalidSeedList() async throws {
+        let port = try await freePort()
+        try await TestNode.run(seeds([port], own: port)) { test in
+            try await test.withReplicator { media in
+                let membership = SeedMembership(test.view, media, test.health, test.logger) {
+                    try Configuration.load(file: nil, overrides: [("cluster.unknown", "1")])
+                }
+                let jobs = try #require(membership).start()
+                for _ in 0..<2 {
+                    await #expect(throws: ConfigurationErrors.self) {
+                        try await jobs.succeeds("seed-list")
+                    }
+                }
+            }
+        }
+    }
+
     @Test("A node is not ready while the other seed belongs to another cluster")
     func seedConflict() async throws {
         let port = try await freePort()

@@ -47,16 +47,21 @@ package final class SeedMembership: Sendable {
         self.reread = reread
     }
 
-    /// Reports the node as joining, and returns the task's job. The node must accept commands.
+    /// Reports the node as joining, and returns the task's jobs. The node must accept commands.
     package func start() -> [Job] {
         health.add(.joining)
-        return [Job("seed-membership", every: .seconds(1)) { [self] _ in try tick() }]
+        return [
+            Job("seed-membership", every: .seconds(1)) { [self] _ in try tick() },
+            Job("seed-list", every: .seconds(Self.rereadSeconds)) { [self] _ in try rereadSeeds() },
+        ]
     }
 
     private func tick() throws {
         let seconds = secondsRunning.add(1, ordering: .relaxed).newValue
         if let seeds = view.admission.seeds.withLock({ $0 }) { try reconcile(seeds, seconds) }
-        guard seconds.isMultiple(of: Self.rereadSeconds) else { return }
+    }
+
+    private func rereadSeeds() throws {
         // The list takes effect at the next start if it was emptied.
         if let seeds = try SeedList(reread().cluster) {
             view.admission.seeds.withLock { $0 = seeds }

@@ -44,19 +44,18 @@ package final class CertificateWatcher: Sendable {
     /// Returns the jobs that check the files and the expiry. The first fails while `server` rejects
     /// the files.
     package func jobs(for server: HTTPServer) -> [Job] {
-        let day = Duration.seconds(86_400)
-        return [
+        [
             Job("certificate-reload", every: .seconds(1)) { [self] run in
                 check(server)
                 if state.withLock({ $0.rejected == $0.seen }) { run.failWithoutLogging() }
             },
-            Job("certificate-expiry", every: day, after: day) { [self] _ in warnOfExpiry(server) },
+            Job("certificate-expiry", every: .seconds(86_400)) { [self] _ in warnOfExpiry(server) },
         ]
     }
 
     /// Logs a warning if the certificate is outside its validity period or expires soon. Clients
     /// would reject it, and nothing else reports that.
-    package func warnOfExpiry(_ server: HTTPServer) {
+    private func warnOfExpiry(_ server: HTTPServer) {
         guard let dates = server.certificateDates else { return }
         let now = Int(WallTime.now.milliseconds / 1_000)
         let isGood = dates.begin <= now && now < dates.end
