@@ -10,6 +10,7 @@ from harness.assistant import Assistant
 from harness.browser import Browser
 from harness.cluster import Cluster
 from harness.directories import directory_contents
+from harness.doctor import check_ids, run_doctor
 from harness.history import page_to_start
 from harness.language_model import ScriptedModel
 from harness.matrix import Client
@@ -114,6 +115,7 @@ def test_integrations_are_refused_until_the_upgrade_from_the_previous_release_is
         _replace(cluster, node, Release.CURRENT)
         # The release keeps the row layout, so Raft snapshots continue.
         wait_for_upgrade(cluster, state=state, feature_level=1, rollback_possible=True, snapshots_paused=False)
+        assert "cluster-settings" not in check_ids(run_doctor(node))
         _check_integrations_are_refused(context, node, room, model)
 
     for node in reversed(nodes):

@@ -229,13 +229,13 @@ package final class ClusterLinks: Sendable {
             var differences: [String] = []
             var unreported: [String] = []
             for node in state.file?.others ?? [] {
-                guard let theirs = state.settings[node.peer.node]?.values else {
+                guard let theirs = state.settings[node.peer.node] else {
                     unreported.append(node.name)
                     continue
                 }
                 for name in sharedNames {
-                    let value = settings.values[name] ?? SharedSettings.missingValue
-                    let other = theirs[name] ?? SharedSettings.missingValue
+                    let value = settings.value(of: name)
+                    let other = theirs.value(of: name)
                     guard other != value else { continue }
                     differences.append(
                         "\(name) is \(value) on this node and \(other) on \(node.name)"

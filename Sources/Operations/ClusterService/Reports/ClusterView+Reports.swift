@@ -67,14 +67,13 @@ extension ClusterView {
         let members = try nodes(status).filter { $0.row?.state != .removed }
         let peers = members.filter { $0.id != status.own }
         let received = links.state.withLock { $0.settings }
-        let (own, shared) = (configuration.displayedSettings, configuration.shared)
+        let (own, shared) = (SharedSettings(configuration), configuration.shared)
         // Another node may have more entries in a list, or another release.
         let others = peers.flatMap { received[$0.id]?.values.keys.map(\.raw) ?? [] }
-        let settings = Set(own.keys).union(others).sorted().map { name in
-            let value = own[name] ?? SharedSettings.missingValue
+        let settings = Set(own.values.keys.map(\.raw)).union(others).sorted().map { name in
+            let value = own.value(of: ByteString(name))
             let differences = peers.compactMap { peer -> SettingsResponse.Difference? in
-                guard let values = received[peer.id]?.values else { return nil }
-                let other = values[ByteString(name)] ?? SharedSettings.missingValue
+                guard let other = received[peer.id]?.value(of: ByteString(name)) else { return nil }
                 return other == value ? nil : .init(node: peer.name, value: other)
             }
             return SettingsResponse.Setting(
