@@ -14,7 +14,8 @@ let (compilerFlags, linkerFlags): ([String], [String]) =
     case "server":
         (
             ["-static-stdlib", "-Xfrontend", "-gline-tables-only", "-assert-config", "Release"],
-            ["-static-stdlib"]
+            // `-static-stdlib` exports every symbol, which only plug-ins would need.
+            ["-static-stdlib", "-Xlinker", "--no-export-dynamic"]
         )
     // The test build has assertions, the inactive bugs that the simulator must find, and the
     // feature level of an imaginary next release.
