@@ -126,18 +126,18 @@ package final class PushService: @unchecked Sendable {
             isNeeded.store(!sessions.isEmpty, ordering: .releasing)
         }
         for partition in leads where led[partition] == nil {
-            led[partition] = now.adding(
-                milliseconds: isSingleNode() ? 0 : settings.takeoverMilliseconds
-            )
+            led[partition] = now.adding(milliseconds: settings.takeoverMilliseconds)
         }
-        for (partition, time) in led where time <= now && !active.contains(partition) {
+        // A single node skips the delay, but it may not know in the first run that it is alone.
+        let due = now.adding(milliseconds: isSingleNode() ? settings.takeoverMilliseconds : 0)
+        for (partition, time) in led where time <= due && !active.contains(partition) {
             do {
                 let users = try readService.localView().usersWithPushers(in: partition)
                 active.insert(partition)
                 for user in users { load(user) }
             } catch {
                 report(error)
-                led[partition] = now.adding(milliseconds: UInt64(5 * Self.readRetryMilliseconds))
+                led[partition] = due.adding(milliseconds: UInt64(5 * Self.readRetryMilliseconds))
             }
         }
         // The job succeeds only while it pushes for every partition that this node leads.
