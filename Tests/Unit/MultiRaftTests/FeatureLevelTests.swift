@@ -67,6 +67,20 @@ struct FeatureLevelTests {
         try cluster.run { cluster.nodes.values.allSatisfy { $0.node.featureLevel == .test } }
     }
 
+    @Test("A leader does not raise the cluster above the level of its own release")
+    func finalizationByOutdatedLeader() throws {
+        let cluster = try SteppedCluster(nodes: 1, release: .current, level: .latest)
+        let raise = command(
+            .setFeatureLevel(SetFeatureLevel(level: .test, confirmedBy: [NodeID(1)]))
+        )
+        guard case .rejected(let error) = try cluster.perform(raise, in: .control) else {
+            Issue.record("the level was raised")
+            return
+        }
+        #expect(error.message.contains("does not support feature level"))
+        #expect(cluster.nodes[NodeID(1)]?.node.featureLevel == .latest)
+    }
+
     @Test("A new cluster starts at the level with which it is bootstrapped")
     func bootstrap() throws {
         let cluster = try SteppedCluster(nodes: 1, release: .next, level: .test)

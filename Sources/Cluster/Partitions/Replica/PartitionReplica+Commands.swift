@@ -190,6 +190,15 @@ extension PartitionReplica {
             let error = MatrixError.needsFinalization(fact.requiredLevel, at: featureLevel)
             return refuse(proposal, .rejected(error), &output)
         }
+        // A leader applies its own facts without decoding them, so nothing else would stop it from
+        // running above its release's level.
+        for case .featureLevelSet(let fact) in facts where fact.level > release.levels.upperBound {
+            try discardSpeculativeState()
+            let text =
+                "The leader of partition \(id) does not support feature level \(fact.level). "
+                + "Upgrade or stop that node, then run `warbler cluster finalize` again."
+            return refuse(proposal, .rejected(.forbidden(text)), &output)
+        }
         // An entry with more facts could not be decoded. This can happen for an account in tens of
         // thousands of rooms.
         guard facts.count <= EntryBody.factsMax else {
