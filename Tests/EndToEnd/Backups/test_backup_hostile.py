@@ -13,7 +13,8 @@ from pathlib import Path
 
 import pytest
 
-from harness.backups import backup_status, restore, wait_for_backup
+from harness.backups import backup_status, control_leader, restore, wait_for_backup
+from harness.cluster import Cluster
 from harness.defaults import FEW
 from harness.eventually import eventually
 from harness.matrix import Client
@@ -150,6 +151,20 @@ def _rclone_of(node):
         return subprocess.run(["pgrep", "-x", "-P", str(node.pid), "rclone"], capture_output=True, text=True).stdout.split()
 
     return Path("/proc", *eventually(children, "one rclone runs", until=lambda found: len(found) == 1))
+
+
+@pytest.mark.timeout(120)
+def test_former_leader_releases_the_resources_of_its_backup(context):
+    cluster = Cluster(context, 3, FEW)
+    leader = control_leader(cluster)
+    serve_webdav(context, context.scratch / "served")
+    leader.cli("backup", "start", "away:target", "--recovery-file", str(context.scratch / "recovery"))
+    wait_for_backup(leader)
+    # The process has the same owner as the view of an unfinished base backup, which prevents compaction.
+    process = _rclone_of(leader)
+    other = next(number for number, node in enumerate(cluster.nodes.values(), 1) if node is not leader)
+    leader.cli("cluster", "transfer-leadership", str(other))
+    eventually(lambda: not process.exists(), "the former leader has stopped rclone")
 
 
 def _port(arguments):

@@ -205,6 +205,8 @@ package final class BackupShipper: @unchecked Sendable {
             targets[name] = nil
             errors.withLock { $0[name] = nil }
         }
+        // An unfinished base backup holds a view of the log, which prevents all compaction.
+        leaving = leaving.filter { $0.value.isRunning }
     }
 
     private func pass(isLast: Bool = false) throws {
@@ -228,7 +230,6 @@ package final class BackupShipper: @unchecked Sendable {
                     && targets[name]?.isFor($0.plan, control.term.raw) == true
             }
         }
-        leaving = leaving.filter { $0.value.isRunning }
         for (location, plan) in plans {
             let name = ByteString(location)
             guard leaving[name] == nil else { continue }
