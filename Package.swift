@@ -245,7 +245,10 @@ let package = Package(
         effectful("Operations/Doctor", ["AdminProtocol", "NIOSSL"]),
         effectful(
             "Operations/BackupFormat",
-            ["AdminProtocol", "Blobs", "Egress", "KeyFiles", "Observability", "RaftSnapshots"]
+            [
+                "AdminProtocol", "ArgumentParser", "Blobs", "Egress", "KeyFiles", "Observability",
+                "RaftSnapshots",
+            ]
         ),
         effectful(
             "Operations/PeerCatalogue",

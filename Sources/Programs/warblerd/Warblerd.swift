@@ -1,6 +1,7 @@
 import AdminAPI
 import AdminProtocol
 import ArgumentParser
+import BackupFormat
 import BackupService
 import ClusterService
 import Configuration
@@ -132,31 +133,7 @@ struct Warblerd: ParsableCommand {
     )
     var from: String?
 
-    @Option(
-        help: ArgumentHelp(
-            "With --restore: restore the data as of this time in UTC (point-in-time "
-                + "recovery), for example \"2026-12-24 17:30\". Defaults to the latest time "
-                + "in the backup.",
-            valueName: "time"
-        )
-    )
-    var to: String?
-
-    @Option(
-        help: ArgumentHelp(
-            "With --restore: also restore the encryption keys that were destroyed "
-                + "after this time (UTC), which makes all messages that were erased since then "
-                + "readable again. You do not need --to, which would discard all later writes. "
-                + "Purged files are restored too. An erased user remains deactivated "
-                + "even with --to, because a restore applies later deactivations again. A backup "
-                + "target retains destroyed keys and purged files for 7 days.",
-            valueName: "time"
-        )
-    )
-    var restoreKeysAsOf: String?
-
-    @Flag(help: "With --restore: restore a damaged backup although some data is lost.")
-    var acceptLoss = false
+    @OptionGroup var restoreOptions: RestoreOptions
 
     @Option(
         help: ArgumentHelp(
@@ -200,6 +177,7 @@ struct Warblerd: ParsableCommand {
         if benchPlain, !bench {
             throw ValidationError("--bench-plain requires --bench.")
         }
+        if restore == nil { try restoreOptions.requireNone() }
         hardenProcess()
         let mode = StoreMode(isBench: bench, isPlain: benchPlain)
         do {
@@ -227,9 +205,7 @@ struct Warblerd: ParsableCommand {
                     mode: mode,
                     recoveryFile: restore,
                     location: from,
-                    restorePoint: to,
-                    keysOf: restoreKeysAsOf,
-                    acceptsLoss: acceptLoss
+                    options: restoreOptions
                 ).run()
             } else if let offline {
                 guard try runOffline(offline, loaded, mode) else { throw ExitCode(1) }

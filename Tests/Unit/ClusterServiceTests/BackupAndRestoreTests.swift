@@ -1,3 +1,4 @@
+import ArgumentParser
 import AuditLog
 import AuditService
 import BackupFormat
@@ -82,7 +83,7 @@ struct BackupAndRestoreTests {
                     mode: StoreMode(),
                     recoveryFile: directory + "/recovery",
                     location: directory + "/target",
-                    restorePoint: restorePoint.map { utc($0) }
+                    options: RestoreOptions.parse(restorePoint.map { ["--to", utc($0)] } ?? [])
                 ).run()
             }
             try await TestNode.run(with: configuration, body)

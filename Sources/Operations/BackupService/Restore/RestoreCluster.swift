@@ -1,5 +1,5 @@
 import AdminProtocol
-import BackupFormat
+package import BackupFormat
 package import Configuration
 import Encryption
 import Glibc
@@ -22,12 +22,7 @@ package struct RestoreCluster {
     let recoveryFile: String
     /// A snapshot file or a backup target. Nil uses the targets listed in the recovery file.
     let location: String?
-    /// The point in time to restore. Nil restores everything.
-    let restorePoint: String?
-    /// A point in time. Keys that were destroyed after it are restored.
-    var keysOf: String?
-    /// Whether to restore a backup that lacks log entries or keys.
-    let acceptsLoss: Bool
+    let options: RestoreOptions
     /// The root key, once an attempt has locked the data directory. Neither step can be repeated.
     private let root = Shared<RootKey?>(nil)
 
@@ -36,18 +31,18 @@ package struct RestoreCluster {
         mode: StoreMode,
         recoveryFile: String,
         location: String?,
-        restorePoint: String?,
-        keysOf: String? = nil,
-        acceptsLoss: Bool = false
+        options: RestoreOptions
     ) {
         self.configuration = configuration
         self.mode = mode
         self.recoveryFile = recoveryFile
         self.location = location
-        self.restorePoint = restorePoint
-        self.keysOf = keysOf
-        self.acceptsLoss = acceptsLoss
+        self.options = options
     }
+
+    var restorePoint: String? { options.to }
+    var keysOf: String? { options.restoreKeysAsOf }
+    var acceptsLoss: Bool { options.acceptLoss }
 
     // MARK: Restore
 

@@ -45,33 +45,7 @@ struct DataSource: ParsableArguments {
     )
     var from: String?
 
-    @Option(
-        help: ArgumentHelp(
-            "With --restore: restore to this time in UTC, such as \"2026-12-24 17:30\". The "
-                + "default is the end of the backup.",
-            valueName: "time"
-        )
-    )
-    var to: String?
-
-    @Option(
-        help: ArgumentHelp(
-            "With --restore: also restore the encryption keys that were destroyed after this "
-                + "time (UTC), which makes erased messages readable again. You do not need --to. "
-                + "Purged files are restored too, but an erased user remains deactivated. "
-                + "A backup target keeps destroyed keys and purged files for 7 days.",
-            valueName: "time"
-        )
-    )
-    var restoreKeysAsOf: String?
-
-    @Flag(
-        help: """
-            With --restore: restore a damaged backup although some data is lost. Run the restore \
-            without this option first, to see what is lost.
-            """
-    )
-    var acceptLoss = false
+    @OptionGroup var restoreOptions: RestoreOptions
 
     @Option(
         help: ArgumentHelp(
@@ -86,11 +60,7 @@ struct DataSource: ParsableArguments {
 
     func validate() throws {
         try require(join == nil || restore == nil, "--restore cannot be used with --join.")
-        try require(
-            restore != nil || (to ?? restoreKeysAsOf) == nil,
-            "--to and --restore-keys-as-of require --restore."
-        )
-        try require(restore != nil || !acceptLoss, "--accept-loss requires --restore.")
+        if restore == nil { try restoreOptions.requireNone() }
         try require(from == nil || isGiven, "--from requires --restore or --join.")
         try require(
             address == nil || join != nil,
@@ -113,10 +83,9 @@ struct DataSource: ParsableArguments {
         let options = [
             ("--join", token.map { _ in "-" }), ("--advertise-address", address),
             ("--recovery-file", recoveryFile), ("--restore", restore), ("--from", from),
-            ("--to", to), ("--restore-keys-as-of", restoreKeysAsOf),
         ]
         var arguments = daemon + options.flatMap { name, value in value.map { [name, $0] } ?? [] }
-        if acceptLoss { arguments.append("--accept-loss") }
+        arguments += restoreOptions.arguments
         let line = try output(of: arguments, input: token ?? "").split(separator: "\n").last ?? ""
         guard case .result(let result)? = try? AdminReply(line: Array(line.utf8)),
             let name = result["server_name"]?.string, let partitions = result["partitions"]?.integer
