@@ -1,0 +1,55 @@
+package import Primitives
+
+/// A change that was made after the restore point.
+package struct LaterChange: Hashable, Sendable {
+    /// The kinds of changes, in the order of the report. The raw values are the names that
+    /// administrators read and type.
+    package enum Kind: String, CaseIterable, Sendable {
+        case erasure, purge, deactivation, lock
+        case signOut = "sign-out"
+        case credentials, role
+        case ipRules = "ip-rules"
+        case integration, hold, pusher
+        case delayedEvent = "delayed-event"
+        case ban, removal, leave, redaction, quarantine
+        case account, room, membership
+        case roomState = "room-state"
+        case message, upload
+    }
+
+    package var kind: Kind
+    /// The user ID of the person who made the change, or another name from the audit log. It is nil
+    /// if the backup does not record the actor.
+    package var actor: ByteString?
+    /// The affected user, room or file, if the change has one.
+    package var subject: ByteString?
+    package var time: WallTime
+
+    package init(_ kind: Kind, by actor: ByteString?, of subject: ByteString?, at time: WallTime) {
+        self.kind = kind
+        self.actor = actor
+        self.subject = subject
+        self.time = time
+    }
+
+    /// A choice of changes, written as `KIND` or `KIND:ACTOR`.
+    package struct Selector: Hashable, Sendable, LosslessStringConvertible {
+        package var kind: Kind
+        /// The actor, or nil for all actors.
+        package var actor: ByteString?
+
+        package init?(_ text: String) {
+            let parts = text.split(separator: ":", maxSplits: 1, omittingEmptySubsequences: false)
+            guard let kind = Kind(rawValue: String(parts[0])), parts.last != "" else { return nil }
+            self.kind = kind
+            actor = parts.count == 2 ? ByteString(String(parts[1])) : nil
+        }
+
+        package var description: String { kind.rawValue + (actor.map { ":" + $0.raw } ?? "") }
+
+        /// Returns whether the selector chooses the change.
+        package func matches(_ change: LaterChange) -> Bool {
+            kind == change.kind && (actor == nil || actor == change.actor)
+        }
+    }
+}
