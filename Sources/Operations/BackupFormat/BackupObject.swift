@@ -81,25 +81,22 @@ extension BackupTarget {
 
     /// Reads, verifies and decrypts an object.
     ///
-    /// - Parameter next: The object that will be read next, which is downloaded in the background.
     /// - Throws: `ArchiveError.corrupt` if the object is missing or corrupt, and
     ///   `ArchiveError.unreachable` if the transfer failed.
     package func read(
         _ object: BackupObject,
-        with credentials: ArchiveCredentials,
-        prefetching next: BackupObject? = nil
+        with credentials: ArchiveCredentials
     ) throws -> BackupObjectContents {
         let first = try read(
             object,
             with: credentials,
-            next: next,
             bytesMax: object.bytesMax,
             keeping: Self.unverifiedBytesMax
         )
         guard !first.isComplete else { return first.contents }
         // The signature has confirmed the size, which also limits a file that has changed since.
         let size = first.contents.byteCount
-        return try read(object, with: credentials, next: next, bytesMax: size, keeping: .max)
+        return try read(object, with: credentials, bytesMax: size, keeping: .max)
             .contents
     }
 
@@ -113,7 +110,6 @@ extension BackupTarget {
             return try read(
                 object,
                 with: credentials,
-                next: nil,
                 bytesMax: object.bytesMax,
                 keeping: 0
             ).contents.signedMessage
@@ -124,14 +120,12 @@ extension BackupTarget {
     private func read(
         _ object: BackupObject,
         with credentials: ArchiveCredentials,
-        next: BackupObject?,
         bytesMax: Int,
         keeping memoryMax: Int
     ) throws -> (contents: BackupObjectContents, isComplete: Bool) {
         do {
             let file = try storage.open(object.name, bytesMax: bytesMax)
             var archive = try ArchiveReader(file, as: object.signedName, with: credentials)
-            if let next { storage.prefetch(next.name, bytesMax: next.bytesMax) }
             var (contents, memory) = (BackupObjectContents(byteCount: archive.count), 0)
             while var frame = try archive.next() {
                 guard archive.canDecrypt else { continue }
@@ -148,7 +142,7 @@ extension BackupTarget {
             }
             contents.signedMessage = archive.digest.bytes
             return (contents, memory <= memoryMax)
-        } catch let error as RcloneError where !error.message.contains("not found") {
+        } catch let error as StorageError {
             throw ArchiveError.unreachable("\(object.name): \(error)")
         } catch { throw ArchiveError.corrupt("\(object.name): \(error)") }
     }

@@ -290,16 +290,13 @@ package struct BackupReader: RestoreSource {
     /// Starts reading and decrypting the object at an index of `objects` in the background.
     private func openInBackground(_ index: Int) -> BackgroundResult<BackupObjectContents> {
         BackgroundResult { [self] in
-            try get(objects[index], prefetching: objects.dropFirst(index + 1).first)
+            try get(objects[index])
         }
     }
 
-    func get(
-        _ object: BackupObject,
-        prefetching next: BackupObject? = nil
-    ) throws -> BackupObjectContents {
+    func get(_ object: BackupObject) throws -> BackupObjectContents {
         do {
-            return try target.read(object, with: credentials, prefetching: next)
+            return try target.read(object, with: credentials)
         } catch ArchiveError.corrupt(let reason) {
             throw DamagedObject(object: object, description: reason)
         }

@@ -40,7 +40,7 @@ extension BackupTarget {
     }
 
     package func removePurgeMarker(of blob: Digest, at time: WallTime) throws {
-        try removeIfPresent(Self.marker(of: blob, at: time))
+        try storage.remove(Self.marker(of: blob, at: time))
     }
 
     private static func marker(of blob: Digest, at time: WallTime) -> String {
@@ -97,19 +97,12 @@ extension BackupTarget {
             return true
         } catch ArchiveError.corrupt {
             return false
-        } catch let error as SystemFailure where error.code == ENOENT || error.code == EIO {
+        } catch let error as SystemFailure where error.code == EIO {
             return false
-        } catch let error as RcloneError where error.message.contains("not found") { return false }
+        } catch is MissingFile { return false }
     }
 
-    package func remove(_ blob: Digest) throws { try removeIfPresent(Self.name(of: blob)) }
-
-    /// Removes a file of any kind, which need not exist.
-    package func removeIfPresent(_ name: String) throws {
-        do { try storage.remove(name) } catch let error as RcloneError
-            where error.message.contains("not found")
-        { return }
-    }
+    package func remove(_ blob: Digest) throws { try storage.remove(Self.name(of: blob)) }
 
     /// Copies a file from the target. Returns false and stores nothing if the file is missing or
     /// corrupt there.

@@ -116,7 +116,7 @@ package struct BackupTarget: Sendable {
             // failed.
             do {
                 guard let found = try manifest(named: name, signedBy: signer) else {
-                    throw RcloneError(message: "the manifest \(name) is listed but cannot be read")
+                    throw StorageError(message: "the manifest \(name) is listed but cannot be read")
                 }
                 // A manifest that was copied to another name must not pass as a newer one.
                 if Self.name(of: found) == name { newest = found }
@@ -182,7 +182,7 @@ package struct BackupTarget: Sendable {
         // Planted files with later names must not displace the real manifests.
         let own = Self.name(of: manifest)
         for name in try manifestNames().filter({ $0 <= own }).dropLast(Self.retainedManifests) {
-            try removeIfPresent(name)
+            try storage.remove(name)
         }
     }
 
@@ -225,7 +225,7 @@ package struct BackupTarget: Sendable {
     }
 
     /// Deletes an object. It is not an error if the object no longer exists.
-    package func remove(_ file: ObjectFile) throws { try removeIfPresent(file.name) }
+    package func remove(_ file: ObjectFile) throws { try storage.remove(file.name) }
 
     /// Returns the size of the base backup objects that a manifest does not list yet, in bytes.
     package func unfinishedBaseBytes(after manifest: BackupManifest) throws -> Int {

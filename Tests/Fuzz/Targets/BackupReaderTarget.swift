@@ -161,10 +161,7 @@ private struct HostileStorage: BackupStorage {
     func put<Result>(_ name: String, _ body: (consuming FileDraft) throws -> Result) -> Result {
         preconditionFailure("a reader writes nothing")
     }
-    func write(_ bytes: [UInt8], as name: String) { preconditionFailure("a reader writes nothing") }
     func remove(_ name: String) { preconditionFailure("a reader removes nothing") }
     func prepare(_ directories: [String]) {}
     func removeLeftovers(in directories: [String]) {}
-    func prefetch(_ name: String, bytesMax: Int) {}
-    func forAnotherThread() -> any BackupStorage { self }
 }

@@ -2,35 +2,42 @@ import Glibc
 package import Platform
 import Primitives
 
-/// A file store that holds a backup target. Names have at most one directory component, and files
-/// are written atomically. The names, sizes and types of the stored files are untrusted.
+/// A file store that holds a backup target. Names have at most one directory component. The names,
+/// sizes and types of the stored files are untrusted.
+///
+/// Every operation blocks until it is complete, and throws `StorageError` if the store stops
+/// responding. Several threads may use a store at once, but only one may write each name.
 package protocol BackupStorage: Sendable {
     /// Creates the directories, if the store requires them.
     func prepare(_ directories: [String]) throws
-    func write(_ bytes: [UInt8], as name: String) throws
     /// Returns the contents of a small file, or nil if it does not exist.
     func read(_ name: String) throws -> [UInt8]?
+    /// Removes a file, which need not exist.
     func remove(_ name: String) throws
     /// Removes partial files left by a process that was killed while writing.
     func removeLeftovers(in directories: [String]) throws
     /// Lists the regular files of a directory as the store reports them. Use `files(in:)` instead.
     func uncheckedFiles(in directory: String) throws -> [(name: String, bytes: Int)]
-    /// Announces that a large file will be read next, so that it can be downloaded in the
-    /// background.
-    func prefetch(_ name: String, bytesMax: Int)
-    /// Stores a large file that `body` writes and publishes. The upload may still be in flight
-    /// when this method returns. The next read or write waits for the upload and throws if it
-    /// failed.
+    /// Stores a large file that `body` writes and publishes.
     func put<Result>(
         _ name: String,
         _ body: (consuming FileDraft) throws -> Result
     ) throws -> Result
     /// Opens a large file.
     ///
-    /// - Throws: `ArchiveError.corrupt` if the file is larger than `bytesMax`.
+    /// - Throws: `MissingFile`, or `ArchiveError.corrupt` if the file is larger than `bytesMax`.
     func open(_ name: String, bytesMax: Int) throws -> FileStream
-    /// Returns the same store for use on another thread.
-    func forAnotherThread() throws -> any BackupStorage
+}
+
+/// A failure to use a store. It says nothing about the state of the stored files.
+package struct StorageError: Error, CustomStringConvertible {
+    package let message: String
+    package var description: String { message }
+}
+
+/// The response of a store that does not have the requested file.
+package struct MissingFile: Error, CustomStringConvertible {
+    package var description: String { "the file is missing" }
 }
 
 extension BackupStorage {
@@ -49,7 +56,8 @@ extension BackupStorage {
         return files.sorted { $0.name < $1.name }.map { ($0, min(max($1, 0), Self.listedBytesMax)) }
     }
 
-    func put(_ bytes: [UInt8], as name: String) throws {
+    /// Stores a small file.
+    package func write(_ bytes: [UInt8], as name: String) throws {
         try put(name) { (draft: consuming FileDraft) in
             try draft.append(bytes)
             try draft.publish()
@@ -91,22 +99,17 @@ package struct DirectoryStorage: BackupStorage {
         }
     }
 
-    package func write(_ bytes: [UInt8], as name: String) throws { try put(bytes, as: name) }
-
     package func read(_ name: String) throws -> [UInt8]? {
-        try ifPresent {
+        do {
             var file = try open(name, bytesMax: .max)
-            return try file.read(Self.smallBytesMax)
-        }
+            return try file.read(min(file.count, Self.smallBytesMax))
+        } catch is MissingFile { return nil }
     }
 
     package func remove(_ name: String) throws {
         guard let place = try ifPresent({ try locate(name) }) else { return }
         try place.directory.remove(place.name)
     }
-
-    package func prefetch(_ name: String, bytesMax: Int) {}
-    package func forAnotherThread() -> any BackupStorage { self }
 
     package func removeLeftovers(in directories: [String]) throws {
         for directory in directories {
@@ -141,10 +144,12 @@ package struct DirectoryStorage: BackupStorage {
     }
 
     package func open(_ name: String, bytesMax: Int) throws -> FileStream {
-        let place = try locate(name)
-        let file = try FileStream(place.name, in: place.directory)
-        guard file.count <= bytesMax else { throw sizeError(bytesMax) }
-        return file
+        do {
+            let place = try locate(name)
+            let file = try FileStream(place.name, in: place.directory)
+            guard file.count <= bytesMax else { throw sizeError(bytesMax) }
+            return file
+        } catch let failure as SystemFailure where failure.code == ENOENT { throw MissingFile() }
     }
 }
 

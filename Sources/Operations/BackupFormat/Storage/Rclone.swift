@@ -7,12 +7,6 @@ import Primitives
 import Synchronization
 import Platform
 
-/// An error from rclone.
-package struct RcloneError: Error, CustomStringConvertible {
-    package let message: String
-    package var description: String { message }
-}
-
 /// An rclone process for one remote, controlled over HTTPS on the loopback interface. Its
 /// configuration is passed in the environment and is never written to a file.
 ///
@@ -76,7 +70,7 @@ package final class Rclone: Sendable {
             let reason = response?["error"]?.string ?? "rclone returned HTTP status \(status)"
             // The remote chooses this text.
             let start = reason.utf8.prefix(Self.errorBytesMax).map { max($0, UInt8(ascii: " ")) }
-            throw RcloneError(message: String(decoding: start, as: UTF8.self))
+            throw StorageError(message: String(decoding: start, as: UTF8.self))
         }
         return response
     }
@@ -88,7 +82,7 @@ package final class Rclone: Sendable {
         timeoutMilliseconds: Int? = nil
     ) throws -> (status: Int, body: [UInt8]) {
         guard let url = EgressURL("https://127.0.0.1:\(process.port)/\(command)") else {
-            throw RcloneError(message: "\(command) is not a valid rclone command")
+            throw StorageError(message: "\(command) is not a valid rclone command")
         }
         var request = EgressRequest(.post(Array(body.utf8), type: "application/json"), url)
         request.allowsPrivateAddress = true
@@ -107,9 +101,9 @@ package final class Rclone: Sendable {
         isDone.wait()
         switch result.withLock({ $0 }) {
         case .success(let response): return (response.status, response.body)
-        case .failure(.tooLarge): throw RcloneError(message: ListingLimits.exceeded)
+        case .failure(.tooLarge): throw StorageError(message: ListingLimits.exceeded)
         case .failure(let failure):
-            throw RcloneError(
+            throw StorageError(
                 message: "rclone is not responding: \(failure). If it reported a lack of memory, "
                     + ListingLimits.remedy
             )
@@ -184,7 +178,7 @@ package final class Rclone: Sendable {
         thread.detach()
         didSpawn.wait()
         guard let child = spawned.withLock({ $0 }) else {
-            throw RcloneError(
+            throw StorageError(
                 message: "cannot run rclone; install the packages rclone and util-linux (for "
                     + "setpriv)"
             )
@@ -200,7 +194,7 @@ package final class Rclone: Sendable {
             )
             if probe?.status == 200 { return process }
             if let report = exitReport.withLock({ $0 }) {
-                throw RcloneError(
+                throw StorageError(
                     message: "rclone \(report); check that rclone is installed "
                         + "(`apt-get install rclone`) and that the service may run it"
                 )
@@ -208,7 +202,7 @@ package final class Rclone: Sendable {
             usleep(50_000)
         }
         child.send(SIGKILL)
-        throw RcloneError(message: "rclone did not start within \(Self.startSeconds) seconds")
+        throw StorageError(message: "rclone did not start within \(Self.startSeconds) seconds")
     }
 
     /// Copies the error output of rclone to standard error until the output ends, and returns its
@@ -240,7 +234,7 @@ package final class Rclone: Sendable {
             }
         }
         guard isBound else {
-            throw RcloneError(message: "no free TCP port is available on the loopback interface")
+            throw StorageError(message: "no free TCP port is available on the loopback interface")
         }
         return UInt16(bigEndian: address.sin_port)
     }

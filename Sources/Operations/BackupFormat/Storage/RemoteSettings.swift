@@ -47,7 +47,7 @@ package struct RemoteSettings: Sendable {
                 value = "/proc/self/fd/\(3 + files.count)"
                 // Callers would mistake a `SystemFailure` for a missing or corrupt file of the target.
                 do { files.append(try makeUnnamedFile(bytes, in: spool.path)) } catch {
-                    throw RcloneError(message: "\(error); check the free disk space")
+                    throw StorageError(message: "\(error); check the free disk space")
                 }
             }
             variables.append("RCLONE_CONFIG_TARGET_\(key.uppercased())=\(value)")

@@ -114,7 +114,7 @@ struct RemoteStorage: BackupStorage {
                     "_config": ["IgnoreChecksum": true, "MaxTransfer": limit],
                 ]
             )
-        } catch let error as RcloneError where error.message.contains("transfer limit reached") {
+        } catch let error as StorageError where error.message.contains("transfer limit reached") {
             throw sizeError(bytesMax)
         }
     }
@@ -163,7 +163,7 @@ struct RemoteStorage: BackupStorage {
                 "operations/list",
                 ["fs": remote, "remote": .string(directory), "opt": options]
             )
-        } catch let error as RcloneError where error.message.contains("directory not found") {
+        } catch let error as StorageError where error.message.contains("directory not found") {
             return []
         }
         guard let list = found["list"] else { return [] }

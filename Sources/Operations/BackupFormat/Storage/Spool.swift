@@ -14,7 +14,7 @@ package final class Spool: Sendable {
         var template = Array("\(parent)/warbler-XXXXXX".utf8CString)
         guard mkdtemp(&template) != nil else {
             let reason = String(cString: strerror(errno))
-            throw RcloneError(
+            throw StorageError(
                 message: "cannot create a temporary directory in \(parent): \(reason)"
             )
         }

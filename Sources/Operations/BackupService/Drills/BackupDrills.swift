@@ -131,7 +131,7 @@ package final class BackupDrills: Sendable {
             where error.code == "unavailable" || error.errorCode == ErrorCode.adminBusy
         { throw error } catch ArchiveError.unreachable(let why) {
             throw CutFailure(description: why)
-        } catch let error as RcloneError { throw CutFailure(description: "\(error)") } catch let
+        } catch let error as StorageError { throw CutFailure(description: "\(error)") } catch let
             error
             as CutFailure
         { throw error } catch { drill.errorMessage = "\(error)" }

@@ -123,7 +123,7 @@ extension RestoreCluster {
     private static func isDamage(_ error: any Error) -> Bool {
         switch error {
         case ArchiveError.corrupt, ArchiveError.unreachable: true
-        default: error is DamagedObject || error is RcloneError
+        default: error is DamagedObject || error is StorageError
         }
     }
 

@@ -72,7 +72,7 @@ final class TargetCheck: @unchecked Sendable {
         resuming state: BackupCheckState
     ) throws {
         self.source = source
-        self.target = BackupTarget(try target.storage.forAnotherThread())
+        self.target = target
         periodMilliseconds = UInt64(periodSeconds) * 1_000
         bytesMax = isRemote ? Self.remoteBytesMax : Self.directoryBytesMax
         findings = Mutex(Findings(position: state.position, completedAt: state.completedAt))

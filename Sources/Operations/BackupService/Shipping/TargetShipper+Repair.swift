@@ -89,7 +89,7 @@ extension TargetShipper {
         guard !damaged.isEmpty else { return }
         try target.write(stored, signedBy: keys.signer)
         let rewritten = [BackupTarget.name(of: stored), BackupTarget.manifestCopy]
-        for name in damaged where !rewritten.contains(name) { try target.removeIfPresent(name) }
+        for name in damaged where !rewritten.contains(name) { try target.storage.remove(name) }
         noteDamage(damaged)
     }
 
