@@ -144,7 +144,7 @@ package struct AlertEngine: Sendable {
         // Integrations are checked once per hold time, and one failed check is not enough.
         case .integrationFailing: holdMilliseconds * 2
         case .upgradeUnfinished: holdMilliseconds * Self.upgradeHoldFactor
-        case .drillFailed, .auditDivergence, .detection, .test: 0
+        case .drillFailed, .backupWindowShortened, .auditDivergence, .detection, .test: 0
         }
     }
 

@@ -75,6 +75,7 @@ extension AlertKind {
         case .diskFilling: "Disk filling"
         case .backupMissing: "No backup"
         case .backupStale: "Backup stale"
+        case .backupWindowShortened: "Backup window shortened"
         case .drillFailed: "Restore drill failed"
         case .certificateExpiring: "Certificate expiring"
         case .clockSkew: "Clock skew"
@@ -98,6 +99,7 @@ extension AlertKind {
         case .diskFilling: "Free or add space on the file system of the data directory."
         case .backupMissing: "Run `warbler backup start TARGET` on a node."
         case .backupStale: "Run `warbler backup status`, and repair the target that it reports."
+        case .backupWindowShortened: "If this is not intended, run `warbler backup keep --cancel`."
         case .drillFailed:
             "Run `warbler backup status`, correct the problem, and repeat the drill with "
                 + "`warbler backup drill`. If the failed drill used the recovery file, add "

@@ -8,11 +8,13 @@ package struct BackupWindow: Hashable, Sendable {
     /// The number of days for which a target keeps small log objects after they have been merged,
     /// because a running restore may still read them.
     package static let smallObjectDays: UInt64 = 2
+    /// The number of days for which a shorter window can be cancelled. It covers a weekend.
+    package static let delayDays: UInt64 = 3
 
     package var days: UInt64
     /// The length of a day, which tests shorten.
     package var day: UInt64
-    /// The time at which an administrator last confirmed a shorter window, or zero.
+    /// The time at which a shorter window last took effect, or zero.
     package var shortenedAt: WallTime
 
     package init(days: UInt64, day: UInt64, shortenedAt: WallTime = .zero) {

@@ -5,7 +5,8 @@ import time
 
 import pytest
 
-from harness.admin_commands import wait_for_audit_entry
+from harness.admin_commands import audit_entries, wait_for_audit_entry
+from harness.alerts import firing
 from harness.backups import backup_status, control_leader, restore, wait_for_backup
 from harness.cluster import Cluster
 from harness.defaults import FEW, REMOTE_ADMIN_SETTINGS
@@ -82,6 +83,7 @@ def test_every_time_in_the_window_restores_across_failovers_and_a_takeover(conte
     cluster = Cluster(context, 3, settings)
     node = cluster.nodes["a"]
     node.cli("backup", "keep", "5")
+    eventually(lambda: backup_status(node)["window_days"] == 5, "the shorter window takes effect")
     anna = Client.register(node.port, "anna")
     room = anna.create_room()
     key, target = _start(context, node)
@@ -177,7 +179,33 @@ def test_shortening_the_window_shows_what_it_deletes_and_needs_approval(context)
     assert request["state"] == "pending" and backup_status(node)["window_days"] == 4000 and first.exists()
     otto.cli("approval", "approve", request["id"], request["target"])
     assert olga.json("backup", "keep", "2", "--yes")["state"] == "pending", "the approval covered another window"
-    assert olga.json("backup", "keep", "1", "--yes")["window_days"] == 1
+    assert olga.json("backup", "keep", "1", "--yes")["scheduled_window"]["days"] == 1
     wait_for_audit_entry(node, action="backup.keep", actor=olga.user, approver=otto.user)
     eventually(lambda: not first.exists(), "the first base backup is deleted", 30)
     assert backup_status(node)["content_removal"]["from_targets_within_seconds"] < longer
+
+
+@pytest.mark.timeout(180)
+def test_shorter_window_deletes_nothing_if_it_is_cancelled_within_the_delay(context):
+    cluster = Cluster(context, 3, _settings(backup_day_seconds=5, alert_hold_seconds=1))
+    a, b, c = cluster.nodes.values()
+    a.cli("backup", "keep", "12")
+    _, target = _start(context, a)
+    (first,) = target.glob("base/*")
+
+    def keep(node, *words):
+        return json.loads(node.cli("backup", "keep", *words, "--json").stdout)
+
+    eventually(lambda: keep(a, "1", "--dry-run")["deletes"][0]["objects"], "a base backup is older than a day", 60)
+    scheduled = keep(a, "1", "--yes")["scheduled_window"]
+    eventually(lambda: ("backup_window_shortened", "") in firing(b), "the alert fires")
+    assert backup_status(b)["scheduled_window"] == scheduled and backup_status(b)["window_days"] == 12
+    assert "scheduled_window" not in keep(c, "--cancel")
+    assert c.cli("backup", "keep", "--cancel", check=False).returncode == 1
+    eventually(lambda: "12 days, then 1 days" in str(audit_entries(a, "backup.keep")), "the cancellation is audited")
+    eventually(
+        lambda: backup_status(a)["targets"][0]["restorable_until"] > scheduled["effective_at"],
+        "the backup passes the end of the delay", 60,
+    )  # fmt: skip
+    assert first.exists() and backup_status(a)["window_days"] == 12
+    assert ("backup_window_shortened", "") not in firing(b)

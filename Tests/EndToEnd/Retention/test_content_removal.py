@@ -49,6 +49,7 @@ def test_expired_and_redacted_content_leaves_all_disks_and_held_content_stays(co
     first, last = nodes[0], nodes[-1]
     key, target = context.scratch / "recovery", context.scratch / "target"
     first.cli("backup", "keep", "1")
+    eventually(lambda: backup_status(first)["window_days"] == 1, "the shorter window takes effect")
     first.cli("backup", "start", str(target), "--recovery-file", str(key))
     anna, bert = Client.register(first.port, "anna"), Client.register(last.port, "bert")
     short_lived = [{"type": "m.room.retention", "content": {"max_lifetime": 1}}]

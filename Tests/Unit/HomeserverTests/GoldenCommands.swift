@@ -664,6 +664,10 @@ struct GoldenCommand: Sendable, CustomStringConvertible {
             hex: "f6010701"
         ),
         GoldenCommand(
+            action: .shortenBackupWindow(ShortenBackupWindow(days: 7, delayMilliseconds: 300)),
+            hex: "f70107ac02"
+        ),
+        GoldenCommand(
             action: .silenceAlert(SilenceAlert(AlertKey(.test, "a"), milliseconds: 300)),
             hex: "ba01" + "04746573740161" + "ac02"
         ),

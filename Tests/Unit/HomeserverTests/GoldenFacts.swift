@@ -622,6 +622,10 @@ struct GoldenFact: Sendable, CustomStringConvertible {
             hex: "f60107ac02"
         ),
         GoldenFact(
+            fact: .backupWindowScheduled(.init(BackupWindowRow(days: 7, shortenedAt: 300))),
+            hex: "f70107ac02"
+        ),
+        GoldenFact(
             fact: .alertSilencesSet(AlertSilencesSet(AlertSilences([AlertKey(.test, "a"): 300]))),
             hex: "ba01" + "01" + "04746573740161" + "ac02"
         ),

@@ -543,6 +543,7 @@ struct RandomFacts {
         case 10 where target == 0:
             guard below(4) > 0 else {
                 let row = BackupWindowRow(days: UInt64(1 + below(9)), shortenedAt: now)
+                if row.days > 5 { return .backupWindowScheduled(BackupWindowScheduled(row)) }
                 return .backupWindowSet(BackupWindowSet(row))
             }
             let plan = BackupPlan(recipient: mac(), id: mac(), startedAt: now)

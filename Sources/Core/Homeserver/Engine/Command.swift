@@ -133,6 +133,7 @@ package struct Command: Hashable, Sendable {
         case setJoinToken(SetJoinToken)
         case setBackupPlan(SetBackupPlan)
         case setBackupWindow(SetBackupWindow)
+        case shortenBackupWindow(ShortenBackupWindow)
         case silenceAlert(SilenceAlert)
         case recordDrill(RecordDrill)
         case admitNode(AdmitNode)
@@ -257,6 +258,7 @@ extension Command.Action {
         case .setJoinToken(let command): command
         case .setBackupPlan(let command): command
         case .setBackupWindow(let command): command
+        case .shortenBackupWindow(let command): command
         case .silenceAlert(let command): command
         case .recordDrill(let command): command
         case .admitNode(let command): command
@@ -393,6 +395,8 @@ extension Command.Action {
         case SetBackupPlan.kind: self = .setBackupPlan(try .read(version, from: &reader))
         case SilenceAlert.kind: self = .silenceAlert(try .read(version, from: &reader))
         case SetBackupWindow.kind: self = .setBackupWindow(try .read(version, from: &reader))
+        case ShortenBackupWindow.kind:
+            self = .shortenBackupWindow(try .read(version, from: &reader))
         case RecordDrill.kind: self = .recordDrill(try .read(version, from: &reader))
         case AdmitNode.kind: self = .admitNode(try .read(version, from: &reader))
         case SetPlacementPolicy.kind:

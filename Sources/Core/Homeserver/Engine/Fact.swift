@@ -102,6 +102,7 @@ package enum Fact: Sendable, Hashable {
     case joinTokenSet(JoinTokenSet)
     case backupPlanSet(BackupPlanSet)
     case backupWindowSet(BackupWindowSet)
+    case backupWindowScheduled(BackupWindowScheduled)
     case alertSilencesSet(AlertSilencesSet)
     case backupDrilled(BackupDrilled)
     case clusterRestored(ClusterRestored)
@@ -217,6 +218,7 @@ package enum Fact: Sendable, Hashable {
         case .joinTokenSet(let fact): fact
         case .backupPlanSet(let fact): fact
         case .backupWindowSet(let fact): fact
+        case .backupWindowScheduled(let fact): fact
         case .alertSilencesSet(let fact): fact
         case .backupDrilled(let fact): fact
         case .clusterRestored(let fact): fact
@@ -356,6 +358,7 @@ package enum Fact: Sendable, Hashable {
         case BackupPlanSet.kind: self = .backupPlanSet(try read(version, &reader))
         case AlertSilencesSet.kind: self = .alertSilencesSet(try read(version, &reader))
         case BackupWindowSet.kind: self = .backupWindowSet(try read(version, &reader))
+        case BackupWindowScheduled.kind: self = .backupWindowScheduled(try read(version, &reader))
         case BackupDrilled.kind: self = .backupDrilled(try read(version, &reader))
         case ClusterRestored.kind: self = .clusterRestored(try read(version, &reader))
         case PlacementSet.kind: self = .placementSet(try read(version, &reader))

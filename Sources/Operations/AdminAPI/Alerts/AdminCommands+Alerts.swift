@@ -94,7 +94,14 @@ extension AdminCommands {
 
     /// Applies the rules of `warbler backup status`, and reports failed drills separately.
     private func checkBackups() throws -> AlertObservation {
-        var found = AlertObservation(of: [.backupMissing, .backupStale, .drillFailed])
+        var found = AlertObservation(of: [
+            .backupMissing, .backupStale, .backupWindowShortened, .drillFailed,
+        ])
+        if let next = try scheduledBackupWindow() {
+            let time = readableUTC(WallTime(milliseconds: UInt64(next.effectiveAt)))
+            let evidence = "From \(time), backups older than \(next.days) days are deleted."
+            found.add(.backupWindowShortened, isCritical: false, evidence)
+        }
         let plans = try backupPlans()
         if plans.isEmpty {
             found.add(.backupMissing, isCritical: false, "No backup target is configured.")

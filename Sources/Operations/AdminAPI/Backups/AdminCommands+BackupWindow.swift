@@ -6,8 +6,10 @@ import Configuration
 import Dispatch
 import Homeserver
 import MultiRaft
+import Partitions
 import Platform
 import Primitives
+import Projections
 
 /// The commands that show and change the backup window.
 extension AdminCommands {
@@ -22,6 +24,20 @@ extension AdminCommands {
 
     func backupWindow() throws(AdminFailure) -> BackupWindow {
         try reading { try source.backupWindow(daySeconds: configuration.testing.backupDaySeconds) }
+    }
+
+    /// Returns the shorter window that is waiting to take effect, if any.
+    func scheduledBackupWindow() throws(AdminFailure) -> ScheduledBackupWindow? {
+        let row = try reading { try node.view().reader(.control).scheduledBackupWindow() }
+        guard let row, row.shortenedAt > source.clusterTime ?? .now else { return nil }
+        let time = Int64(clamping: row.shortenedAt.milliseconds)
+        return ScheduledBackupWindow(days: Int64(row.days), effectiveAt: time)
+    }
+
+    /// The delay of a shorter window in milliseconds, or nil while the feature level allows none.
+    private var shorteningDelay: UInt64? {
+        guard node.featureLevel >= ShortenBackupWindow.introduced else { return nil }
+        return BackupWindow.delayDays * UInt64(configuration.testing.backupDaySeconds) * 1_000
     }
 
     /// Returns the longest times for which expired and redacted content stays on disk.
@@ -74,14 +90,26 @@ extension AdminCommands {
         }
         var response = keepResponse(window)
         response.deletes = shortens ? deletes : nil
+        if shortens, let delay = shorteningDelay {
+            let time = Int64(now.adding(milliseconds: delay).milliseconds)
+            response.scheduledWindow = .init(days: request.days, effectiveAt: time)
+        }
         return response
     }
 
     func setBackupWindow(_ request: BackupKeepRequest) throws(AdminFailure) -> BackupKeepResponse {
-        let change = SetBackupWindow(days: try request.validDays(), mayShorten: request.shorten)
-        _ = try submit(.setBackupWindow(change), to: .control)
+        let days = try request.validDays()
+        if request.shorten, let delay = shorteningDelay {
+            let change = ShortenBackupWindow(days: days, delayMilliseconds: delay)
+            _ = try submit(.shortenBackupWindow(change), to: .control)
+        } else {
+            let change = SetBackupWindow(days: days, mayShorten: request.shorten)
+            _ = try submit(.setBackupWindow(change), to: .control)
+        }
         shipper.wake()
-        return keepResponse(try latestBackupWindow())
+        var response = keepResponse(try latestBackupWindow())
+        response.scheduledWindow = try scheduledBackupWindow()
+        return response
     }
 
     private func keepResponse(_ window: BackupWindow) -> BackupKeepResponse {

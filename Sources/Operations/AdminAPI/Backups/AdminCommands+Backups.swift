@@ -187,7 +187,7 @@ extension AdminCommands {
         let pause: String? =
             rows.allSatisfy { $0.newBaseBytes == nil }
             ? nil : "Stolen keys were replaced. The backup continues after a new base backup."
-        return BackupStatusResponse(
+        var status = BackupStatusResponse(
             healthy: !rows.isEmpty && rows.allSatisfy(\.healthy),
             restoredUntil: restored.map { Int64($0.restorePoint.milliseconds) },
             nextStep: restored != nil && plans.isEmpty ? nextStep : pause,
@@ -198,6 +198,8 @@ extension AdminCommands {
             checks: plans.isEmpty ? nil : zip(plans, results).map { checkRow($0.target, $1) },
             drills: plans.isEmpty ? nil : zip(plans, drills).map { drillRow($0.target, $1) }
         )
+        status.scheduledWindow = try scheduledBackupWindow()
+        return status
     }
 
     /// Returns the backup status. If a target is unhealthy, it first waits for the next report of

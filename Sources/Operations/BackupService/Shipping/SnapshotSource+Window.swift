@@ -24,7 +24,7 @@ extension SnapshotSource {
 
     /// Returns the cluster's backup window.
     package func backupWindow(daySeconds: Int) throws -> BackupWindow {
-        let row = try node.view().reader(.control).backupWindow()
+        let row = try node.view().reader(.control).backupWindow(at: clusterTime ?? .zero)
         let day = UInt64(daySeconds) * 1_000
         return BackupWindow(days: row.days, day: day, shortenedAt: row.shortenedAt)
     }

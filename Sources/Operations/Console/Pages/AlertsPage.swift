@@ -142,7 +142,7 @@ extension ConsoleContext {
         case .nodeDown, .quorumLost, .diskFilling, .clockSkew, .upgradeUnfinished:
             guard can(\.clusterStatus) else { return "" }
             return linkButton(t("View cluster"), url("cluster"))
-        case .backupMissing, .backupStale, .drillFailed:
+        case .backupMissing, .backupStale, .backupWindowShortened, .drillFailed:
             guard can(\.backupStatus) else { return "" }
             return linkButton(t("View backups"), url("backups"))
         case .integrationFailing:
@@ -177,6 +177,7 @@ extension ConsoleContext {
             case .auditDivergence: t("Audit logs differ")
             case .upgradeUnfinished: t("Upgrade unfinished")
             case .integrationFailing: t("Integration failing")
+            case .backupWindowShortened: t("Backup window shortened")
             case .detection: t("Suspicious activity")
             case .test: t("Test alert")
             case nil: kind

@@ -118,9 +118,17 @@ private struct BackupsPage {
             return c.notice(.bad, title, body)
         }
         return """
-            \(header)\(HTML(joining: problems))\(c.stats([c.backupTile(status), periodTile, drillTile]))
+            \(header)\(HTML(joining: problems))\(windowNotice)\(c.stats([c.backupTile(status), periodTile, drillTile]))
             \(targetsCard)\(drillsCard)\(addTargetCard)\(restoreCard)
             """
+    }
+
+    private var windowNotice: HTML {
+        guard let next = status.scheduledWindow else { return "" }
+        let (time, days) = (c.time(next.effectiveAt), next.days)
+        let text = c.t("From \(time), backups older than \(days) days are deleted. To cancel:")
+        let command = c.command("sudo warbler backup keep --cancel")
+        return c.notice(.warning, c.t("Backup window shortened"), "<p>\(text)</p>\(command)")
     }
 
     /// Returns the next step after a failed drill, or nothing if the target has another error.

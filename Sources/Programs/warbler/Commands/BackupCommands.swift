@@ -210,21 +210,29 @@ struct BackupKeep: ParsableCommand {
             backup is never deleted. A longer window does not bring back deleted data.
 
             If the change shortens the window, the command shows what it deletes and asks for \
-            confirmation. After `warbler login`, such a change also needs two-person approval.
+            confirmation. After `warbler login`, such a change also needs two-person approval. It \
+            takes effect after 3 days. Until then, --cancel or any other change cancels it.
             """
     )
 
-    @Argument(help: "The length of the window in days, from 1 to 36500.") var days: Int64
+    @Argument(help: "The length of the window in days, from 1 to 36500.") var days: Int64?
+    @Flag(help: "Cancel a shorter window that has not taken effect yet.") var cancel = false
     @Flag(help: "Show what the change would delete, but change nothing.") var dryRun = false
     @Flag(help: "Do not ask for confirmation.") var yes = false
     @OptionGroup var node: NodeOptions
 
+    func validate() throws {
+        try require(cancel == (days == nil), "Specify either the number of days or --cancel.")
+        try require(!cancel || !dryRun, "--cancel cannot be used with --dry-run.")
+    }
+
     func run() throws {
+        guard let days else { return try cancelScheduledWindow() }
         var request = BackupKeepRequest(days: days)
         let preview = try node.call(\.backupPreview, request)
         guard !dryRun else { return node.show(preview) }
         if let deletes = preview.deletes {
-            try confirm(deletes)
+            try confirm(deletes, from: preview.scheduledWindow?.effectiveAt)
             request.shorten = true
         }
         switch try node.call(\.backupKeep, request) {
@@ -235,12 +243,25 @@ struct BackupKeep: ParsableCommand {
         }
     }
 
-    private func confirm(_ deletes: [BackupKeepResponse.Deletion]) throws {
+    private func cancelScheduledWindow() throws {
+        let status = try node.call(\.backupStatus)
+        guard status.scheduledWindow != nil else {
+            throw Outcome.fail(
+                "No change is waiting. To change the window of \(counted(status.windowDays, "day")), "
+                    + "run `warbler backup keep DAYS`.",
+                Outcome.refused
+            )
+        }
+        node.show(try node.call(\.backupKeep, BackupKeepRequest(days: status.windowDays)))
+    }
+
+    private func confirm(_ deletes: [BackupKeepResponse.Deletion], from time: Int64?) throws {
         // Without a target, there is nothing to delete.
         guard !deletes.isEmpty else { return }
+        let start = time.map { "at " + Report.time(milliseconds: $0) } ?? "immediately"
         Terminal.note(
-            "This change shortens the backup window. It permanently deletes these objects, and "
-                + "more as they age:\n\(Report.text(JSONValue(encoding: deletes)))\n"
+            "This change shortens the backup window \(start). It then permanently deletes these "
+                + "objects, and more as they age:\n\(Report.text(JSONValue(encoding: deletes)))\n"
         )
         guard !yes else { return }
         try Terminal.confirm("Continue?", cancelled: "Cancelled. The backup window is unchanged.")

@@ -9,6 +9,7 @@ package struct BackupStatusResponse: Codable, Sendable {
     package let restoredUntil: Int64?
     package let nextStep: String?
     package let windowDays: Int64
+    package var scheduledWindow: ScheduledBackupWindow?
     package let historyStartsAt: Int64?
     package let contentRemoval: ContentRemoval
     package let targets: [Target]

@@ -14,6 +14,7 @@ package struct BackupKeepRequest: Codable, Sendable {
 /// epoch.
 package struct BackupKeepResponse: Codable, Sendable {
     package let windowDays: Int64
+    package var scheduledWindow: ScheduledBackupWindow?
     package let contentRemoval: ContentRemoval
     /// What each target loses, or nil if the change does not shorten the window.
     package var deletes: [Deletion]?
@@ -23,7 +24,7 @@ package struct BackupKeepResponse: Codable, Sendable {
         self.contentRemoval = contentRemoval
     }
 
-    /// The objects that a shorter window deletes from one target at once.
+    /// The objects that a shorter window would delete from one target now.
     package struct Deletion: Codable, Sendable {
         package let target: String
         package var objects: Int64?
@@ -35,6 +36,17 @@ package struct BackupKeepResponse: Codable, Sendable {
         package var error: String?
 
         package init(target: String) { self.target = target }
+    }
+}
+
+/// A shorter backup window that has not taken effect yet, and can still be cancelled.
+package struct ScheduledBackupWindow: Codable, Sendable {
+    package let days: Int64
+    package let effectiveAt: Int64
+
+    package init(days: Int64, effectiveAt: Int64) {
+        self.days = days
+        self.effectiveAt = effectiveAt
     }
 }
 

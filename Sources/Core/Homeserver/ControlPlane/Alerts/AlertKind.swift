@@ -7,6 +7,7 @@ package enum AlertKind: String, Sendable, CaseIterable {
     case diskFilling = "disk_filling"
     case backupMissing = "backup_missing"
     case backupStale = "backup_stale"
+    case backupWindowShortened = "backup_window_shortened"
     case drillFailed = "drill_failed"
     case certificateExpiring = "certificate_expiring"
     case clockSkew = "clock_skew"
@@ -19,7 +20,9 @@ package enum AlertKind: String, Sendable, CaseIterable {
     case test
 
     /// The lowest feature level at which all nodes can decode the kind.
-    var requiredLevel: FeatureLevel { self == .integrationFailing ? .integrations : .first }
+    var requiredLevel: FeatureLevel {
+        self == .integrationFailing || self == .backupWindowShortened ? .integrations : .first
+    }
 
     /// Decodes a kind from its raw value.
     package init(from reader: inout ByteReader) throws(DecodeError) {

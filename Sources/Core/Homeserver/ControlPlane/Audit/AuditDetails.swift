@@ -267,7 +267,22 @@ extension SetBackupPlan {
 
 extension SetBackupWindow {
     package func auditDetails(in decider: Decider) throws -> [AuditDetail] {
-        AuditDetail.change(from: "\(try decider.rows.backupWindow().days) days", to: "\(days) days")
+        AuditDetail.change(from: try decider.rows.backupWindowSummary(), to: "\(days) days")
+    }
+}
+
+extension ShortenBackupWindow {
+    package func auditDetails(in decider: Decider) throws -> [AuditDetail] {
+        let old = try decider.rows.backupWindowSummary()
+        return AuditDetail.change(from: old, to: "\(days) days after a delay")
+    }
+}
+
+extension StateReader {
+    fileprivate func backupWindowSummary() throws -> String {
+        let days = try backupWindow(at: .zero).days
+        guard let next = try scheduledBackupWindow() else { return "\(days) days" }
+        return "\(days) days, then \(next.days) days after a delay"
     }
 }
 

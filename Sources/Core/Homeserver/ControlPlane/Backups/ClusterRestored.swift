@@ -71,6 +71,9 @@ package struct ClusterRestored: FactPayload {
 
     package func apply(into rows: inout Projector, at position: FactPosition) throws {
         rows.put(rows.keys.restoration(timeline), RestorationRow(fact: self))
+        // The cancellation of a shorter window may be among the entries that were not restored.
+        let window = rows.keys.scheduledBackupWindow
+        if let next = try rows[window], next.shortenedAt > restorePoint { rows.delete(window) }
     }
 }
 

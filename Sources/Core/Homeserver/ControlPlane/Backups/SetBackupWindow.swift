@@ -2,7 +2,8 @@ import MatrixModel
 package import Primitives
 import Projections
 
-/// A command that sets the number of days for which every point in time can be restored.
+/// A command that sets the number of days for which every point in time can be restored. It
+/// takes effect at once, and cancels a `ShortenBackupWindow` that is still waiting.
 package struct SetBackupWindow: CommandPayload {
     package var days: UInt64
     /// Whether the administrator has confirmed that the change may delete backups.
@@ -35,7 +36,7 @@ package struct SetBackupWindow: CommandPayload {
         guard BackupWindowRow.allowedDays.contains(days) else {
             return .rejected(.invalidParam("The backup window must be 1 to 36,500 days long"))
         }
-        let old = try decider.rows.backupWindow()
+        let old = try decider.rows.backupWindow(at: context.now)
         guard mayShorten || days >= old.days else {
             return .rejected(
                 .invalidParam(
