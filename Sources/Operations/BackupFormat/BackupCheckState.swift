@@ -23,6 +23,14 @@ package struct BackupCheckState: Hashable, Sendable {
         lost[object.kind]?.contains(object.number) ?? false
     }
 
+    func hasLost(_ kind: BackupTarget.Kind, in numbers: Range<UInt64>) -> Bool {
+        lost[kind]?.intersection(RangeSet(numbers)).isEmpty == false
+    }
+
+    func hasLost(in chain: BackupChain) -> Bool {
+        hasLost(chain.kind, in: chain.first..<chain.last + 1)
+    }
+
     package mutating func markLost(_ object: BackupObject) {
         lost[object.kind, default: RangeSet()].insert(contentsOf: object.number..<object.number + 1)
     }

@@ -37,6 +37,22 @@ package final class LogEntryAgeTracker: Sendable {
         }
     }
 
+    /// Returns the lag of a backup that may have stalled before this node started. The age of the
+    /// entries in the first sample is unknown, so they count from the end of the backup.
+    package func nanoseconds(
+        behind manifest: BackupManifest,
+        now: MonotonicTime,
+        wall: WallTime
+    ) -> UInt64 {
+        let (shipped, end) = (manifest.ends, manifest.state.clock.wallTime)
+        let age = nanoseconds(behind: shipped, now: now)
+        let first = samples.withLock { $0.first?.ends } ?? [:]
+        guard end > .zero, end < wall,
+            first.contains(where: { $0.value > shipped[$0.key] ?? .zero })
+        else { return age }
+        return max(age, wall.milliseconds(since: end) * 1_000_000)
+    }
+
     /// Returns the time since an entry after `shipped` was first observed, or 0 if none has been
     /// observed.
     package func nanoseconds(behind shipped: [PartitionID: LogIndex], now: MonotonicTime) -> UInt64

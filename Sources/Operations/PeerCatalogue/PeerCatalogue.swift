@@ -11,7 +11,8 @@ package import Primitives
 /// other kind as unknown. The tests and the fuzz target use the same list.
 package enum PeerCatalogue {
     package static let services: [any PeerPayload.Type] = [
-        AlertGossip.self, AuditDigestReport.self, BackupErrors.self, BlobMessage.self,
+        AlertGossip.self, AuditDigestReport.self, BackupConfirmation.self, BackupErrors.self,
+        BlobMessage.self,
         FilesHeld.self, NodeReport.self, PeerActivity.self, SharedSettings.self, UsageHistory.self,
     ]
 }

@@ -88,7 +88,7 @@ extension RecoveryOption {
             progress.show([
                 "waiting_for_base_backup": .string(name),
                 "uploaded_bytes": .integer(target.newBaseBytes ?? 0),
-                "lag_seconds": .integer(target.lagSeconds),
+                "lag_seconds": target.lagSeconds.map { JSONValue.integer($0) } ?? .null,
             ])
             status = try node.call(\.backupWatch)
         }

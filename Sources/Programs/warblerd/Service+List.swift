@@ -199,6 +199,7 @@ extension Service {
             logger: logger
         )
         cluster.handle(BackupErrors.self) { shipper.receive($0, from: $1) }
+        cluster.handle(BackupConfirmation.self) { message, _ in shipper.receive(message) }
         BackupMetrics(source: source, shipper: shipper).register(with: metrics)
         keysErased.withLock { $0 = { shipper.noteErasure() } }
         return (source, drills, shipper)

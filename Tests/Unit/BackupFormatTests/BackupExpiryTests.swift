@@ -67,6 +67,32 @@ struct BackupExpiryTests {
         #expect(try plan(manifest, at: 2_400).partitionsWithGaps == [PartitionID(3)])
         #expect(throws: ArchiveError.self) { try plan(manifest, at: 5_000) }
         #expect(try plan(manifest, at: 9_000).partitionsWithGaps.isEmpty)
+        #expect(gaps(manifest) == ["2500 to 9000"])
+    }
+
+    private func gaps(_ manifest: BackupManifest) -> [String] {
+        manifest.gaps(notBefore: .zero).map {
+            "\($0.period.lowerBound.milliseconds) to \($0.period.upperBound.milliseconds)"
+                + ($0.isDamage ? " damaged" : "")
+        }
+    }
+
+    @Test("A lost object is a gap only where no other base backup reaches")
+    func lostObjects() throws {
+        var manifest = try manifest(bases: [2_000, 4_000, 6_000, 8_000, 9_000])
+        manifest.check.markLost(manifest.bases[3].chain.objects[0])
+        #expect(gaps(manifest).isEmpty)
+        manifest.check.markLost(manifest.merged.objects[2])
+        #expect(gaps(manifest) == ["6000 to 9000 damaged"])
+        manifest.check.markLost(manifest.bases[0].chain.objects[0])
+        #expect(gaps(manifest) == ["2000 to 4000 damaged", "6000 to 9000 damaged"])
+    }
+
+    @Test("The time between a restore and the start of the next base backup is a gap")
+    func gapAfterRestore() throws {
+        let manifest = try branched()
+        #expect(gaps(manifest) == ["7000 to 8000"])
+        #expect(throws: ArchiveError.self) { try plan(manifest, at: 7_500) }
     }
 
     @Test("An earlier timeline can be restored until its restore is older than the window")

@@ -250,6 +250,17 @@ struct PeerMessageTests {
         ),
         (
             service(
+                BackupConfirmation(
+                    targetID: [7],
+                    signedManifest: [8, 9],
+                    failingSince: 300,
+                    files: .init(waiting: 3, since: 4)
+                )
+            ),
+            "2801" + "0107" + "020809" + "ac02" + "0304"
+        ),
+        (
+            service(
                 AuditDigestReport(
                     index: LogIndex(300),
                     root: .zero,

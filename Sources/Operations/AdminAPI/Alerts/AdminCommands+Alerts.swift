@@ -124,17 +124,31 @@ extension AdminCommands {
                 && WallTime.now
                     < plan.startedAt.adding(milliseconds: Self.firstBackupMillisecondsMax)
             guard !status.healthy, !isFirst else { continue }
-            let reason =
-                status.error
-                ?? "\(status.pendingEntries) log entries and \(status.pendingFiles) files are waiting"
             found.add(
                 .backupStale,
                 target,
                 isCritical: true,
-                "The backup is not current: \(reason)"
+                "The backup is not current: \(status.staleReason)"
             )
         }
         return found
+    }
+}
+
+extension BackupStatusResponse.Target {
+    /// The evidence for an unhealthy target. The error is last, because it may be truncated.
+    fileprivate var staleReason: String {
+        func time(_ value: Int64) -> String { readableUTC(WallTime(milliseconds: UInt64(value))) }
+        var parts: [String] = []
+        if let unreachableSince { parts.append("unreachable since \(time(unreachableSince))") }
+        if let restorableUntil { parts.append("last confirmed up to \(time(restorableUntil))") }
+        if let lagSeconds, let fileLagSeconds {
+            parts.append("messages are \(lagSeconds) s behind, and files \(fileLagSeconds) s")
+        } else {
+            parts.append("the lag is unknown")
+        }
+        if let error { parts.append(error) }
+        return parts.joined(separator: "; ")
     }
 }
 

@@ -72,7 +72,7 @@ extension AdminCommands {
         for (plan, check) in zip(plans, checks) {
             let found = check()
             var deletion = BackupKeepResponse.Deletion(target: plan.target)
-            deletion.error = found.errorMessage
+            deletion.error = found.errorMessage ?? (found.isRead ? nil : Self.notResponding)
             if var before = found.newest {
                 shortens = shortens || before.branches.contains { old.days(of: $0) > window.days }
                 before.expire(outside: old, at: now)
@@ -80,9 +80,10 @@ extension AdminCommands {
                 after.expire(outside: window, at: now)
                 let removed = Set(before.objects).subtracting(after.objects)
                 deletion.objects = Int64(removed.count)
-                deletion.sizeBytes = removed.reduce(0) {
+                let bytes: Int64 = removed.reduce(0) {
                     $0 + Int64(found.sizes[ByteString($1.name)] ?? 0)
                 }
+                deletion.sizeBytes = found.isRead ? bytes : nil
                 deletion.historyStartsAt = before.historyStart(notBefore: beginning)
                 deletion.newHistoryStartsAt = after.historyStart(notBefore: beginning)
             }

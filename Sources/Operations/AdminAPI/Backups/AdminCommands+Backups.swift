@@ -199,6 +199,8 @@ extension AdminCommands {
             drills: plans.isEmpty ? nil : zip(plans, drills).map { drillRow($0.target, $1) }
         )
         status.scheduledWindow = try scheduledBackupWindow()
+        let gaps = zip(plans, results).flatMap { gapRows($0.target, $1, notBefore: beginning) }
+        status.unrestorablePeriods = gaps.isEmpty ? nil : gaps
         return status
     }
 
@@ -211,25 +213,58 @@ extension AdminCommands {
         return try backupStatus()
     }
 
+    private func gapRows(
+        _ target: String,
+        _ found: TargetCheck,
+        notBefore beginning: HybridTimestamp
+    ) -> [BackupStatusResponse.Gap] {
+        (found.newest?.gaps(notBefore: beginning.wallTime) ?? []).map { gap in
+            BackupStatusResponse.Gap(
+                target: target,
+                startsAt: Int64(clamping: gap.period.lowerBound.milliseconds),
+                endsAt: Int64(clamping: gap.period.upperBound.milliseconds),
+                cause: gap.isDamage ? .damage : .interruption
+            )
+        }
+    }
+
     private func checkRow(_ target: String, _ found: TargetCheck) -> BackupStatusResponse.Check {
         let state = found.newest?.check ?? BackupCheckState()
         return .init(
             target: target,
             lastCheckAt: state.completedAt > .zero
                 ? Int64(clamping: state.completedAt.milliseconds) : nil,
-            damagedFilesFound: Int64(clamping: state.foundCount),
-            lostObjects: Int64(state.lostCount)
+            damagedFilesFound: found.isUnknown ? nil : Int64(clamping: state.foundCount),
+            lostObjects: found.isUnknown ? nil : Int64(state.lostCount)
         )
     }
 
     struct TargetCheck: Sendable {
+        /// The newest manifest, or the last confirmed one unless `isRead` is true.
         var newest: BackupManifest?
-        var bytes = 0
+        var isRead = false
+        var failingSince: WallTime?
+        /// The pending files, if they are more recent than those in `newest`.
+        var files: BackupManifest.Files?
+        var bytes: Int?
         /// The size of the unfinished base backup, if `newest` has a stolen signer.
         var newBaseBytes: Int?
         /// The size of each large object, by name, if the sizes were requested.
         var sizes: [ByteString: Int] = [:]
         var errorMessage: String?
+
+        var isUnknown: Bool { !isRead && newest == nil }
+    }
+
+    /// Returns what this node knows about a target without reading it.
+    func lastConfirmed(_ plan: BackupPlan) -> TargetCheck {
+        guard let keys = try? source.backupKeys else { return TargetCheck() }
+        let state = shipper.confirmed.state(of: plan.id, keys: keys)
+        return TargetCheck(
+            newest: state.manifest,
+            failingSince: state.failingSince,
+            files: state.files
+        )
     }
 
     /// Reads a target's state in the background. The returned function waits until `deadline`.
@@ -251,14 +286,21 @@ extension AdminCommands {
             defer { shipper.endProbe(at: target) }
             var seen = TargetCheck()
             do {
+                let keys = try source.backupKeys
+                // The attempt counts as a failure until it succeeds, because it may never return.
+                shipper.confirmed.setFailing(since: .now, of: plan.id, keys: keys)
                 let storage = try source.open(target, by: plan)
                 try storage.check(id: plan.id)
-                if let read = try source.backupKeys.newestManifest(in: storage) {
+                if let read = try keys.newestManifest(in: storage) {
                     seen.newest = read.manifest
-                    if !read.isTrusted {
+                    if read.isTrusted {
+                        shipper.confirmed.record(read.manifest, of: plan.id, keys: keys)
+                    } else {
                         seen.newBaseBytes = try storage.unfinishedBaseBytes(after: read.manifest)
                     }
                 }
+                seen.isRead = true
+                shipper.confirmed.setFailing(since: nil, of: plan.id, keys: keys)
                 if let newest = seen.newest, let cut = try source.node.cutClosedLogs() {
                     _ = try source.checkProof(of: newest, in: cut)
                 }
@@ -275,9 +317,39 @@ extension AdminCommands {
         }
         return {
             _ = done.wait(timeout: deadline)
-            return found.withLock { $0 }
-                ?? TargetCheck(errorMessage: "the target is not responding")
+            let seen = found.withLock { $0 }
+            var known = self.lastConfirmed(plan)
+            if var seen, seen.isRead {
+                // A target that is full can be read, but its manifest lacks the newest files.
+                if self.shipper.failure(of: target) != nil { seen.files = known.files }
+                return seen
+            }
+            // A target that is merely slow has no error.
+            let limit = known.failingSince?.adding(milliseconds: Self.lagSecondsMax * 1_000)
+            let isSilent = limit.map { $0 < WallTime.now } ?? false
+            known.errorMessage = seen?.errorMessage ?? (isSilent ? Self.notResponding : nil)
+            return known
         }
+    }
+
+    static var notResponding: String { "the target is not responding" }
+
+    /// Returns the number of log entries that a target lacks, and the age of the oldest one.
+    private func lag(
+        of found: TargetCheck,
+        _ plan: BackupPlan
+    ) -> (entries: UInt64, seconds: UInt64) {
+        let ends = found.newest?.ends ?? [:]
+        let waiting = source.shippedEnds.reduce(0 as UInt64) { sum, end in
+            sum + end.value.raw - min(end.value.raw, ends[end.key]?.raw ?? 0)
+        }
+        guard waiting > 0 else { return (0, 0) }
+        var age = shipper.ages.nanoseconds(behind: ends, now: .now) / 1_000_000
+        let (now, begun) = (WallTime.now, plan.startedAt)
+        if !found.isRead, let known = found.newest {
+            age = shipper.ages.nanoseconds(behind: known, now: .now, wall: now) / 1_000_000
+        }
+        return (waiting, (begun < now ? min(age, now.milliseconds(since: begun)) : age) / 1_000)
     }
 
     func row(
@@ -292,35 +364,36 @@ extension AdminCommands {
         let copyError: String? =
             shipper.failure(of: target) ?? found.errorMessage
             ?? found.newest.flatMap(source.stallDescription) ?? damage
-        let errorMessage = copyError ?? (drills.errorMessage.isEmpty ? nil : drills.errorMessage)
-        let ends = found.newest?.ends ?? [:]
-        let waiting = source.shippedEnds.reduce(0 as UInt64) { sum, end in
-            sum + end.value.raw - min(end.value.raw, ends[end.key]?.raw ?? 0)
+        let lostFiles = Int64(source.replicator?.lost ?? 0)
+        var status = BackupStatusResponse.Target(target: target, lostFiles: lostFiles)
+        status.error = copyError ?? (drills.errorMessage.isEmpty ? nil : drills.errorMessage)
+        var isCurrent = false
+        if !found.isUnknown {
+            let (entries, seconds) = lag(of: found, plan)
+            let (files, now) = (found.files ?? found.newest?.files ?? .init(), WallTime.now)
+            let fileSeconds =
+                files.waiting == 0 ? 0 : now.milliseconds(since: min(now, files.since)) / 1_000
+            status.lagSeconds = Int64(seconds)
+            status.pendingEntries = Int64(entries)
+            status.fileLagSeconds = Int64(fileSeconds)
+            status.pendingFiles = Int64(clamping: files.waiting)
+            if let newest = found.newest, newest.state.clock > .zero {
+                status.restorableUntil = Int64(newest.state.clock.milliseconds)
+                // After a restore, the target at first has only the backup of the earlier timeline.
+                let isOwn = newest.lineage == (try? source.lineage()) && found.newBaseBytes == nil
+                isCurrent = isOwn && max(seconds, fileSeconds) < Self.lagSecondsMax
+            }
         }
-        let restorableUntil = found.newest?.state.clock ?? .zero
-        let age =
-            shipper.ages.nanoseconds(behind: ends, now: .now) / 1_000_000_000
-        let (now, begun) = (WallTime.now, plan.startedAt)
-        let lagSeconds =
-            waiting == 0 ? 0 : begun < now ? min(age, now.milliseconds(since: begun) / 1_000) : age
-        let files = found.newest?.files ?? .init()
-        let areFilesCurrent =
-            files.waiting == 0 || now < files.since.adding(milliseconds: Self.lagSecondsMax * 1_000)
-        let isCurrent =
-            restorableUntil > .zero && lagSeconds < Self.lagSecondsMax && areFilesCurrent
-            && found.newBaseBytes == nil
-        var status = BackupStatusResponse.Target(
-            target: target,
-            restorableUntil: restorableUntil > .zero
-                ? Int64(restorableUntil.milliseconds) : nil,
-            lagSeconds: Int64(lagSeconds),
-            pendingEntries: Int64(waiting),
-            pendingFiles: Int64(clamping: files.waiting),
-            lostFiles: Int64(source.replicator?.lost ?? 0),
-            sizeBytes: plan.access.isEmpty ? Int64(found.bytes) : nil,
-            healthy: errorMessage == nil && isCurrent,
-            error: errorMessage
-        )
+        if !found.isRead {
+            status.unconfirmed = true
+            if found.errorMessage != nil || shipper.failure(of: target) != nil {
+                status.unreachableSince = found.failingSince.map {
+                    Int64(clamping: $0.milliseconds)
+                }
+            }
+        }
+        status.healthy = status.error == nil && isCurrent
+        status.sizeBytes = found.bytes.map { Int64($0) }
         status.newBaseBytes = found.newBaseBytes.map { Int64($0) }
         if copyError == nil, drills.hasFailed {
             status.failedDrill = BackupStatusResponse.FailedDrill(

@@ -105,6 +105,8 @@ extension AdminCommands {
     struct DrillStatus {
         var last: BackupDrill?
         var withRecoveryKey: BackupDrill?
+        /// The newest drill of either kind that succeeded.
+        var lastPassed: BackupDrill?
         /// The reason why the drills make the target unhealthy, or an empty string.
         var errorMessage = ""
 
@@ -118,6 +120,8 @@ extension AdminCommands {
             last: try rows.backupDrill(.servers, of: target),
             withRecoveryKey: try rows.backupDrill(.recovery, of: target)
         )
+        let history = try DrillKind.allCases.flatMap { try rows.backupDrills($0, of: target) }
+        found.lastPassed = history.filter(\.succeeded).max { $0.beganAt < $1.beganAt }
         let now = WallTime.now
         if let last = found.withRecoveryKey, !last.succeeded {
             found.errorMessage =
@@ -141,8 +145,16 @@ extension AdminCommands {
             lastDrillAt: found.last.map { Int64($0.beganAt.milliseconds) },
             result: found.last.map(Self.result) ?? .pending,
             durationSeconds: found.last.map { Int64(($0.milliseconds + 999) / 1_000) },
-            recoveryKeyTestedAt: found.withRecoveryKey.map { Int64($0.beganAt.milliseconds) }
+            recoveryKeyTestedAt: found.withRecoveryKey.map { Int64($0.beganAt.milliseconds) },
+            estimatedRestoreSeconds: found.lastPassed.flatMap(restoreSeconds)
         )
+    }
+
+    /// Returns the duration of a drill, extrapolated to the partitions for which it had no space.
+    private func restoreSeconds(of drill: BackupDrill) -> Int64? {
+        guard drill.partitions > 0 else { return nil }
+        let share = min(1, Double(drill.partitions) / Double(node.map.shipped.count))
+        return Int64(exactly: (Double(drill.milliseconds) / share / 1_000).rounded(.up))
     }
 
     private static func result(of drill: BackupDrill) -> DrillOutcome {

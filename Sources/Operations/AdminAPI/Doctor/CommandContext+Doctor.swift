@@ -1,5 +1,6 @@
 import Accounts
 import AdminProtocol
+import BackupFormat
 import BackupService
 import ClusterService
 import Configuration
@@ -120,7 +121,7 @@ extension AdminCommands {
     }
 
     fileprivate func backupSummaries() throws -> [DoctorSnapshot.Backup] {
-        // Only the node that writes the backup knows the lag. A first backup may take hours.
+        // A first backup may take hours.
         let lagging = shipper.progress.filter {
             $0.restorableUntil > .zero && $0.lagNanoseconds / 1_000_000_000 >= Self.lagSecondsMax
         }.map(\.target)
@@ -128,6 +129,13 @@ extension AdminCommands {
             let drills = try self.drills(of: target, plan)
             var backup = DoctorSnapshot.Backup(target: target)
             backup.isStalled = shipper.failure(of: target) != nil || lagging.contains(target)
+            // At a lower level, the node that writes the backup sends no confirmations.
+            if node.featureLevel >= BackupConfirmation.introduced {
+                let status = row(target, plan, lastConfirmed(plan), DrillStatus())
+                if status.restorableUntil != nil, status.lagSeconds ?? 0 >= Self.lagSecondsMax {
+                    backup.isStalled = true
+                }
+            }
             backup.hasBeenDrilled = drills.last != nil
             backup.hasDrillProblem = !drills.errorMessage.isEmpty
             backup.recoveryKeyTestedAt = drills.withRecoveryKey.flatMap {

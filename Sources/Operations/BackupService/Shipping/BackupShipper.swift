@@ -36,7 +36,7 @@ package final class BackupShipper: @unchecked Sendable {
     private let partitions: @Sendable () -> [PartitionStatus]
     private let drills: BackupDrills
     private let settings: Configuration.Testing
-    private let broadcast: @Sendable (BackupErrors) -> Void
+    private let broadcast: @Sendable (any PeerPayload) -> Void
     private let logger: Logger
     private let queue = DispatchQueue(label: "wbl-backup")
     private var targets: [ByteString: TargetShipper] = [:]
@@ -53,6 +53,8 @@ package final class BackupShipper: @unchecked Sendable {
     /// The ages of log entries. Every node tracks them, because any node can be asked for the
     /// backup status.
     package let ages = LogEntryAgeTracker()
+    /// The last confirmed state of each target, whichever node ships.
+    package let confirmed = ConfirmedBackups()
     private let work = DispatchGroup()
 
     /// Creates the service.
@@ -63,7 +65,7 @@ package final class BackupShipper: @unchecked Sendable {
         partitions: @escaping @Sendable () -> [PartitionStatus],
         drills: BackupDrills,
         settings: Configuration.Testing,
-        broadcast: @escaping @Sendable (BackupErrors) -> Void,
+        broadcast: @escaping @Sendable (any PeerPayload) -> Void,
         logger: Logger
     ) {
         self.source = source
@@ -134,12 +136,17 @@ package final class BackupShipper: @unchecked Sendable {
 
     /// The progress of the targets to which this node ships.
     ///
-    /// The lag is the age of the oldest entry that the target lacks. Until this node has written a
+    /// The lag is the age of the oldest entry that the target lacks. Until this node knows a
     /// manifest, it is the time since this node began to ship, and `restorableUntil` is zero.
     package var progress: [(target: String, lagNanoseconds: UInt64, restorableUntil: WallTime)] {
         let now = MonotonicTime.now
         return queue.sync { targets }.sorted { $0.key < $1.key }.map { name, target in
             guard let stored = target.progress.withLock({ $0 }) else {
+                // A change of the leader during an outage must not reset the lag.
+                if let known = confirmed.state(of: target.plan.id, keys: target.keys).manifest {
+                    let lag = ages.nanoseconds(behind: known, now: now, wall: .now)
+                    return (name.raw, lag, known.state.clock.wallTime)
+                }
                 return (name.raw, now.nanoseconds(since: target.createdAt), WallTime.zero)
             }
             let lag = ages.nanoseconds(behind: stored.ends, now: now)
@@ -182,6 +189,38 @@ package final class BackupShipper: @unchecked Sendable {
             if report != nil { report = RemoteReport(node: node, errors: message.errors) }
         }
         wakeWaiters()
+    }
+
+    /// Records the state of a target that the shipping node has sent.
+    package func receive(_ message: BackupConfirmation) {
+        queue.async { [self] in
+            // This node may lack the plan or the keys for a moment. The message is sent repeatedly.
+            let plans = (try? source.node.view().reader(.control).backupPlans()) ?? []
+            guard plans.contains(where: { $0.plan.id == message.targetID }) else { return }
+            try? confirmed.receive(message, keys: source.backupKeys)
+        }
+    }
+
+    /// Records the state of a target to which this node ships, and sends it to the other nodes.
+    private func confirm(_ target: TargetShipper) throws {
+        let (id, keys) = (target.plan.id, target.keys)
+        if let manifest = target.confirmed.withLock({ $0 }) {
+            confirmed.record(manifest, of: id, keys: keys)
+        }
+        if let files = target.pendingFiles.withLock({ $0 }) {
+            confirmed.setPending(files, of: id, keys: keys)
+        }
+        let isFailing = failure(of: target.name) != nil
+        if isFailing { confirmed.setFailing(since: .now, of: id, keys: keys) }
+        let state = confirmed.state(of: id, keys: keys)
+        guard !source.node.isSingleNode, let manifest = state.manifest else { return }
+        let message = BackupConfirmation(
+            targetID: id,
+            signedManifest: try manifest.signed(by: keys.signer),
+            failingSince: isFailing ? state.failingSince : nil,
+            files: state.files
+        )
+        broadcast(message)
     }
 
     /// Blocks until the shipping node next reports the state of the targets, at most for `seconds`.
@@ -248,6 +287,7 @@ package final class BackupShipper: @unchecked Sendable {
                 )
             targets[name] = target
             target.ship(seen, in: work)
+            try confirm(target)
         }
         guard !isLast else { return }
         reportShipped(to: plans.map { ByteString($0.target) })

@@ -66,6 +66,8 @@ final class TargetShipper: @unchecked Sendable {
     /// for other threads. Nil before that.
     let progress = Mutex<(ends: [PartitionID: LogIndex], restorableUntil: WallTime)?>(nil)
     let createdAt = MonotonicTime.now
+    /// The last manifest that this shipper wrote, for other threads.
+    let confirmed = Mutex<BackupManifest?>(nil)
 
     /// The state of the backup, or nil if it must be read from the target.
     var newest: BackupManifest?
@@ -348,6 +350,7 @@ final class TargetShipper: @unchecked Sendable {
         (isBranching, needsManifest, manifestWrittenAt) = (false, false, MonotonicTime.now)
         (storedBase, expiredAt, snapshotsAtManifest) = (base, started, shipment.snapshots)
         stored = next
+        confirmed.withLock { [next] in $0 = next }
         let summary = CheckSummary(next)
         checkSummary.withLock { $0 = summary }
         let ends = next.mergedEnds

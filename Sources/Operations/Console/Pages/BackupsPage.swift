@@ -75,7 +75,13 @@ extension ConsoleContext {
             isDrillOnly
             ? t("Copied, but the restore drill failed")
             : t("A target has a problem")
-        guard let newest = status.targets.compactMap(\.restorableUntil).max() else {
+        let newest = status.targets.compactMap(\.restorableUntil).max()
+        if status.targets.contains(where: { $0.unconfirmed == true && $0.restorableUntil == newest }
+        ) {
+            let note = newest.map { lastConfirmed($0) } ?? problem
+            return stat(label, t("Unknown"), note, tone: status.healthy ? .warning : .bad)
+        }
+        guard let newest else {
             let note =
                 status.targets.isEmpty
                 ? t("Backups are not set up")
@@ -86,6 +92,11 @@ extension ConsoleContext {
         let hasFailedDrill = status.targets.contains { $0.failedDrill != nil }
         let value = hasFailedDrill ? t("Unverified") : ago(newest)
         return stat(label, value, note, tone: status.healthy ? .good : .bad)
+    }
+
+    fileprivate func lastConfirmed(_ milliseconds: Int64) -> String {
+        let date = time(milliseconds)
+        return t("Last confirmed: \(date)")
     }
 
     fileprivate var messagesCheckedLabel: String {
@@ -119,7 +130,7 @@ private struct BackupsPage {
         }
         return """
             \(header)\(HTML(joining: problems))\(windowNotice)\(c.stats([c.backupTile(status), periodTile, drillTile]))
-            \(targetsCard)\(drillsCard)\(addTargetCard)\(restoreCard)
+            \(targetsCard)\(gapsCard)\(drillsCard)\(addTargetCard)\(restoreCard)
             """
     }
 
@@ -155,7 +166,10 @@ private struct BackupsPage {
         let label = c.t("Restorable period")
         guard let start = status.historyStartsAt,
             let end = status.targets.compactMap(\.restorableUntil).max()
-        else { return c.stat(label, "–") }
+        else {
+            let isUnknown = status.targets.contains { $0.unconfirmed == true }
+            return c.stat(label, isUnknown ? c.t("Unknown") : "–")
+        }
         guard status.targets.contains(where: { $0.failedDrill == nil }) else {
             let note = c.t("Known after a drill passes")
             return c.stat(label, c.t("Unknown"), note, tone: .warning)
@@ -189,7 +203,7 @@ private struct BackupsPage {
     private var targetsCard: HTML {
         let headings = [
             c.t("Target"), c.t("Status"),
-            c.t("Copied up to"), c.t("Delay"),
+            c.t("Copied up to"), c.t("Delay"), c.t("File delay"),
             c.t("Size"),
         ]
         let rows = status.targets.map { target -> [HTML] in
@@ -197,21 +211,50 @@ private struct BackupsPage {
                 target.hasOnlyFailedDrill
                 ? c.t("Drill failed")
                 : c.t("Failing", context: "backups")
+            let waiting = target.lagSeconds == nil ? c.t("Unknown") : c.t("Catching up")
             let state =
                 target.healthy
                 ? c.badge(c.t("Healthy"), .good)
                 : target.error == nil
-                    ? c.badge(c.t("Catching up"), .warning)
+                    ? c.badge(waiting, .warning)
                     : c.badge(failure, .bad)
+            var outage = ""
+            if let since = target.unreachableSince.map({ c.time($0) }) {
+                outage = c.t("Unreachable since \(since)")
+            }
             return [
-                c.code(target.target), state, "\(target.restorableUntil.map { c.time($0) } ?? "–")",
-                "\(c.duration(target.lagSeconds * 1_000))",
+                c.code(target.target), "\(state)\(c.hint(outage))", end(of: target),
+                duration(target.lagSeconds), duration(target.fileLagSeconds),
                 "\(target.sizeBytes.map { c.bytes($0) } ?? "–")",
                 c.button(.runDrill, ["target": target.target]),
             ]
         }
         let columns = c.can(\.backupDrill) ? headings + [""] : headings
         return c.card(c.t("Targets"), c.table(columns, rows))
+    }
+
+    private func duration(_ seconds: Int64?) -> HTML {
+        let text: String = seconds.map { c.duration($0 * 1_000) } ?? c.t("Unknown")
+        return "\(text)"
+    }
+
+    private func end(of target: BackupStatusResponse.Target) -> HTML {
+        let time = target.restorableUntil
+        guard target.unconfirmed == true else { return "\(time.map { c.time($0) } ?? "–")" }
+        let (unknown, note) = (c.t("Unknown"), time.map { c.lastConfirmed($0) } ?? "")
+        return "\(unknown)\(c.hint(note))"
+    }
+
+    private var gapsCard: HTML {
+        guard let gaps = status.unrestorablePeriods else { return "" }
+        let rows = gaps.map { gap -> [HTML] in
+            let cause = gap.cause == .damage ? c.t("Backup damaged") : c.t("Backup interrupted")
+            return [
+                c.code(gap.target), "\(c.time(gap.startsAt)) – \(c.time(gap.endsAt))", "\(cause)",
+            ]
+        }
+        let headings = [c.t("Target"), c.t("Period"), c.t("Reason")]
+        return c.card(c.t("Periods that cannot be restored"), c.table(headings, rows))
     }
 
     private var drillsCard: HTML {
@@ -253,9 +296,14 @@ private struct BackupsPage {
         )
         let command = c.command("sudo warbler setup --restore warbler-recovery.txt")
         let option = c.code("--to \"YYYY-MM-DD HH:MM:SS\"")
+        var estimate = ""
+        if let seconds = status.drills?.compactMap(\.estimatedRestoreSeconds).max() {
+            let time = c.duration(seconds * 1_000)
+            estimate = c.t("According to the last drill, a restore takes about \(time).")
+        }
         return c.card(
             c.t("Restore a backup"),
-            "<p>\(steps)</p>\(command)<p class=\"hint\">\(note) \(option)</p>"
+            "<p>\(steps)</p>\(command)\(c.hint(estimate))<p class=\"hint\">\(note) \(option)</p>"
         )
     }
 

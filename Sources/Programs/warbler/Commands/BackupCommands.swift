@@ -89,10 +89,15 @@ struct BackupStatus: ParsableCommand {
         abstract:
             "Show the health, restorable period and last restore drill of each target.",
         discussion: """
-            You can restore to any time between `history starts at` and `restorable until`. The lag \
-            is the age of the oldest change that the target has not received. Pending entries \
-            (log entries) and pending files (uploaded files) are waiting to be copied to the \
-            target. Lost files are uploaded files of which no node has an intact copy.
+            You can restore to any time between `history starts at` and `restorable until`, except \
+            for the `unrestorable periods`. The lag is the age of the oldest message or other \
+            change that the target has not received, and the file lag is the same for uploaded \
+            files. Pending entries (log entries) and pending files are waiting to be copied. Lost \
+            files are uploaded files of which no node has an intact copy. `estimated restore` is \
+            based on the duration of the last successful drill.
+
+            If the node cannot read a target within 5 seconds, `restorable until` is unknown, and \
+            the other values refer to the last confirmed state.
 
             `content removal` shows how long an expired or redacted message can stay on the disks \
             of the nodes and in the targets. The times apply while the nodes are running and the \
@@ -303,13 +308,5 @@ struct BackupStop: ParsableCommand {
     func run() throws {
         let location = RecoveryFile.remote(of: target) == nil ? fullPath(target) : target
         node.show(try node.call(\.backupStop, .init(target: location)))
-    }
-}
-
-extension NodeOptions {
-    /// Prints a backup status. The text omits `failed_drill`, which repeats the error.
-    fileprivate func showBackupStatus(_ response: some Encodable) {
-        let status = JSONValue(encoding: response)
-        show(json ? status : status.omitting(fields: ["failed_drill"]))
     }
 }

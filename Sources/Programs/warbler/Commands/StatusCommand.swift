@@ -154,13 +154,24 @@ struct StatusSummary {
         }
         return targets.map { target in
             let name = target.target
-            if let error = target.error { return "\(name): failing: \(error)" }
-            guard let until = target.restorableUntil.map(Report.time) else {
-                return "\(name): the first backup is in progress"
+            let until = target.restorableText.map { "restorable until \($0)" }
+            if let error = target.error {
+                let since = target.unreachableSince.map {
+                    "unreachable since " + Report.time(milliseconds: $0)
+                }
+                let parts: [String?] = ["\(name): failing: \(error)", since, until]
+                return parts.compactMap { $0 }.joined(separator: "; ")
+            }
+            guard let until else { return "\(name): the first backup is in progress" }
+            guard let seconds = target.lagSeconds else {
+                return "\(name): unknown, no response yet"
             }
             let state = target.healthy ? "healthy" : "lagging"
-            let lag = Report.duration(milliseconds: target.lagSeconds * 1_000)
-            return "\(name): \(state), lag \(lag), restorable until \(until)"
+            var lag = Report.duration(milliseconds: seconds * 1_000)
+            if let files = target.fileLagSeconds, files > 0 {
+                lag += ", file lag " + Report.duration(milliseconds: files * 1_000)
+            }
+            return "\(name): \(state), lag \(lag), \(until)"
         }
     }
 

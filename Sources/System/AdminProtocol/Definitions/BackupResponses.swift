@@ -13,6 +13,7 @@ package struct BackupStatusResponse: Codable, Sendable {
     package let historyStartsAt: Int64?
     package let contentRemoval: ContentRemoval
     package let targets: [Target]
+    package var unrestorablePeriods: [Gap]?
     package let checks: [Check]?
     package let drills: [Drill]?
     package init(
@@ -27,29 +28,46 @@ package struct BackupStatusResponse: Codable, Sendable {
     }
 
     /// The state of a backup target. The size of remote storage is nil.
+    ///
+    /// If this node cannot read the target, the values refer to the last confirmed state. Without
+    /// such a state, they are nil.
     package struct Target: Codable, Sendable {
         package let target: String
         package var historyStartsAt: Int64?
         @Nullable package var restorableUntil: Int64?
-        package let lagSeconds, pendingEntries, pendingFiles, lostFiles: Int64
+        @Nullable package var lagSeconds: Int64?
+        @Nullable package var pendingEntries: Int64?
+        @Nullable package var fileLagSeconds: Int64?
+        @Nullable package var pendingFiles: Int64?
+        package let lostFiles: Int64
         @Nullable package var sizeBytes: Int64?
-        package let healthy: Bool
+        package var healthy = false
+        /// True if this node could not read the target in time, and absent otherwise.
+        package var unconfirmed: Bool?
+        package var unreachableSince: Int64?
         @Nullable package var error: String?
         /// Present if `error` is the failure of a restore drill.
         package var failedDrill: FailedDrill?
         /// The uploaded part of the base backup that must follow the replacement of stolen keys.
         /// Present until that base backup is complete.
         package var newBaseBytes: Int64?
-        package init(
-            target: String, restorableUntil: Int64?, lagSeconds: Int64, pendingEntries: Int64,
-            pendingFiles: Int64, lostFiles: Int64, sizeBytes: Int64?, healthy: Bool, error: String?
-        ) {
-            (self.target, self.restorableUntil) = (target, restorableUntil)
-            (self.lagSeconds, self.pendingEntries) = (lagSeconds, pendingEntries)
-            (self.pendingFiles, self.lostFiles) = (pendingFiles, lostFiles)
-            (self.sizeBytes, self.healthy, self.error) = (sizeBytes, healthy, error)
+        package init(target: String, lostFiles: Int64) {
+            (self.target, self.lostFiles) = (target, lostFiles)
         }
     }
+
+    /// A period that a target cannot restore.
+    package struct Gap: Codable, Sendable {
+        package let target: String
+        package let startsAt, endsAt: Int64
+        package let cause: GapCause
+        package init(target: String, startsAt: Int64, endsAt: Int64, cause: GapCause) {
+            (self.target, self.startsAt, self.endsAt, self.cause) = (target, startsAt, endsAt, cause)
+        }
+    }
+
+    /// The reason why a period cannot be restored.
+    package enum GapCause: String, AdminChoice { case interruption, damage }
 
     /// The failed restore drill that makes a target unhealthy.
     package struct FailedDrill: Codable, Sendable {
@@ -65,9 +83,10 @@ package struct BackupStatusResponse: Codable, Sendable {
     package struct Check: Codable, Sendable {
         package let target: String
         @Nullable package var lastCheckAt: Int64?
-        package let damagedFilesFound, lostObjects: Int64
+        @Nullable package var damagedFilesFound: Int64?
+        @Nullable package var lostObjects: Int64?
         package init(
-            target: String, lastCheckAt: Int64?, damagedFilesFound: Int64, lostObjects: Int64
+            target: String, lastCheckAt: Int64?, damagedFilesFound: Int64?, lostObjects: Int64?
         ) {
             (self.target, self.lastCheckAt) = (target, lastCheckAt)
             (self.damagedFilesFound, self.lostObjects) = (damagedFilesFound, lostObjects)
@@ -81,13 +100,16 @@ package struct BackupStatusResponse: Codable, Sendable {
         package let result: DrillOutcome
         @Nullable package var durationSeconds: Int64?
         @Nullable package var recoveryKeyTestedAt: Int64?
+        /// The time until a restored server is ready, according to the last successful drill.
+        @Nullable package var estimatedRestoreSeconds: Int64?
         package init(
             target: String, lastDrillAt: Int64?, result: DrillOutcome, durationSeconds: Int64?,
-            recoveryKeyTestedAt: Int64?
+            recoveryKeyTestedAt: Int64?, estimatedRestoreSeconds: Int64?
         ) {
             (self.target, self.lastDrillAt, self.result) = (target, lastDrillAt, result)
             self.durationSeconds = durationSeconds
             self.recoveryKeyTestedAt = recoveryKeyTestedAt
+            self.estimatedRestoreSeconds = estimatedRestoreSeconds
         }
     }
 }
