@@ -104,7 +104,9 @@ extension AdminCommands {
         }
         let plans = try backupPlans()
         if plans.isEmpty {
-            found.add(.backupMissing, isCritical: false, "No backup target is configured.")
+            let isRestored = try !node.view().reader(.control).restorations().isEmpty
+            let evidence = isRestored ? Self.resumeAdvice : "No backup target is configured."
+            found.add(.backupMissing, isCritical: isRestored, evidence)
         }
         let deadline = DispatchTime.now() + .seconds(Self.checkTimeoutSeconds)
         let checks = plans.map { startCheck(of: $0.target, $0.plan, deadline: deadline) }

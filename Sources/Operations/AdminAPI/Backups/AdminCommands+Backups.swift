@@ -20,6 +20,9 @@ extension AdminCommands {
     /// The time limit for checking the targets. A directory that is mounted from another machine
     /// may never respond.
     static var checkTimeoutSeconds: Int { 5 }
+    static var resumeAdvice: String {
+        "The restored server has no backup. Run `warbler backup resume --recovery-file FILE`."
+    }
 
     func backupPlans() throws(AdminFailure) -> [(target: String, plan: BackupPlan)] {
         try reading { try node.view().reader(.control).backupPlans() }
@@ -181,16 +184,13 @@ extension AdminCommands {
             return target
         }
         let restored = try reading { try node.view().reader(.control).restorations().last }
-        let nextStep =
-            "No backup is configured, because a restore removes all backup targets. "
-            + "Run `warbler backup start TARGET`."
         let pause: String? =
             rows.allSatisfy { $0.newBaseBytes == nil }
             ? nil : "Stolen keys were replaced. The backup continues after a new base backup."
         var status = BackupStatusResponse(
             healthy: !rows.isEmpty && rows.allSatisfy(\.healthy),
             restoredUntil: restored.map { Int64($0.restorePoint.milliseconds) },
-            nextStep: restored != nil && plans.isEmpty ? nextStep : pause,
+            nextStep: restored != nil && plans.isEmpty ? Self.resumeAdvice : pause,
             windowDays: Int64(window.days),
             historyStartsAt: rows.compactMap(\.historyStartsAt).min(),
             contentRemoval: contentRemoval(with: window),

@@ -54,15 +54,6 @@ extension ConsoleAction {
 extension BackupStatusResponse.Target {
     /// Whether the copy is up to date, and a failed drill is the only problem.
     fileprivate var hasOnlyFailedDrill: Bool { failedDrill?.isOnlyProblem == true }
-
-    /// The location of the target, quoted if a shell would split or expand it.
-    fileprivate var shellArgument: String {
-        let punctuation: Set<Character> = ["/", ".", "_", ":", "-"]
-        let isPlain = target.allSatisfy { $0.isLetter || $0.isNumber || punctuation.contains($0) }
-        let parts = target.split(separator: "'" as Character, omittingEmptySubsequences: false)
-        let escaped: String = parts.joined(separator: "'\\''")
-        return isPlain ? target : "'\(escaped)'"
-    }
 }
 
 extension ConsoleContext {
@@ -118,7 +109,7 @@ private struct BackupsPage {
             let title = c.t("Backups are not set up")
             let risk = c.t("If the disks fail, all messages and accounts are lost.")
             return
-                "\(header)\(c.notice(.bad, title, "<p>\(risk)</p>"))\(addTargetCard)\(restoreCard)"
+                "\(header)\(c.notice(.bad, title, "<p>\(risk)</p>\(resumeAdvice)"))\(addTargetCard)\(restoreCard)"
         }
         let problems = status.targets.compactMap { target -> HTML? in
             guard let error = target.error else { return nil }
@@ -132,6 +123,13 @@ private struct BackupsPage {
             \(header)\(HTML(joining: problems))\(windowNotice)\(c.stats([c.backupTile(status), periodTile, drillTile]))
             \(targetsCard)\(gapsCard)\(drillsCard)\(addTargetCard)\(restoreCard)
             """
+    }
+
+    private var resumeAdvice: HTML {
+        guard status.restoredUntil != nil else { return "" }
+        let text = c.t("This server was restored. If it replaces the original, resume the backups:")
+        let command = c.command("sudo warbler backup resume --recovery-file warbler-recovery.txt")
+        return "<p>\(text)</p>\(command)"
     }
 
     private var windowNotice: HTML {
@@ -153,12 +151,12 @@ private struct BackupsPage {
             "Check that the recovery file belongs to this backup. The “Run restore drill” button does not test the recovery file, so repeat the drill on a node:"
         )
         let command = c.command(
-            "sudo warbler backup drill \(target.shellArgument) --recovery-file warbler-recovery.txt"
+            "sudo warbler backup drill \(shellQuoted(target.target)) --recovery-file warbler-recovery.txt"
         )
         let lost = c.t(
             "Without a matching file, this backup cannot be restored. In that case, add an empty target with a new recovery file name (see “Add a target”), and test the new file. Then stop the old backup:"
         )
-        let stop = c.command("sudo warbler backup stop \(target.shellArgument)")
+        let stop = c.command("sudo warbler backup stop \(shellQuoted(target.target))")
         return "<p>\(text)</p>\(command)<p>\(lost)</p>\(stop)"
     }
 

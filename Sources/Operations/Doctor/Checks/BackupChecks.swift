@@ -10,7 +10,10 @@ extension DoctorCheck {
             "backup-configured",
             .critical,
             "A backup is configured",
-            fix: "Run `warbler backup start TARGET`. See Specs/HowTo/BackUp.md."
+            fix: """
+                Run `warbler backup start TARGET`, or `warbler backup resume` after a restore. See \
+                Specs/HowTo/BackUp.md.
+                """
         ) { try $0.backups.get().isEmpty ? "The server has no backup target." : nil },
         DoctorCheck(
             "backup-running",

@@ -26,7 +26,7 @@ struct BackupCommands: ParsableCommand {
         subcommands: [
             BackupStart.self, BackupStatus.self, BackupVerify.self, BackupDrillCommand.self,
             BackupHistory.self, BackupReport.self, BackupKeep.self, BackupReissue.self,
-            BackupStop.self,
+            BackupResume.self, BackupStop.self,
         ]
     )
 }
@@ -123,7 +123,7 @@ struct BackupStatus: ParsableCommand {
         let response = try node.call(\.backupStatus)
         node.showBackupStatus(response)
         guard !response.healthy else { return }
-        if response.targets.isEmpty {
+        if response.targets.isEmpty, response.nextStep == nil {
             Terminal.note("No backup is configured. Run `warbler backup start TARGET`.\n")
         }
         throw Outcome.checkFailed

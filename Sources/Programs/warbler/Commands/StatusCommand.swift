@@ -150,6 +150,7 @@ struct StatusSummary {
             return ["unknown: \(backup.error ?? "unknown")"]
         }
         guard !targets.isEmpty else {
+            if let step = backup.status?.nextStep { return [step] }
             return ["not configured; to start one, run `warbler backup start TARGET`"]
         }
         return targets.map { target in

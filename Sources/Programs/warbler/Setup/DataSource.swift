@@ -95,8 +95,9 @@ struct DataSource: ParsableArguments {
             )
         }
         Terminal.show(
-            restore.map { Self.report(result, name: name, recoveryFile: $0) }
-                ?? "This machine has joined the cluster of \(name)."
+            restore != nil
+                ? Self.report(result, name: name)
+                : "This machine has joined the cluster of \(name)."
         )
         return (name, partitions)
     }
@@ -114,7 +115,7 @@ struct DataSource: ParsableArguments {
         return readToEnd(output)
     }
 
-    private static func report(_ result: JSONValue, name: String, recoveryFile: String) -> String {
+    private static func report(_ result: JSONValue, name: String) -> String {
         func time(_ key: String) -> String? {
             result[key]?.integer.map { Report.time(milliseconds: $0) }
         }
@@ -132,8 +133,6 @@ struct DataSource: ParsableArguments {
             result["restored_files"]?.integer.flatMap {
                 $0 > 0 ? "Restored \($0) files that had been purged." : nil
             },
-            "Backups are disabled after a restore. To enable them, run:",
-            "    warbler backup start TARGET --recovery-file \(recoveryFile)",
         ]
         return lines.compactMap { $0 }.joined(separator: "\n")
     }

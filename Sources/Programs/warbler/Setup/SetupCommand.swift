@@ -1,4 +1,5 @@
 import ArgumentParser
+import BackupFormat
 import Configuration
 import Glibc
 
@@ -162,6 +163,13 @@ struct SetupCommand: ParsableCommand {
         }
         try cluster.start(size: nodes ?? regions?.nodesMin ?? 1, like: configuration)
         SetupSummary(cluster: cluster, configuration: configuration).show(owner: owner)
+        guard let recoveryFile = source.restore else { return }
+        try BackupRestart(
+            recoveryFile: recoveryFile,
+            isAfterAttack: source.restoreOptions.asOf != nil,
+            installation: installation,
+            socket: configuration.adminSocketPath
+        ).run()
     }
 
     private func uninstall(_ cluster: TrialCluster) throws {

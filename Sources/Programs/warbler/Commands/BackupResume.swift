@@ -1,0 +1,72 @@
+import AdminProtocol
+import ArgumentParser
+import BackupFormat
+import Encryption
+import Primitives
+
+/// The `warbler backup resume` command, which is the last step of a restore.
+struct BackupResume: ParsableCommand {
+    static let configuration = CommandConfiguration(
+        commandName: "resume",
+        abstract: "Start the backups again after a restore or a quorum loss recovery.",
+        discussion: """
+            The command takes the targets and their credentials from the recovery file, and skips \
+            the targets that the server already uses. This server takes the targets over, so the \
+            original server can no longer write to them. Never run the command after a trial restore.
+            """
+    )
+
+    @Argument(help: "The targets to resume. Defaults to all targets in the recovery file.")
+    var targets: [String] = []
+    @OptionGroup var recovery: RecoveryOption
+    @OptionGroup var node: NodeOptions
+
+    func run() throws {
+        let (file, cluster) = (try recovery.readExisting(), try node.call(\.backupSigner))
+        try recovery.checkServer(of: file, is: cluster)
+        guard file.signer == nil || file.signer == cluster.current else {
+            throw Outcome.fail(
+                "The server keys were replaced after an attack, so the attacker may have the "
+                    + "storage credentials in \(recovery.path). Create an empty target with new "
+                    + "credentials, and run `warbler backup start TARGET --recovery-file NEW-FILE`.",
+                Outcome.refused
+            )
+        }
+        let chosen = targets.isEmpty ? file.targets : targets
+        guard !chosen.isEmpty, chosen.allSatisfy({ file.targets.contains($0) }) else {
+            throw Outcome.fail(
+                "The recovery file does not list the target. Run `warbler backup start TARGET`.",
+                Outcome.refused
+            )
+        }
+        let active = try node.call(\.backupStatus).targets.map(\.target)
+        var failed: [String] = []
+        // A target that was lost in the disaster must not keep the others from starting.
+        for target in chosen where !active.contains(target) {
+            do { try resume(target, from: file) } catch {
+                if !(error is ExitCode) { Terminal.printError("\(target): \(error)") }
+                failed.append(target)
+            }
+        }
+        node.showBackupStatus(try node.call(\.backupStatus))
+        guard !failed.isEmpty else { return }
+        throw Outcome.fail(
+            "Not resumed: \(failed.joined(separator: ", ")). Fix the cause and run `warbler backup "
+                + "resume`. For other credentials or a new target, run `warbler backup start TARGET`.",
+            Outcome.refused
+        )
+    }
+
+    private func resume(_ target: String, from file: RecoveryFile) throws {
+        let isRemote = RecoveryFile.remote(of: target) != nil
+        // The backup would otherwise go to the local disk below an empty mount point.
+        guard isRemote || exists("\(target)/\(BackupTarget.identity)") else {
+            throw ArchiveError.unrecognized("the directory has no backup; check that it is mounted")
+        }
+        let access = isRemote ? try file.access(to: target) : ""
+        var request = BackupStartRequest(target: target, access: access)
+        request.recipient = hexadecimal(try file.key.recipient.bytes)
+        _ = try node.call(\.backupStart, request)
+        Terminal.note("Resumed \(target). It becomes healthy after a new base backup.\n")
+    }
+}

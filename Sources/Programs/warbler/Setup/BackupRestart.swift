@@ -1,0 +1,74 @@
+import AdminProtocol
+import ArgumentParser
+import BackupFormat
+import Glibc
+
+/// The last step of `warbler setup --restore`. It starts backups only after an answer at a
+/// terminal, because a trial restore must not take over the targets of the original server.
+struct BackupRestart {
+    let recoveryFile: String
+    /// Whether an attacker had the storage credentials, and could write to the old targets.
+    let isAfterAttack: Bool
+    let installation: Installation
+    let socket: String
+
+    private var newRecoveryFile: String { recoveryFile + ".new" }
+
+    func run() throws {
+        let file = try RecoveryOption.parse(["--recovery-file", recoveryFile]).readExisting()
+        Terminal.show("\nThe restored server has no backup yet. Check the restored data first.")
+        var command: String
+        if isAfterAttack {
+            Terminal.show(
+                "The attacker may have the old storage credentials. Revoke them, and define a "
+                    + "remote with new credentials with `rclone config`."
+            )
+            if let target = try askForNewTarget(replacing: file) {
+                let options = ["--recovery-file", newRecoveryFile, "--socket", socket]
+                return try BackupStart.parse([target] + options).run()
+            }
+            command = "start NEW-TARGET --recovery-file \(shellQuoted(newRecoveryFile))"
+        } else if file.targets.isEmpty {
+            command = "start TARGET --recovery-file \(shellQuoted(recoveryFile))"
+        } else {
+            Terminal.show(
+                "Resuming the backups takes these targets over from the original server, so never "
+                    + "do it after a trial restore:" + file.targets.map { "\n  " + $0 }.joined()
+            )
+            if ask("Is the result correct, and should the backups resume now? [yes/no]") == "yes" {
+                let options = ["--recovery-file", recoveryFile, "--socket", socket]
+                return try BackupResume.parse(options).run()
+            }
+            command = "resume --recovery-file \(shellQuoted(recoveryFile))"
+        }
+        if !installation.isDefault {
+            command += " --config " + shellQuoted(installation.configurationFile)
+        }
+        Terminal.show("To complete the restore, run:\n\n  warbler backup \(command)")
+    }
+
+    private func askForNewTarget(replacing file: RecoveryFile) throws -> String? {
+        let old = file.targets.compactMap { try? file.access(to: $0) }
+        while let target = ask("New, empty backup target (press Enter to add it later):") {
+            let remote = RecoveryFile.remote(of: target)
+            let access = try remote.flatMap { try RemoteSettings.section(of: $0.name) }
+            if file.targets.contains(target) {
+                Terminal.printError("The attacker could write to this target. Choose another one.")
+            } else if let access, old.contains(access) {
+                Terminal.printError("This remote has the old credentials. Replace them first.")
+            } else {
+                return target
+            }
+        }
+        return nil
+    }
+
+    /// Returns the answer to a question, or nil if it is empty or there is no terminal.
+    private func ask(_ question: String) -> String? {
+        guard isatty(STDIN_FILENO) == 1 else { return nil }
+        // Text that was typed during the restore is not an answer to this question.
+        tcflush(STDIN_FILENO, TCIFLUSH)
+        Terminal.note(question + " ")
+        return readLine().flatMap { $0.isEmpty ? nil : $0 }
+    }
+}

@@ -1,0 +1,155 @@
+"""Tests of the last step of a restore, and of trial restores, which must leave the original's target alone."""
+
+import json
+import os
+import pty
+import shlex
+import subprocess
+
+import pytest
+
+from harness import media
+from harness.alerts import alert_list
+from harness.backups import backup_status, restore, restore_point, wait_for_backup
+from harness.defaults import FEW
+from harness.doctor import finding_of, run_doctor
+from harness.eventually import eventually
+from harness.matrix import Client
+from harness.messages import read_messages
+from harness.node import binary, free_port
+from harness.remotes import PASSWORD, create_remote, destroy_rclone_configuration, start_minio, start_webdav
+
+
+class Machine:
+    """An installation that `warbler setup` creates in its own directory."""
+
+    def __init__(self, context, name):
+        self.context, self.directory, self.port = context, context.scratch / name, free_port()
+        self.environment = {**os.environ, "HOME": str(context.scratch)}
+        # Root would install the programs for the whole machine.
+        self.program = ["unshare", "--map-user=1000", "--map-group=1000", binary("warbler")]
+        self.setup = ["setup", "--config-dir", self.directory]
+        context.cleanup.callback(self.run, *self.setup, "--stop")
+
+    def run(self, *words, **options):
+        command = [*self.program, *words]
+        return subprocess.run(command, env=self.environment, capture_output=True, text=True, timeout=180, **options)
+
+    def cli(self, *words, check=True):
+        return self.run(*words, "--config", self.directory / "warbler.yaml", check=check)
+
+    def restoring(self, key):
+        address = f"127.0.0.1:{self.port}"
+        return [*self.setup, "--restore", key, "--listen", address, "--public-url", f"http://{address}"]
+
+    def restore_at_terminal(self, key, prompt, answers, *more):
+        """Types each answer after `prompt` has appeared, and returns the output."""
+        keyboard, terminal = pty.openpty()
+        for descriptor in (keyboard, terminal):
+            self.context.cleanup.callback(os.close, descriptor)
+        log = self.directory.with_suffix(".log")
+        with log.open("w") as output:
+            command = [*self.program, *self.restoring(key), *more]
+            process = subprocess.Popen(command, env=self.environment, stdin=terminal, stdout=output, stderr=output)
+        self.context.cleanup.callback(process.kill)
+        for done, answer in enumerate(answers):
+            eventually(log.read_text, "setup asks", 90, until=lambda text, done=done: text.count(prompt) > done)
+            os.write(keyboard, f"{answer}\n".encode())
+        assert process.wait(90) == 0, log.read_text()
+        return log.read_text()
+
+
+def _backed_up(context, *targets):
+    """Returns a running server, its recovery file, a client, a room and an uploaded file."""
+    node, key = context.node("original", settings=FEW).start(), context.scratch / "recovery file"
+    anna = Client.register(node.port, "anna")
+    room, place = anna.create_room(), media.upload(anna, b"a file")
+    anna.send(room, "before", "before")
+    for target in targets:
+        node.cli("backup", "start", str(target), "--recovery-file", str(key))
+    wait_for_backup(node)
+    return node, key, anna, room, place
+
+
+def _state(directory):
+    """Returns the change times of all files and directories, which also reveal a file that was deleted again."""
+    return {path: path.stat().st_ctime_ns for path in (directory, *directory.rglob("*"))}
+
+
+@pytest.mark.timeout(400)
+@pytest.mark.parametrize("kind", ["directory", "webdav"])
+def test_drills_and_trial_restores_write_nothing_until_the_printed_command_runs(context, kind):
+    remote = start_webdav(context, delay=0)
+    remote.directory.mkdir(parents=True)
+    original, key, anna, room, place = _backed_up(context, remote.target if kind == "webdav" else remote.directory)
+    original.stop()
+    destroy_rclone_configuration(context)
+    before = _state(remote.directory)
+
+    drill = original.cli(
+        "backup", "drill", "--recovery-file", str(key), "--work-dir", str(context.scratch), "--json",
+        check=False, timeout=120,
+    )  # fmt: skip
+    assert json.loads(drill.stdout)["messages_decrypted"], drill
+    trial = context.node("trial", settings={**FEW, "testing": {"alert_hold_seconds": 1}})
+    assert restore(trial, key).returncode == 0
+    trial.start()
+    assert media.download(anna.clone(trial.port), place) == b"a file"
+    trial.cli("media", "purge", f"mxc://{place}", "--yes")
+    eventually(lambda: "backup resume" in str(alert_list(trial)), "the alert fires")
+    assert "backup resume" in trial.cli("status", check=False).stdout
+    assert "backup resume" in str(finding_of(run_doctor(trial), "backup-configured"))
+    trial.stop()
+    machine = Machine(context, "machine")
+    done = machine.run(*machine.restoring(key), input="yes\n" * 10)
+    assert done.returncode == 0 and not backup_status(machine)["targets"], done
+    assert _state(remote.directory) == before
+
+    anna.clone(machine.port).send(room, "after", "after")
+    resumed = machine.run(*shlex.split(done.stdout.splitlines()[-1])[1:])
+    assert resumed.returncode == 0, resumed
+    wait_for_backup(machine)
+    last = context.node("last", settings=FEW)
+    assert restore(last, key).returncode == 0
+    assert read_messages(anna.clone(last.start().port), room) == read_messages(anna.clone(machine.port), room)
+
+
+@pytest.mark.timeout(300)
+def test_restore_at_a_terminal_takes_the_target_over_only_after_yes(context):
+    original, key, *_ = _backed_up(context, context.scratch / "target")
+    trial, real = Machine(context, "trial"), Machine(context, "real")
+    assert "warbler backup resume" in trial.restore_at_terminal(key, "[yes/no]", [""])
+    assert not backup_status(trial)["targets"] and backup_status(original)["healthy"]
+    real.restore_at_terminal(key, "[yes/no]", ["yes"])
+    wait_for_backup(real)
+    assert "taken it over" in backup_status(original)["targets"][0]["error"]
+
+
+@pytest.mark.timeout(120)
+def test_unmounted_target_is_not_created_and_does_not_block_the_other_one(context):
+    lost, kept = context.scratch / "lost", context.scratch / "kept"
+    original, key, *_ = _backed_up(context, lost, kept)
+    original.stop()
+    new = context.node("new", settings=FEW)
+    assert restore(new, key).returncode == 0
+    lost.rename(context.scratch / "away")
+    done = new.start().cli("backup", "resume", "--recovery-file", str(key), check=False)
+    assert done.returncode == 1 and "mounted" in done.stderr and not lost.exists(), done
+    assert wait_for_backup(new)["target"] == str(kept)
+
+
+@pytest.mark.timeout(300)
+def test_restore_after_an_attack_accepts_only_a_new_target_with_new_credentials(context):
+    remote = start_minio(context, delay=0, bucket_options=["--with-versioning"])
+    original, key, *_ = _backed_up(context, remote.target)
+    original.stop()
+    remote.mc("admin", "user", "add", "minio", "successor", PASSWORD)
+    remote.mc("admin", "policy", "attach", "minio", "readwrite", "--user", "successor")
+    create_remote(context, "fresh", "s3", **{**remote.settings, "access_key_id": "successor"})
+    machine, answers = Machine(context, "machine"), [remote.target, "s3:backups/next", "fresh:backups/next"]
+    output = machine.restore_at_terminal(key, "empty backup target", answers, "--as-of", restore_point())
+    assert "Choose another one" in output and "has the old credentials" in output, output
+    refused = machine.cli("backup", "resume", "--recovery-file", key, check=False)
+    assert refused.returncode == 1 and "new credentials" in refused.stderr, refused
+    assert wait_for_backup(machine)["target"] == answers[-1]
+    assert restore(context.node("last", settings=FEW), f"{key}.new").returncode == 0
