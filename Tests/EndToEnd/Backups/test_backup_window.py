@@ -148,6 +148,8 @@ def test_target_that_fell_behind_truncation_continues_with_a_new_base_backup(con
     )  # fmt: skip
     away.rename(target)
     wait_for_backup(node)
+    (gap,) = eventually(lambda: backup_status(node).get("unrestorable_periods"), "the status names the gap")
+    assert before < gap["starts_at"] // 1000 <= during < gap["ends_at"] // 1000 and gap["cause"] == "interruption"
     node.stop()
     new, _ = _restored(context, "new", key)
     assert read_messages(anna.clone(new.port), room) == messages

@@ -46,6 +46,7 @@ def test_weekly_restore_drill_detects_a_corrupt_backup_and_alerts(context):
     wait_for_backup(node)
     status = wait_for_drill(node, "passed")
     assert status["healthy"] and status["drills"][0]["recovery_key_tested_at"] is None, status
+    assert status["drills"][0]["estimated_restore_seconds"] == status["drills"][0]["duration_seconds"] > 0
     assert node.metric("warbler_backup_drill_success") == 1
     assert node.metric("warbler_backup_healthy") == 1
     node.stop()
