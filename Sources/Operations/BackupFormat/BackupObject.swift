@@ -1,5 +1,6 @@
 import Encryption
 import KeyFiles
+import Platform
 package import Primitives
 
 /// A file in a backup target that contains keys, log entries or a part of a base backup. Each
@@ -11,6 +12,11 @@ package struct BackupObject: Hashable, Sendable {
 
     /// The path within the target.
     package var name: String { BackupTarget.object(kind, number, term: writer.term) }
+
+    /// The paths of all copies, beginning with `name`. A key object has two.
+    package var names: [String] {
+        [name, BackupTarget.ObjectFile(self).secondCopy?.name].compactMap { $0 }
+    }
 
     /// The size above which the object is corrupt, in bytes. Only key objects are not split at
     /// 32 MiB.
@@ -79,7 +85,7 @@ extension BackupTarget {
     /// The memory that a frame takes in addition to its contents.
     private static let frameOverheadBytes = 64
 
-    /// Reads, verifies and decrypts an object.
+    /// Reads, verifies and decrypts the first intact copy of an object.
     ///
     /// - Throws: `ArchiveError.corrupt` if the object is missing or corrupt, and
     ///   `ArchiveError.unreachable` if the transfer failed.
@@ -116,15 +122,75 @@ extension BackupTarget {
         } catch ArchiveError.corrupt { return nil }
     }
 
-    /// Reads an object. The result has no frames if they take more than `memoryMax` bytes.
+    /// Verifies all copies of an object, and replaces each damaged one with an intact one.
+    ///
+    /// - Parameter id: The ID that the target must have before anything is written.
+    /// - Returns: The names of the replaced copies, or nil if no copy is intact.
+    package func repairCopies(
+        of object: BackupObject,
+        with credentials: ArchiveCredentials,
+        id: [UInt8]
+    ) throws -> [String]? {
+        let damaged = try object.names.filter { name in
+            do {
+                _ = try read(
+                    object,
+                    from: name,
+                    with: credentials,
+                    bytesMax: object.bytesMax,
+                    keeping: 0
+                )
+                return false
+            } catch ArchiveError.corrupt { return true }
+        }
+        guard let intact = object.names.first(where: { !damaged.contains($0) }) else { return nil }
+        for name in damaged {
+            try check(id: id)
+            try storage.put(name) { (draft: consuming FileDraft) in
+                var file = try storage.open(intact, bytesMax: object.bytesMax)
+                while case let chunk = try file.read(min(file.count - file.position, 1 << 20)),
+                    !chunk.isEmpty
+                {
+                    try draft.append(chunk)
+                }
+                try draft.publish()
+            }
+        }
+        return damaged
+    }
+
+    /// Reads the first intact copy of an object.
     private func read(
         _ object: BackupObject,
         with credentials: ArchiveCredentials,
         bytesMax: Int,
         keeping memoryMax: Int
     ) throws -> (contents: BackupObjectContents, isComplete: Bool) {
+        var reasons: [String] = []
+        for name in object.names {
+            do {
+                return try read(
+                    object,
+                    from: name,
+                    with: credentials,
+                    bytesMax: bytesMax,
+                    keeping: memoryMax
+                )
+            } catch ArchiveError.corrupt(let reason) { reasons.append(reason) }
+        }
+        throw ArchiveError.corrupt(reasons.joined(separator: "; "))
+    }
+
+    /// Reads one copy. The result has no frames if they take more than `memoryMax` bytes.
+    private func read(
+        _ object: BackupObject,
+        from name: String,
+        with credentials: ArchiveCredentials,
+        bytesMax: Int,
+        keeping memoryMax: Int
+    ) throws -> (contents: BackupObjectContents, isComplete: Bool) {
         do {
-            let file = try storage.open(object.name, bytesMax: bytesMax)
+            let file = try storage.open(name, bytesMax: bytesMax)
             var archive = try ArchiveReader(file, as: object.signedName, with: credentials)
             var (contents, memory) = (BackupObjectContents(byteCount: archive.count), 0)
             while var frame = try archive.next() {
@@ -143,8 +209,8 @@ extension BackupTarget {
             contents.signedMessage = archive.digest.bytes
             return (contents, memory <= memoryMax)
         } catch let error as StorageError {
-            throw ArchiveError.unreachable("\(object.name): \(error)")
-        } catch { throw ArchiveError.corrupt("\(object.name): \(error)") }
+            throw ArchiveError.unreachable("\(name): \(error)")
+        } catch { throw ArchiveError.corrupt("\(name): \(error)") }
     }
 }
 

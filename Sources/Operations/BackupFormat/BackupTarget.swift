@@ -10,9 +10,10 @@ import Platform
 /// - `manifest-copy`: A second copy of the newest manifest.
 /// - `erased-keys`: The IDs of all destroyed keys.
 /// - `base/NUMBER-TERM`: The objects of the base backups.
+/// - `base-progress`: The objects of an unfinished base backup.
 /// - `merged/NUMBER-TERM`: Large objects with the log entries after the oldest base backup.
 /// - `log/NUMBER-TERM`: Small objects with newer entries, deleted some days after they are merged.
-/// - `keys/NUMBER-TERM`: Keys. Replaced objects are deleted after a week.
+/// - `keys/NUMBER-TERM`: Keys, in two copies. Replaced objects are deleted after a week.
 /// - `media/SHA-256`: Encrypted uploaded files, deleted a week after they are purged.
 /// - `purged/SHA-256-TIME`: The time at which an uploaded file was purged.
 ///
@@ -20,7 +21,8 @@ import Platform
 package struct BackupTarget: Sendable {
     package let storage: any BackupStorage
 
-    private static let retainedManifests = 16
+    /// The number of manifests that are never deleted.
+    package static let retainedManifests = 16
     private static let identityDigitsMax = 32
     package static let identity = "backup-id"
     package static let manifestCopy = "manifest-copy"
@@ -177,13 +179,18 @@ package struct BackupTarget: Sendable {
         try storage.write(bytes, as: Self.name(of: manifest))
         // Without the copy, damage to one file would lose the newest data.
         try storage.write(bytes, as: Self.manifestCopy)
-        // Prune only occasionally, because remote targets are slow.
-        guard manifest.number.isMultiple(of: UInt64(Self.retainedManifests)) else { return }
+    }
+
+    /// Returns the names of the manifests that can be deleted.
+    ///
+    /// - Parameter onlyOwnEra: Whether to omit the manifests from before the last takeover.
+    package func oldManifests(before newest: BackupManifest, onlyOwnEra: Bool) throws -> [String] {
+        let term = BackupManifest.firstTerm(of: onlyOwnEra ? newest.era : 0)
         // Planted files with later names must not displace the real manifests.
-        let own = Self.name(of: manifest)
-        for name in try manifestNames().filter({ $0 <= own }).dropLast(Self.retainedManifests) {
-            try storage.remove(name)
-        }
+        let (first, last) = ("\(Kind.manifests)/\(Self.padded(term))", Self.name(of: newest))
+        return try manifestNames().filter { first <= $0 && $0 <= last }.dropLast(
+            Self.retainedManifests
+        )
     }
 
     /// A file whose name is that of an object.
@@ -204,28 +211,46 @@ package struct BackupTarget: Sendable {
 
         package var name: String { BackupTarget.object(kind, number, term: term) }
 
-        /// Returns whether one of the chains contains this file.
-        package func isListed(in chains: [BackupChain]) -> Bool {
-            chains.contains { $0.kind == kind && $0.object(number)?.writer.term == term }
+        /// The second copy, which only a key object has. Its name is that of an abandoned object of
+        /// the previous era, so release 0.9.0 deletes it and no destroyed key outlasts a rollback.
+        var secondCopy: ObjectFile? {
+            let era = BackupManifest.firstTerm(of: 1)
+            return kind == .keys && term >= era
+                ? ObjectFile(kind: kind, number: number, term: term - era) : nil
         }
     }
 
-    /// Returns the objects that a manifest does not list, because they have expired or were
-    /// abandoned. It omits the objects of later writer terms and all files with other names.
-    package func unlisted(by manifest: BackupManifest) throws -> [ObjectFile] {
-        let listed = Set(manifest.objects.map(ObjectFile.init))
-        return try [Kind.keys, .base, .merged, .log].flatMap { kind in
-            try storage.files(in: kind.rawValue).compactMap { name, _ -> ObjectFile? in
-                let numbers = name.split(separator: "-").compactMap { UInt64($0) }
-                guard numbers.count == 2, numbers[1] <= manifest.term else { return nil }
-                let file = ObjectFile(kind: kind, number: numbers[0], term: numbers[1])
-                return file.name == "\(kind)/\(name)" && !listed.contains(file) ? file : nil
+    /// Lists the files of a directory whose names are those of objects.
+    func objectFiles(_ kind: Kind) throws -> [ObjectFile] {
+        try storage.files(in: kind.rawValue).compactMap { name, _ -> ObjectFile? in
+            let numbers = name.split(separator: "-").compactMap { UInt64($0) }
+            guard numbers.count == 2 else { return nil }
+            let file = ObjectFile(kind: kind, number: numbers[0], term: numbers[1])
+            return file.name == "\(kind)/\(name)" ? file : nil
+        }
+    }
+
+    /// Returns the objects that have expired or were abandoned. It omits those that a later manifest
+    /// may list, so they can be deleted while the backup continues.
+    ///
+    /// - Parameter hasUnfinishedBase: Whether a base backup may continue the objects of earlier terms.
+    package func unlisted(
+        by manifest: BackupManifest,
+        hasUnfinishedBase: Bool = false
+    ) throws -> [ObjectFile] {
+        let listed = manifest.objects.map(ObjectFile.init)
+        let base = manifest.bases.last?.chain ?? BackupChain(.base)
+        return try [manifest.keys, base, manifest.merged, manifest.log].flatMap {
+            chain -> [ObjectFile] in
+            let files = try objectFiles(chain.kind)
+            let firstTerm = chain.kind == .base && hasUnfinishedBase ? 0 : manifest.term
+            let later = files.filter {
+                $0.term > manifest.term || $0.term >= firstTerm && $0.number > chain.last
             }
+            let kept = Set(listed + later).union((listed + later).compactMap(\.secondCopy))
+            return files.filter { !kept.contains($0) }
         }
     }
-
-    /// Deletes an object. It is not an error if the object no longer exists.
-    package func remove(_ file: ObjectFile) throws { try storage.remove(file.name) }
 
     /// Returns the size of the base backup objects that a manifest does not list yet, in bytes.
     package func unfinishedBaseBytes(after manifest: BackupManifest) throws -> Int {

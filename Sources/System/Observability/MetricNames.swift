@@ -467,6 +467,13 @@ extension MetricName {
         "Age of the oldest log entry that the target lacks, or 0 if the target has every "
             + "entry. Only the node that uploads the backup exports this metric."
     )
+    package static let backupFileLagSeconds = MetricName(
+        .gauge,
+        "warbler_backup_file_lag_seconds",
+        labels: ["target"],
+        "Time for which the oldest uploaded file that the target lacks has waited, or 0 if the "
+            + "target has every file. Only the node that uploads the backup exports this metric."
+    )
     package static let backupRestorableTime = MetricName(
         .gauge,
         "warbler_backup_restorable_timestamp_seconds",
@@ -543,7 +550,7 @@ extension MetricName {
         raftSnapshots, raftSnapshotBytes, raftSnapshotProblems,
         diskFreeBytes, diskSizeBytes, diskState, mediaMissingFiles, mediaLostFiles, keyEpoch,
         searchIndexPendingRooms, searchIndexBytes,
-        backupTargets, backupLagSeconds, backupRestorableTime,
+        backupTargets, backupLagSeconds, backupFileLagSeconds, backupRestorableTime,
         backupHealthy, backupCheckTime, backupDamageFound, backupLostObjects,
         backupDrillTime, backupDrillSeconds, backupDrillSuccess,
     ]

@@ -6,7 +6,15 @@ from pathlib import Path
 
 import pytest
 
-from harness.backups import backup_status, control_leader, restore, restore_point, verify_backup, wait_for_backup
+from harness.backups import (
+    backup_status,
+    control_leader,
+    key_copies,
+    restore,
+    restore_point,
+    verify_backup,
+    wait_for_backup,
+)
 from harness.cluster import Cluster
 from harness.eventually import eventually
 from harness.matrix import Client, Refused
@@ -56,7 +64,7 @@ class Server:
     def await_backup(self):
         eventually(
             lambda: backup_status(self.node), "all backups are complete", 60,
-            until=lambda status: status["healthy"] and not any(one["pending_entries"] for one in status["targets"]),
+            until=lambda status: status["healthy"] and not any(one["pending_entries"] or one["pending_files"] for one in status["targets"]),
         )  # fmt: skip
 
     def send(self):
@@ -133,6 +141,27 @@ def test_backup_repairs_a_corrupt_and_a_deleted_object_of_every_kind(context):
         node.kill()
     done = server.check_restore(messages)
     assert "Warning" not in done.stderr and "Cannot use" not in done.stderr, done.stderr
+
+
+@pytest.mark.timeout(240)
+def test_copies_of_a_key_set_repair_each_other_and_expire_together(context):
+    server = Server(context, context.node(settings=_settings(backup_check_seconds=1)).start())
+    copies = key_copies(_newest(server.target, "keys"))
+    for file in copies:
+        for damage in (_corrupt, Path.unlink):
+            found = server.check()["damaged_files_found"]
+            damage(file)
+            server.await_repair(found, file.name)
+            assert copies[0].read_bytes() == copies[1].read_bytes()
+    server.node.stop()
+    server.node.settings = _settings(backup_check_seconds=1, backup_day_seconds=1)
+    server.node.write_config()
+    server.node.start().cli("keys", "shred-room", server.room, "--yes")
+    eventually(lambda: not any(file.exists() for file in copies), "both copies of the destroyed key are deleted", 60)
+    found = server.check()["damaged_files_found"]
+    for file in key_copies(_newest(server.target, "keys")):
+        file.unlink()
+    server.await_repair(found, "the loss of both copies")
 
 
 @pytest.mark.timeout(240)
@@ -246,7 +275,10 @@ def test_restore_uses_an_older_key_set_only_on_request_and_keeps_erasures(contex
     eventually(lambda: _newest(server.target, "keys") > before, "a new key set is written", 60)
     messages = server.send()
     server.node.kill()
-    _corrupt(_newest(server.target, "keys"))
+    first, second = key_copies(_newest(server.target, "keys"))
+    _corrupt(first)
+    server.check_restore(messages)
+    _corrupt(second)
 
     _, done = server.attempt()
     assert done.returncode == 78 and doomed in done.stderr and "No erasure is undone" in done.stderr, done

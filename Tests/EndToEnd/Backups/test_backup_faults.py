@@ -174,9 +174,9 @@ def test_backup_objects_that_are_swapped_stale_forged_or_from_another_server_are
     cases = {
         "exchanged": {log[-1]: log[-2].read_bytes(), log[-2]: log[-1].read_bytes()},
         "older records": {log[-1]: log[0].read_bytes()},
-        "older keys": {keys[-1]: keys[0].read_bytes()},
+        "older keys": dict.fromkeys(keys[-2:], keys[0].read_bytes()),
         "foreign records": {log[-1]: next((foreign / "log").iterdir()).read_bytes()},
-        "foreign keys": {keys[-1]: next((foreign / "keys").iterdir()).read_bytes()},
+        "foreign keys": dict.fromkeys(keys[-2:], next((foreign / "keys").iterdir()).read_bytes()),
         "forged": {log[-1]: with_flipped_bit(forged, -1)},
     }
     failures = []

@@ -42,8 +42,14 @@ def wait_for_backup(node):
     """Waits until the backup is healthy and complete, and returns the status of its first target."""
     return eventually(
         lambda: backup_status(node), "the backup is complete",
-        until=lambda status: status["healthy"] and not status["targets"][0]["pending_entries"],
+        until=lambda status: status["healthy"] and not any(status["targets"][0][one] for one in ("pending_entries", "pending_files")),
     )["targets"][0]  # fmt: skip
+
+
+def key_copies(file):
+    """Returns the paths of both copies of a key object."""
+    number, term = file.name.split("-")
+    return [file, file.with_name(f"{number}-{int(term) - 2**32:016}")]
 
 
 def verify_backup(key):

@@ -14,6 +14,28 @@ extension Node {
     /// because it has a new row layout and the upgrade has not been finalized.
     package var snapshotsPaused: Bool { layout.level > featureLevel }
 
+    /// Returns the rows of a data partition that the node keeps for a rollback, if there are any.
+    package func rollbackRows(
+        of partition: PartitionID
+    ) throws -> (rows: StateReader, layout: RowLayout)? {
+        // The view comes first, because finalization deletes the rows.
+        let (view, previous) = (
+            stateStore.view(), RowLayout(at: settings.release.levels.lowerBound)
+        )
+        guard snapshotsPaused, partition.hasRaftSnapshots,
+            let generation = try RowGenerations(of: partition, in: view).generation(of: previous)
+        else { return nil }
+        return (StateReader(RowSpace(partition, generation), view), previous)
+    }
+
+    /// Returns whether the start will build all rows again, beside those of another layout.
+    package func needsSecondGeneration() throws -> Bool {
+        let layouts = try map.shipped.flatMap {
+            try RowGenerations(of: $0, in: stateStore).layouts.map(\.layout)
+        }
+        return !layouts.contains(layout) && layouts.contains { $0 != .incomplete }
+    }
+
     /// Reports, for each data partition, the last index that no backup target needs any more. All
     /// nodes keep the later entries, for a limited time. Repeat the call every few seconds, because
     /// the message to the other nodes can be lost.

@@ -63,10 +63,10 @@ package struct LogCut<View: KeyValueReader>: Sendable {
         return try store.chunk(number, of: snapshot)
     }
 
-    /// Returns the timestamp of the latest Raft snapshot, or zero if there is none. No earlier
-    /// time can be restored from the Raft snapshots and the entries after them.
-    package func earliestClock() throws -> HybridTimestamp {
-        try partitions.compactMap { try snapshot(of: $0)?.tail.clock }.max() ?? .zero
+    /// Returns the timestamp of the latest readable Raft snapshot, or zero if there is none. No
+    /// earlier time can be restored from the Raft snapshots and the entries after them.
+    package func earliestClock() -> HybridTimestamp {
+        partitions.compactMap { try? snapshot(of: $0)?.tail.clock }.max() ?? .zero
     }
 
     /// Returns the last entry that was removed from the start of a partition's log.
@@ -224,7 +224,7 @@ extension Node {
         let deadline = time.monotonic().adding(milliseconds: Self.cutTimeoutSeconds * 1_000)
         while true {
             let cut = try cutAtNewestEntry { time.monotonic() >= deadline }
-            if try cut.earliestClock() <= cut.clock {
+            if cut.earliestClock() <= cut.clock {
                 // The newest entries may use a server key generation from after the first barrier.
                 if !isSingleNode { try blocking { [self] in try await readBarrier([.keys]) } }
                 return cut

@@ -57,7 +57,7 @@ extension AdminCommands {
                             + "time."
                     )
                 }
-                let earliest = try cut.earliestClock()
+                let earliest = cut.earliestClock()
                 guard end >= earliest else {
                     throw AdminFailure(
                         .restoreTime,

@@ -7,14 +7,20 @@ import Projections
 import RaftSnapshots
 import RocksKeyValue
 
-/// The Raft snapshot with which a partition begins after quorum loss recovery.
+/// The Raft snapshot with which a partition begins in a base backup or after quorum loss recovery.
 ///
-/// No other node can replace a corrupt snapshot, so the rows of the state store are used instead.
+/// If a corrupt snapshot cannot be replaced, the rows of the state store are used instead.
 struct SurvivingSnapshot {
     let snapshot: RaftSnapshot
     /// The encoder of the rows, or nil if the stored snapshot is intact.
     private var writer: RaftSnapshotWriter?
-    private var nextChunk = 0
+    private(set) var nextChunk = 0
+
+    /// Uses a stored snapshot, whose chunks are verified only as they are read.
+    init(_ stored: RaftSnapshot, nextChunk: Int = 0) {
+        snapshot = stored
+        self.nextChunk = nextChunk
+    }
 
     /// Reads and verifies the snapshot. Returns nil if the partition begins with its first entry.
     ///

@@ -2,6 +2,7 @@ import BackupFormat
 import Homeserver
 import MultiRaft
 package import Observability
+import Platform
 import Primitives
 
 /// The metrics for alerting on backups and restore drills.
@@ -21,6 +22,12 @@ package struct BackupMetrics {
         }
         metrics.family(.backupLagSeconds) { [shipper] in
             shipper.progress.map { Metrics.Sample(Double($0.lagNanoseconds) / 1e9, $0.target) }
+        }
+        metrics.family(.backupFileLagSeconds) { [shipper] in
+            shipper.pendingFiles.map { target, files in
+                let age = max(WallTime.now, files.since).milliseconds(since: files.since)
+                return Metrics.Sample(files.waiting == 0 ? 0 : Double(age) / 1_000, target)
+            }
         }
         metrics.family(.backupRestorableTime) { [shipper] in
             shipper.progress.filter { $0.restorableUntil > .zero }.map {

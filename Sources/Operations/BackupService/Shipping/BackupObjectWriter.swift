@@ -7,7 +7,7 @@ import Primitives
 import RocksKeyValue
 
 /// A writer of single objects to a backup target. An object replaces any file of the same name.
-struct BackupObjectWriter {
+struct BackupObjectWriter: Sendable {
     /// The size at which an object ends, in bytes. Its last item may exceed it.
     static let objectBytes = 32 << 20
 
@@ -16,14 +16,16 @@ struct BackupObjectWriter {
     let target: BackupTarget
     let recipient: RecoveryRecipient
     /// Called after each item. It throws to abandon the object.
-    var checkNotStopped: () throws -> Void = {}
+    var checkNotStopped: @Sendable () throws -> Void = {}
 
-    /// Writes the keys in a range of IDs and returns their number.
+    /// Writes both copies of the keys in a range of IDs and returns their number.
     func writeKeys(_ object: BackupObject, ids: Range<UInt64>) throws -> UInt64 {
         var count: UInt64 = 0
-        try write(object) { archive in
-            count = try source.writeKeys(ids, into: &archive)
-            return BackupObjectSummary()
+        for name in object.names {
+            try write(object, as: name) { archive in
+                count = try source.writeKeys(ids, into: &archive)
+                return BackupObjectSummary()
+            }
         }
         return count
     }
@@ -49,23 +51,26 @@ struct BackupObjectWriter {
 
     /// Writes the next object of a base backup.
     ///
-    /// - Returns: The position that the object reaches, and the size of its items in bytes.
+    /// - Parameter willUpload: Receives the position that the object reaches, and the size of its
+    ///   items in bytes.
     func writeBase(
         _ object: BackupObject,
         _ cut: LogCut<RocksView>,
-        after earlier: SnapshotSource.Written
-    ) throws -> (written: SnapshotSource.Written, byteCount: UInt64) {
-        var written = earlier
-        let byteCount = try write(object) { archive in
-            written = try source.writeBase(
+        after earlier: SnapshotSource.Written,
+        bytesMax: Int,
+        willUpload: (SnapshotSource.Written, UInt64) throws -> Void
+    ) throws {
+        try write(object) { archive in
+            let header = archive.count
+            let written = try source.writeBase(
                 cut,
                 after: earlier,
                 into: &archive,
-                bytesMax: Self.objectBytes
+                bytesMax: bytesMax
             ) { _ in try checkNotStopped() }
+            try willUpload(written, UInt64(archive.count - header))
             return Self.summary(from: earlier.ends, to: written, of: cut)
         }
-        return (written, byteCount)
     }
 
     /// Writes the items of consecutive log objects as one object.
@@ -90,9 +95,10 @@ struct BackupObjectWriter {
     @discardableResult
     private func write(
         _ object: BackupObject,
+        as name: String? = nil,
         _ body: (inout ArchiveWriter) throws -> BackupObjectSummary
     ) throws -> UInt64 {
-        try target.storage.put(object.name) { (draft: consuming FileDraft) in
+        try target.storage.put(name ?? object.name) { (draft: consuming FileDraft) in
             var archive = try ArchiveWriter(
                 draft,
                 as: object.signedName,

@@ -14,7 +14,7 @@ import Synchronization
 /// A service that ships the log to every backup target while this node leads the control partition.
 /// Writes never wait for it, and no target waits for another.
 ///
-/// `@unchecked Sendable`: `targets` and `leaving` are accessed only on the queue.
+/// `@unchecked Sendable`: `targets`, `leaving` and `baseQueues` are accessed only on the queue.
 package final class BackupShipper: @unchecked Sendable {
     /// The interval between checks for new entries.
     private static let pauseSeconds = 2
@@ -42,6 +42,8 @@ package final class BackupShipper: @unchecked Sendable {
     private var targets: [ByteString: TargetShipper] = [:]
     /// Shippers that were asked to stop and may still be writing.
     private var leaving: [ByteString: TargetShipper] = [:]
+    /// The queue of each target's base backups, whose last upload can outlast its shipper.
+    private var baseQueues: [ByteString: DispatchQueue] = [:]
     /// The errors of the targets to which this node ships.
     private let errors = Mutex<[ByteString: String]>([:])
     /// The last report, or nil while this node ships.
@@ -108,9 +110,13 @@ package final class BackupShipper: @unchecked Sendable {
     /// Ships the remaining entries and stops, because no other node may be left to ship them.
     package func stop() {
         let end = DispatchTime.now() + .seconds(Self.stopSeconds)
-        if work.wait(timeout: end) == .success {
+        // The second pass records the files that the first one has uploaded.
+        for _ in 0..<2 where work.wait(timeout: end) == .success && DispatchTime.now() < end {
             do { try queue.sync { try pass(isLast: true) } } catch { logFailedPass(error) }
             _ = work.wait(timeout: end)
+            for target in queue.sync(execute: { targets }).values {
+                _ = target.background.wait(timeout: end)
+            }
         }
         queue.sync { stopShippers(where: { _ in true }) }
         _ = work.wait(timeout: .now() + .seconds(1))
@@ -151,6 +157,13 @@ package final class BackupShipper: @unchecked Sendable {
             }
             let lag = ages.nanoseconds(behind: stored.ends, now: now)
             return (name.raw, lag, stored.restorableUntil)
+        }
+    }
+
+    /// The uploaded files that each target to which this node ships lacks, if they are known.
+    package var pendingFiles: [(target: String, files: BackupManifest.Files)] {
+        queue.sync { targets }.sorted { $0.key < $1.key }.compactMap { name, target in
+            target.pendingFiles.withLock { $0 }.map { (name.raw, $0) }
         }
     }
 
@@ -244,7 +257,7 @@ package final class BackupShipper: @unchecked Sendable {
             targets[name] = nil
             errors.withLock { $0[name] = nil }
         }
-        // An unfinished base backup holds a view of the log, which prevents all compaction.
+        // A shipper holds an rclone process.
         leaving = leaving.filter { $0.value.isRunning }
     }
 
@@ -272,6 +285,9 @@ package final class BackupShipper: @unchecked Sendable {
         for (location, plan) in plans {
             let name = ByteString(location)
             guard leaving[name] == nil else { continue }
+            let baseQueue =
+                baseQueues[name] ?? DispatchQueue(label: "wbl-backup-base", qos: .utility)
+            baseQueues[name] = baseQueue
             let target =
                 targets[name]
                 ?? TargetShipper(
@@ -281,6 +297,7 @@ package final class BackupShipper: @unchecked Sendable {
                     keys: keys,
                     term: control.term.raw,
                     settings: settings,
+                    baseQueue: baseQueue,
                     erasures: { [self] in erasures.load(ordering: .relaxed) },
                     report: { [self] in setFailure($0, of: name) },
                     reportDamage: { [self] in logDamage($0, in: name) }

@@ -2,130 +2,204 @@ import BackupFormat
 import Blobs
 import ClusterService
 import Encryption
-import Homeserver
-import MultiRaft
 import Platform
 import Primitives
-import Projections
+import Synchronization
 
 /// A shipper that makes one backup target hold the uploaded files that its log entries reference.
-/// It is used only on that target's queue.
+/// All requests to the target run in the background.
 ///
 /// A purged file stays in the target for some days, so that a restore can undo the purge. A marker
 /// in the target records the time of the purge for later leaders.
-struct MediaShipper {
-    /// The time budget of one pass, so that media does not delay the backup of messages.
-    private static let milliseconds: UInt64 = 10_000
+final class MediaShipper: Sendable {
+    private static let uploadsMax = 16
+    /// The size of the running uploads from which no further one starts. It limits the temporary
+    /// copies on disk, and the number of connections with which log objects compete.
+    private static let uploadBytesMax = 64 << 20
     /// The delay before retrying a file that is corrupt here and could not be repaired from another
     /// node.
     private static let corruptRetryMilliseconds: UInt64 = 600_000
 
+    private struct State {
+        var inventory: MediaInventory
+        /// The pending files that the inventory omits, or nil once the target has been listed.
+        var inherited: BackupManifest.Files?
+        /// The pending files that the current round has yet to try, oldest last.
+        var queue: [Digest] = []
+        /// The sizes of the running uploads.
+        var uploading: [Digest: Int] = [:]
+        /// The files that need an intact copy, and the time at which to retry each.
+        var corrupt: [Digest: MonotonicTime] = [:]
+    }
+
     private let source: SnapshotSource
-    /// The index up to which each partition's blob changes have been processed. Empty before the
-    /// first pass.
-    private(set) var seen: [PartitionID: LogIndex] = [:]
-    private struct PendingBlob {
-        let blob: Digest
-        let since: WallTime
+    private let state: Mutex<State>
+    private let uploads: BackgroundWorkers
+    private let maintenance: BackgroundWorkers
+
+    /// Creates a shipper.
+    ///
+    /// - Parameter manifest: The newest manifest of this timeline, if the target has one.
+    init(
+        _ source: SnapshotSource,
+        after manifest: BackupManifest?,
+        workers: () -> BackgroundWorkers
+    ) {
+        self.source = source
+        let inventory = MediaInventory(after: manifest?.ends ?? [:])
+        state = Mutex(
+            State(inventory: inventory, inherited: manifest?.files ?? BackupManifest.Files())
+        )
+        uploads = workers()
+        maintenance = workers()
     }
 
-    /// The files to upload, newest last.
-    private var pending: [PendingBlob] = []
-    /// The time in each purge marker of the target.
-    private var markers: [Digest: WallTime] = [:]
-    /// The purged files that have no marker yet.
-    private var unmarked: Set<Digest> = []
-    /// The files that have a marker although they are in use again, which happens after a restore.
-    private var revived: Set<Digest> = []
-    /// The files in the target that only an earlier timeline or an abandoned upload has used.
-    private var unreferenced: Set<Digest> = []
-    /// The files that need an intact copy, and the time at which to retry each.
-    private let corrupt = Shared<[Digest: MonotonicTime]>([:])
+    var failure: String? { uploads.failure ?? maintenance.failure }
 
-    init(_ source: SnapshotSource) { self.source = source }
+    /// The complete inventory, or nil until the target has been listed.
+    var inventory: MediaInventory? { state.withLock { $0.inherited == nil ? $0.inventory : nil } }
 
-    /// Whether there is work to do, ignoring files that this node lacks.
-    var isBehind: Bool { !unmarked.isEmpty || pending.contains { isReady($0.blob) } }
-
-    /// The files that the target still lacks, excluding those that no node has.
-    var waiting: BackupManifest.Files {
-        let waiting = pending.filter { source.replicator?.isLost($0.blob) != true }
-        return .init(waiting: waiting.count, since: waiting.map(\.since).min() ?? .zero)
+    /// Returns the files of all applied entries that the target lacks, excluding those that no node
+    /// has. Until the target has been listed, the count can be too high.
+    func waiting() throws -> BackupManifest.Files {
+        let (pending, inherited) = try state.withLock { state in
+            try state.inventory.collectChanges(of: source)
+            return (state.inventory.pending, state.inherited)
+        }
+        let isRestoring = source.isRestoringFiles()
+        let times = pending.compactMap {
+            isRestoring || source.replicator?.isLost($0.key) != true ? $0.value : nil
+        }
+        let earlier = inherited ?? BackupManifest.Files()
+        let since = earlier.waiting > 0 ? earlier.since : times.min() ?? .zero
+        return .init(waiting: Int(earlier.waiting) + times.count, since: since)
     }
-
-    /// The files that are still to be uploaded.
-    var pendingBlobs: Set<Digest> { Set(pending.map(\.blob)) }
-
-    /// Returns whether a purged file has stayed in the target since `cutoff` or longer.
-    func hasPurged(before cutoff: WallTime) -> Bool { markers.values.contains { $0 <= cutoff } }
 
     /// Queues files that are missing or corrupt in the target for another upload, and returns those
     /// that it has queued.
-    mutating func uploadAgain(_ blobs: [Digest]) -> [Digest] {
-        let known = pendingBlobs
+    func uploadAgain(_ blobs: Set<Digest>) -> [Digest] {
         // A file that this node lacks is either purged or found again by the next check.
-        let queued = blobs.filter {
-            markers[$0] == nil && !unmarked.contains($0) && !known.contains($0)
-                && source.media.has($0)
+        blobs.filter { blob in
+            source.media.has(blob)
+                && state.withLock { state in
+                    guard state.inventory.markers[blob] == nil,
+                        state.inventory.pending[blob] == nil,
+                        !state.inventory.unmarked.contains(blob)
+                    else { return false }
+                    state.inventory.pending[blob] = WallTime.now
+                    return true
+                }
         }
-        pending = queued.map { PendingBlob(blob: $0, since: .now) } + pending
-        return queued
     }
 
     /// Treats the unreferenced files as purged. Call it when no earlier timeline can be restored.
-    mutating func releaseUnreferenced() {
-        unmarked.formUnion(unreferenced)
-        unreferenced = []
+    func releaseUnreferenced() {
+        state.withLock { state in
+            while let blob = state.inventory.unreferenced.popFirst() {
+                state.inventory.unmarked.insert(blob)
+            }
+        }
     }
 
-    private func isReady(_ blob: Digest) -> Bool {
-        source.media.has(blob)
-            && corrupt.withLock { $0[blob] ?? .zero } <= MonotonicTime.now
-    }
-
-    /// Uploads new files and removes purged ones, within the time budget.
+    /// Starts to upload new files and to remove purged ones.
     ///
     /// - Parameter now: The time to record for new purges.
-    /// - Parameter cutoff: Files that were purged at or before this time are deleted.
-    mutating func ship(
-        to target: BackupTarget,
+    /// - Parameter cutoff: Files that were purged at or before this time are deleted. With nil,
+    ///   nothing is deleted.
+    func ship(_ access: TargetAccess, at now: WallTime, deletingUpTo cutoff: WallTime?) throws {
+        try state.withLock { try $0.inventory.collectChanges(of: source) }
+        startUploads(access)
+        maintenance.run { [self] in
+            if inventory == nil {
+                try list(access.target)
+                startUploads(access)
+            }
+            try updateMarkers(access, at: now, deletingUpTo: cutoff)
+            return false
+        }
+    }
+
+    private func list(_ target: BackupTarget) throws {
+        var listed = try MediaInventory(comparing: target, with: source)
+        state.withLock { state in
+            // A change of leader must not reset the lag.
+            let oldest = state.inherited.flatMap { $0.waiting > 0 ? $0.since : nil }
+            for (blob, now) in listed.pending {
+                listed.pending[blob] = state.inventory.pending[blob] ?? oldest ?? now
+            }
+            (state.inventory, state.inherited) = (listed, nil)
+        }
+    }
+
+    private func updateMarkers(
+        _ access: TargetAccess,
         at now: WallTime,
-        deletingUpTo cutoff: WallTime,
-        _ checkNotStopped: () throws -> Void
+        deletingUpTo cutoff: WallTime?
     ) throws {
-        var listing: [Digest: Int]?
-        if seen.isEmpty {
-            try target.prepareMedia()
-            listing = try target.media()
-            markers = try target.purgeMarkers()
-            unreferenced = Set((listing ?? [:]).keys.filter { markers[$0] == nil })
-        }
-        try collectChanges(listing)
-        for blob in revived {
-            if let time = markers[blob] { try target.removePurgeMarker(of: blob, at: time) }
-            markers[blob] = nil
-        }
-        revived = []
-        let end = MonotonicTime.now.adding(milliseconds: Self.milliseconds)
-        // A missing file may still be arriving from another node.
-        var lacking: [PendingBlob] = []
-        while let next = pending.last, MonotonicTime.now < end {
-            try checkNotStopped()
-            if try !isReady(next.blob) || !put(next.blob, to: target) { lacking.append(next) }
-            pending.removeLast()
-        }
-        pending = lacking + pending
-        while MonotonicTime.now < end, let blob = unmarked.popFirst() {
-            try checkNotStopped()
+        let target = access.target
+        try access.forEach(state.withLock { Array($0.inventory.unmarked) }) { [self] blob in
             try target.writePurgeMarker(of: blob, at: now)
-            markers[blob] = now
+            state.withLock { state in
+                // An entry that refers to the file may have been applied during the request.
+                if state.inventory.unmarked.remove(blob) == nil {
+                    state.inventory.revived[blob] = now
+                } else {
+                    state.inventory.markers[blob] = now
+                }
+            }
         }
-        for (blob, time) in markers.filter({ $0.value <= cutoff }) where MonotonicTime.now < end {
-            try checkNotStopped()
-            try target.remove(blob)
-            try target.removePurgeMarker(of: blob, at: time)
-            markers[blob] = nil
+        guard let cutoff else { return }
+        let (revived, markers) = state.withLock { ($0.inventory.revived, $0.inventory.markers) }
+        try access.forEach(Array(revived)) { [self] marker in
+            try target.removePurgeMarker(of: marker.key, at: marker.value)
+            state.withLock { $0.inventory.revived[marker.key] = nil }
         }
+        try access.forEach(Array(markers).filter { $0.value <= cutoff }) { [self] marker in
+            try target.remove(marker.key)
+            try target.removePurgeMarker(of: marker.key, at: marker.value)
+            state.withLock { $0.inventory.markers[marker.key] = nil }
+        }
+    }
+
+    // MARK: Uploads
+
+    private func startUploads(_ access: TargetAccess) {
+        let count = state.withLock { state in
+            guard state.inherited == nil else { return 0 }
+            if state.queue.isEmpty {
+                state.queue = state.inventory.pending.sorted { $0.value > $1.value }.map(\.key)
+            }
+            return max(state.queue.count, 1)
+        }
+        uploads.run(count: min(count, Self.uploadsMax)) { [self] in
+            guard access.isAllowed(), let blob = beginUpload() else { return false }
+            defer { state.withLock { $0.uploading[blob] = nil } }
+            if try put(blob, to: access.target) {
+                state.withLock { $0.inventory.pending[blob] = nil }
+            }
+            return true
+        }
+    }
+
+    /// Returns the next file to upload, or nil if no upload can start now.
+    private func beginUpload() -> Digest? {
+        while let blob = state.withLock({ $0.queue.popLast() }) {
+            // A missing file may still be arriving from another node.
+            guard source.media.has(blob) else { continue }
+            let bytes = (try? source.media.file(blob).count) ?? 0
+            let (isWanted, fits) = state.withLock { state in
+                let isWanted =
+                    state.inventory.pending[blob] != nil && state.uploading[blob] == nil
+                    && state.corrupt[blob] ?? .zero <= MonotonicTime.now
+                let fits = state.uploading.values.reduce(0, +) < Self.uploadBytesMax
+                if isWanted {
+                    if fits { state.uploading[blob] = bytes } else { state.queue.append(blob) }
+                }
+                return (isWanted, fits)
+            }
+            if isWanted { return fits ? blob : nil }
+        }
+        return nil
     }
 
     /// Uploads a file and returns whether that succeeded. An unreadable file does not block other
@@ -138,41 +212,11 @@ struct MediaShipper {
             // A read error is treated like corruption.
             guard error.cause != .missing else { return false }
             let later = MonotonicTime.now.adding(milliseconds: Self.corruptRetryMilliseconds)
-            corrupt.withLock { $0[blob] = later }
-            source.replicator?.repair(blob) { [corrupt] isRepaired in
-                if isRepaired { corrupt.withLock { $0[blob] = nil } }
+            state.withLock { $0.corrupt[blob] = later }
+            source.replicator?.repair(blob) { [self] isRepaired in
+                if isRepaired { state.withLock { $0.corrupt[blob] = nil } }
             }
             return false
-        }
-    }
-
-    /// Queues new uploads and deletions.
-    ///
-    /// - Parameter listing: The target's files, on the first pass only.
-    private mutating func collectChanges(_ listing: [Digest: Int]?) throws {
-        let now = WallTime.now
-        for partition in source.node.map.all {
-            let behind = seen[partition] ?? .zero
-            try source.node.readBlobChanges(of: partition, after: behind) { changes, end in
-                for change in changes {
-                    unreferenced.remove(change.blob)
-                    guard let size = change.size else {
-                        pending.removeAll { $0.blob == change.blob }
-                        let isStored = listing.map { $0[change.blob] != nil } ?? true
-                        if isStored, markers[change.blob] == nil { unmarked.insert(change.blob) }
-                        continue
-                    }
-                    unmarked.remove(change.blob)
-                    if markers[change.blob] != nil { revived.insert(change.blob) }
-                    let bytes = BlobDirectory.fileSize(of: Int(clamping: size))
-                    if listing?[change.blob] != bytes {
-                        pending.append(PendingBlob(blob: change.blob, since: now))
-                    }
-                }
-                seen[partition] = end
-                return true
-            }
-            if seen[partition] == nil { seen[partition] = .zero }
         }
     }
 }

@@ -20,6 +20,8 @@ package struct SnapshotSource: Sendable {
     let directory: String
     /// The blob replicator, which exists only on a serving node.
     package var replicator: BlobReplicator?
+    /// Returns whether uploaded files are still being fetched from the source of a restore.
+    package var isRestoringFiles: @Sendable () -> Bool = { false }
 
     package init(node: RocksNode, directory: String, replicator: BlobReplicator? = nil) {
         self.node = node
@@ -194,8 +196,10 @@ package struct SnapshotSource: Sendable {
         package var records: UInt64 = 0
         /// The last written index of each partition. A Raft snapshot counts once it is complete.
         var ends: [PartitionID: LogIndex] = [:]
-        /// The number of the next chunk, if the archive ended inside a Raft snapshot.
-        var nextChunk: Int?
+        /// The Raft snapshot inside which the archive ended. Such an archive contains nothing else.
+        var partial: SurvivingSnapshot?
+        /// The timestamp of the latest complete Raft snapshot.
+        var earliest = HybridTimestamp.zero
         var isComplete = true
 
         package init() {}
@@ -234,27 +238,56 @@ package struct SnapshotSource: Sendable {
     ) throws -> Written {
         var written = earlier
         written.isComplete = true
-        for partition in cut.partitions where written.isComplete {
-            if written.ends[partition] == nil, let snapshot = try cut.snapshot(of: partition) {
-                for number in (written.nextChunk ?? 0)..<snapshot.chunks.count {
-                    guard archive.count < bytesMax else {
-                        written.isComplete = false
+        let header = archive.count
+        let begun = written.partial.map { [$0.snapshot.partition] } ?? []
+        for partition in begun + cut.partitions where written.isComplete {
+            if written.ends[partition] == nil,
+                var chunks = try written.partial.take() ?? snapshot(of: partition, in: cut)
+            {
+                let (snapshot, isFirst) = (chunks.snapshot, archive.count == header)
+                guard isFirst || snapshot.byteCount <= bytesMax - archive.count else {
+                    written.isComplete = false
+                    return written
+                }
+                if chunks.nextChunk == 0 {
+                    try archive.write(SnapshotItem.raftSnapshot(snapshot).encoded)
+                }
+                while let item = try chunks.next(in: cut) {
+                    try archive.write(item.encoded)
+                    try progress(written.records)
+                    if isFirst, archive.count >= bytesMax, chunks.nextChunk < snapshot.chunks.count
+                    {
+                        (written.partial, written.isComplete) = (chunks, false)
                         return written
                     }
-                    if number == 0 {
-                        try archive.write(SnapshotItem.raftSnapshot(snapshot).encoded)
-                    }
-                    let bytes = try cut.chunk(number, of: snapshot)
-                    let item = SnapshotItem.raftSnapshotChunk(partition, number: number, bytes)
-                    try archive.write(item.encoded)
-                    written.nextChunk = number + 1
-                    try progress(written.records)
                 }
-                (written.ends[partition], written.nextChunk) = (snapshot.index, nil)
+                written.ends[partition] = snapshot.index
+                written.earliest = max(written.earliest, snapshot.tail.clock)
             }
             try writeEntries(of: partition, cut, &written, &archive, bytesMax, progress)
         }
         return written
+    }
+
+    /// Returns the Raft snapshot with which a partition begins, or nil if it has none.
+    private func snapshot(
+        of partition: PartitionID,
+        in cut: LogCut<RocksView>
+    ) throws -> SurvivingSnapshot? {
+        // Until an upgrade is finalized, the node cannot replace a corrupt snapshot. The rows that
+        // it keeps for a rollback can, because the previous release reads their layout.
+        if let kept = try node.rollbackRows(of: partition),
+            let index = try kept.rows.applied?.index,
+            index >= cut.base(of: partition).index, index <= cut.ends[partition] ?? .zero
+        {
+            return try SurvivingSnapshot(
+                of: partition,
+                in: cut,
+                rows: kept.rows,
+                layout: kept.layout
+            )
+        }
+        return try cut.snapshot(of: partition).map { SurvivingSnapshot($0) }
     }
 
     private func writeEntries(

@@ -11,7 +11,8 @@ import Projections
 import Synchronization
 
 /// The background check of one backup target. It lists the target to find missing files, and reads
-/// every file in turn to find corrupt ones. It writes nothing: the shipper repairs what it finds.
+/// every file in turn to find corrupt ones. It replaces a damaged copy of a key object with the
+/// other copy. The shipper repairs all other damage.
 ///
 /// `@unchecked Sendable`: apart from the atomic flags and `findings`, mutable state is accessed
 /// only on the queue.
@@ -32,7 +33,7 @@ final class TargetCheck: @unchecked Sendable {
         let manifest: BackupManifest
         /// The index up to which each partition's uploaded files have been copied or queued.
         let mediaEnds: [PartitionID: LogIndex]
-        let pendingBlobs: Set<Digest>
+        let pendingBlobs: [Digest: WallTime]
     }
 
     /// The progress of the check, and the files that appear to be damaged.
@@ -43,6 +44,10 @@ final class TargetCheck: @unchecked Sendable {
         var blobs: Set<Digest> = []
         /// Whether a manifest or the list of destroyed keys appears to be damaged.
         var hasSmallFile = false
+        /// The damaged copies of key objects that have been replaced.
+        var repairedCopies: [String] = []
+        /// Whether any key object has been copied.
+        var hasCopied = false
     }
 
     private enum File {
@@ -52,6 +57,7 @@ final class TargetCheck: @unchecked Sendable {
 
     private let source: SnapshotSource
     private let target: BackupTarget
+    private let id: [UInt8]
     private let periodMilliseconds: UInt64
     private let bytesMax: Int
     private let queue = DispatchQueue(label: "wbl-backup-check", qos: .utility)
@@ -66,12 +72,14 @@ final class TargetCheck: @unchecked Sendable {
     /// Creates a check that continues where `state` ends.
     init(
         _ target: BackupTarget,
+        id: [UInt8],
         of source: SnapshotSource,
         isRemote: Bool,
         periodSeconds: Int,
         resuming state: BackupCheckState
-    ) throws {
+    ) {
         self.source = source
+        self.id = id
         self.target = target
         periodMilliseconds = UInt64(periodSeconds) * 1_000
         bytesMax = isRemote ? Self.remoteBytesMax : Self.directoryBytesMax
@@ -120,7 +128,7 @@ final class TargetCheck: @unchecked Sendable {
         {
             findings.withLock { $0.hasSmallFile = true }
         }
-        let listed = Set(manifest.restorableObjects.map { ByteString($0.name) })
+        let listed = Set(manifest.restorableObjects.flatMap(\.names).map { ByteString($0) })
         var sizes: [ByteString: Int] = [:]
         for kind in [BackupTarget.Kind.base, .merged, .log, .keys] {
             for (name, bytes) in try target.storage.files(in: kind.rawValue) {
@@ -129,12 +137,22 @@ final class TargetCheck: @unchecked Sendable {
             }
         }
         var files: [(name: String, bytes: Int, file: File)] = []
+        let credentials = keys.checkCredentials(for: manifest)
         for object in manifest.restorableObjects where !manifest.check.isLost(object) {
-            guard let bytes = sizes[ByteString(object.name)], bytes <= object.bytesMax else {
-                report(.object(object))
+            let found = object.names.compactMap { sizes[ByteString($0)] }.filter {
+                $0 <= object.bytesMax
+            }
+            if found.count == object.names.count {
+                files.append((object.name, found.reduce(Self.requestBytes, +), .object(object)))
                 continue
             }
-            files.append((object.name, bytes + Self.requestBytes, .object(object)))
+            try checkNotStopped()
+            // Release 0.9.0 writes no second copies, and deletes those that it finds.
+            let isDamage =
+                object.number >= manifest.keys.first || sizes[ByteString(object.name)] == nil
+            if try found.isEmpty || !verify(object, with: credentials(object), isDamage: isDamage) {
+                report(.object(object))
+            }
         }
         let listing = try target.media()
         for (partition, end) in expected.mediaEnds {
@@ -142,7 +160,7 @@ final class TargetCheck: @unchecked Sendable {
             try source.node.readBlobChanges(of: partition) { changes, last in
                 for change in changes where change.index <= end {
                     let blob = change.blob
-                    guard let size = change.size, !expected.pendingBlobs.contains(blob) else {
+                    guard let size = change.size, expected.pendingBlobs[blob] == nil else {
                         continue
                     }
                     let bytes = BlobDirectory.fileSize(of: Int(clamping: size))
@@ -177,12 +195,30 @@ final class TargetCheck: @unchecked Sendable {
             findings.withLock { $0.position = name }
             let isIntact =
                 switch file {
-                case .object(let object): try target.isIntact(object, with: credentials(object))
+                case .object(let object): try verify(object, with: credentials(object))
                 case .blob(let blob): try target.isIntact(blob, bytes: bytes - Self.requestBytes)
                 }
             if !isIntact { report(file) }
             if unread.isEmpty { endPass() }
         }
+    }
+
+    /// Returns whether an object has an intact copy, and replaces a damaged copy with that one.
+    ///
+    /// - Parameter isDamage: Whether a replaced copy is reported.
+    private func verify(
+        _ object: BackupObject,
+        with credentials: ArchiveCredentials,
+        isDamage: Bool = true
+    ) throws -> Bool {
+        guard let replaced = try target.repairCopies(of: object, with: credentials, id: id) else {
+            return false
+        }
+        findings.withLock { found in
+            if isDamage { found.repairedCopies += replaced }
+            if !replaced.isEmpty { found.hasCopied = true }
+        }
+        return true
     }
 
     private func endPass() {

@@ -1,22 +1,23 @@
 import BackupFormat
+import Encryption
+import Homeserver
 import KeyValue
 import MessageLog
 import MultiRaft
 import Platform
 import Primitives
 import RocksKeyValue
+import Synchronization
 
-/// The steps of a shipment that write and delete objects.
+/// The steps of a shipment that write objects.
 extension TargetShipper {
     /// The number of small objects at which they are merged into a large one.
     private static let smallMax: UInt64 = 1_800
     /// The number of entries above which they are written directly as a large object.
     private static let largeEntryCount: UInt64 = 20_000
-    /// The time for which one shipment writes a base backup before it returns to the log, in
-    /// milliseconds.
-    private static let baseMilliseconds: UInt64 = 2_000
-    /// The time for which one shipment deletes objects, in milliseconds.
-    private static let deleteMilliseconds: UInt64 = 1_000
+    /// The time for which a shipment waits for a base backup without which nothing new can be
+    /// restored, in milliseconds.
+    private static let baseWaitMilliseconds = 1_500
 
     /// The data with which one manifest is prepared.
     struct Shipment {
@@ -51,7 +52,7 @@ extension TargetShipper {
     /// has truncated entries that the target lacks.
     func positionLog(_ shipment: Shipment, _ next: inout BackupManifest) throws {
         let cut = shipment.cut
-        if cut.hasTruncated(after: next.ends) { base = nil }
+        if cut.hasTruncated(after: next.ends) { suspendBase() }
         if next.bases.isEmpty, next.branches.isEmpty {
             guard base == nil else { return }
             // The first base backup contains everything up to this cut.
@@ -168,30 +169,75 @@ extension TargetShipper {
     /// Returns whether a base backup is due for a reason other than its size.
     func wantsBase(for manifest: BackupManifest, in window: BackupWindow, at now: WallTime) -> Bool
     {
-        manifest.needsBase
-            || baseRetryAt <= MonotonicTime.now
-                && (isBaseRequested || manifest.isBaseOutdated(in: window, at: now))
+        baseRetryAt <= MonotonicTime.now
+            && (manifest.needsBase || isBaseRequested || suspendedBase != nil
+                || manifest.isBaseOutdated(in: window, at: now))
     }
+
+    var hasUnfinishedBase: Bool { base != nil || suspendedBase != nil }
 
     /// Starts or continues a base backup if one is due, and adds it to the manifest once it is
     /// complete. The log must be complete up to the cut.
     func shipBase(_ shipment: Shipment, _ next: inout BackupManifest) throws {
         do {
             if base == nil { try startBaseIfDue(shipment, &next) }
-            let end = MonotonicTime.now.adding(milliseconds: Self.baseMilliseconds)
-            while base?.isWritten == false, MonotonicTime.now < end {
-                try base?.writeNextObject(with: shipment.objects)
-            }
         } catch let error where !next.needsBase && (error is LogError || error is StoreError) {
             // Local corruption must not stop the backup of new entries while it is being repaired.
-            if base.take() != nil {
-                (isBaseRequested, baseFailure) = (true, "cannot write a base backup: \(error)")
-            }
             baseRetryAt = MonotonicTime.now.adding(milliseconds: patienceMilliseconds)
         }
-        guard let complete = base, complete.isUsable(withLogUpTo: shipment.cut) else { return }
-        next.add(complete.base)
-        (base, baseFailure, needsListing, awaitsTrustedBase) = (nil, nil, true, false)
+        let isAwaited = next.needsBase || awaitsTrustedBase
+        if isAwaited { base?.wait(milliseconds: Self.baseWaitMilliseconds) }
+        switch base?.result {
+        case nil: break
+        case .failure(let error):
+            suspendBase()
+            let isLocal = error is LogError || error is StoreError
+            // A repair can take long, and must not delay log truncation.
+            if isLocal { (suspendedBase, isBaseRequested) = (nil, true) }
+            baseFailure = (
+                "cannot write a base backup: \(error)", suspendedBase?.uploaded.chain.last ?? .max
+            )
+            let pause = isLocal && !isAwaited ? patienceMilliseconds : retryMilliseconds
+            baseRetryAt = MonotonicTime.now.adding(milliseconds: pause)
+        case .success(let complete):
+            // A Raft snapshot can be newer than the cut from which it was read.
+            guard shipment.cut.reaches(complete.ends),
+                shipment.cut.latestClock >= complete.base.earliest
+            else { return }
+            next.add(complete.base)
+            (base, baseFailure, needsListing, awaitsTrustedBase) = (nil, nil, true, false)
+        }
+    }
+
+    /// Ends the running attempt to write a base backup, and keeps its progress for the next one.
+    func suspendBase() {
+        guard let attempt = base.take() else { return }
+        attempt.cancel()
+        suspendedBase = attempt.progress
+    }
+
+    /// Reads the progress of the unfinished base backup in the target, if there is one.
+    func loadSuspendedBase(from target: BackupTarget) throws {
+        if suspendedBase == nil, let bytes = try target.storage.read(BaseBackupProgress.name) {
+            suspendedBase = BaseBackupProgress(
+                bytes,
+                signedBy: keys.trusted,
+                scope: try baseScope()
+            )
+        }
+        guard let found = suspendedBase else { return }
+        if try found.base.chain.first <= ownManifest()?.bases.last?.chain.last ?? 0 {
+            suspendedBase = nil
+        } else if try !found.isStored(in: target) {
+            (suspendedBase, isBaseRequested) = (nil, true)
+        }
+    }
+
+    private func baseScope() throws -> Digest {
+        var writer = ByteWriter(reserving: 128)
+        writer.raw(plan.id + plan.recipient)
+        writer.u64(try source.node.historyID())
+        return Digest(of: writer.bytes)
     }
 
     private func startBaseIfDue(_ shipment: Shipment, _ next: inout BackupManifest) throws {
@@ -204,13 +250,23 @@ extension TargetShipper {
         // late as possible.
         let earlier = shipment.now.subtracting(milliseconds: window.day / 2)
         guard
-            next.needsBase || isBaseRequested || !cut.hasLosses(after: shipment.snapshots)
+            next.needsBase || isBaseRequested || suspendedBase != nil
+                || !cut.hasLosses(after: shipment.snapshots)
                 || next.bases.last?.takenAt.adding(milliseconds: window.baseInterval) ?? .zero
                     <= earlier
         else { return }
         try merge(shipment, &next)
         if next.keys.count > 1 { try shipKeys(from: 1, shipment, &next) }
-        base = try BaseBackupWriter(of: cut, for: next, at: shipment.now)
+        base = try BaseBackupWriter(
+            of: cut,
+            continuing: suspendedBase,
+            for: next,
+            with: shipment.objects,
+            scope: baseScope(),
+            on: baseQueue
+        )
+        suspendedBase = nil
+        durableEnds.withLock { $0 = [:] }
         (isBaseRequested, snapshotsAtBase, baseSize) = (false, shipment.snapshots, BaseBackupSize())
     }
 
@@ -224,39 +280,5 @@ extension TargetShipper {
             for: shipment.cut,
             snapshots: shipment.snapshots
         )
-    }
-
-    // MARK: Deletion
-
-    /// Queues the objects that an earlier manifest listed and that a stored manifest no longer
-    /// lists.
-    func queueDeletions(of earlier: [BackupChain], notIn manifest: BackupManifest) {
-        let chains = manifest.chains
-        let unchanged = Set(chains)
-        for chain in earlier where !unchanged.contains(chain) {
-            pendingDeletions += chain.objects.map(BackupTarget.ObjectFile.init)
-                .filter { !$0.isListed(in: chains) }
-        }
-    }
-
-    /// Deletes unlisted objects for a limited time, so that new data is not delayed.
-    ///
-    /// - Parameter manifest: The newest manifest in the target.
-    func deleteObjects(in target: BackupTarget, notIn manifest: BackupManifest) throws {
-        // Until there is a base backup, the remains of another one may be all that is left.
-        guard !manifest.bases.isEmpty else { return }
-        if needsListing {
-            pendingDeletions = try target.unlisted(by: manifest)
-            needsListing = false
-        }
-        guard !pendingDeletions.isEmpty else { return }
-        // The name of an abandoned object may have been used again since it was queued.
-        let chains = manifest.chains + [base?.base.chain].compactMap { $0 }
-        let end = MonotonicTime.now.adding(milliseconds: Self.deleteMilliseconds)
-        while let file = pendingDeletions.last, MonotonicTime.now < end {
-            try checkNotStopped()
-            if !file.isListed(in: chains) { try target.remove(file) }
-            pendingDeletions.removeLast()
-        }
     }
 }

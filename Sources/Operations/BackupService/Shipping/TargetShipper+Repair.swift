@@ -16,7 +16,15 @@ import RocksKeyValue
 /// deleted early, because the error may have been temporary.
 extension TargetShipper {
     /// Throws unless the target has the expected ID. It first repairs the ID if that is safe.
-    func checkIdentity(of target: BackupTarget) throws {
+    ///
+    /// - Parameter milliseconds: The time for which an earlier check remains sufficient.
+    func checkIdentity(
+        of target: BackupTarget,
+        ifOlderThan milliseconds: UInt64 = TargetShipper.identityMilliseconds
+    ) throws {
+        if let identifiedAt, MonotonicTime.now.milliseconds(since: identifiedAt) < milliseconds {
+            return
+        }
         do { try target.check(id: plan.id) } catch let error as ArchiveError {
             let (lineage, signer) = (try source.lineage(), keys.trusted)
             guard try target.repairIdentity(plan.id, lineage: lineage, signedBy: signer) else {
@@ -24,18 +32,21 @@ extension TargetShipper {
             }
             noteDamage([BackupTarget.identity])
         }
+        identifiedAt = MonotonicTime.now
     }
 
     /// Repairs what the background check has found, and lets the check continue.
     func repair(with objects: BackupObjectWriter) throws {
-        guard isVerified, !isBranching, var manifest = newest, !manifest.bases.isEmpty else {
+        guard isVerified, !isBranching, let media, var manifest = newest, !manifest.bases.isEmpty
+        else {
             return
         }
         let target = objects.target
         let check =
-            try self.check
+            self.check
             ?? TargetCheck(
                 target,
+                id: plan.id,
                 of: source,
                 isRemote: !plan.access.isEmpty,
                 periodSeconds: settings.backupCheckSeconds,
@@ -45,7 +56,10 @@ extension TargetShipper {
         let found = check.takeFindings()
         // The check works from an earlier manifest, so each finding is confirmed here.
         if found.hasSmallFile { try repairSmallFiles(in: target, manifest) }
-        noteDamage(media.uploadAgain(Array(found.blobs)).map(BackupTarget.name(of:)))
+        noteDamage(media.uploadAgain(found.blobs).map(BackupTarget.name(of:)))
+        noteDamage(found.repairedCopies)
+        // A key set may have expired while the check copied it.
+        if found.hasCopied { needsListing = true }
         if !found.objects.isEmpty {
             let suspects = manifest.restorableObjects.filter(found.objects.contains)
             try repair(suspects, with: objects, &manifest)
@@ -63,18 +77,19 @@ extension TargetShipper {
             default: if base == nil { isBaseRequested = true }
             }
         }
-        guard let stored else { return }
+        guard let stored, let inventory = media.inventory else { return }
         var listed = stored
         listed.check = manifest.check
         let expected = TargetCheck.Expected(
             manifest: listed,
-            mediaEnds: media.seen,
-            pendingBlobs: media.pendingBlobs
+            mediaEnds: inventory.seen,
+            pendingBlobs: inventory.pending
         )
         check.run(expected) { [self] in try checkNotStopped() }
     }
 
     private func repairSmallFiles(in target: BackupTarget, _ manifest: BackupManifest) throws {
+        try checkIdentity(of: target, ifOlderThan: 0)
         let signer = keys.trusted
         if try target.erasedKeys(of: manifest, signedBy: signer) == nil {
             try writeErasedKeys(to: target, keySet: manifest.keys.first)

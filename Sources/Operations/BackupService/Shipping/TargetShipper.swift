@@ -17,6 +17,9 @@ import Synchronization
 /// A shipper for one backup target, valid for one term in which this node leads the control
 /// partition, and for one server key generation.
 ///
+/// Its queue writes only keys, log objects and manifests. Uploaded files, base backups, deletions
+/// and the check run in the background.
+///
 /// `@unchecked Sendable`: apart from the atomic flags and the mutexes, mutable state is accessed
 /// only on the queue.
 final class TargetShipper: @unchecked Sendable {
@@ -31,6 +34,9 @@ final class TargetShipper: @unchecked Sendable {
     /// The downtime of a single node that counts towards expiry at once, in milliseconds. A longer
     /// one cannot be distinguished from a wrong clock.
     private static let downtimeMax: UInt64 = 3_600_000
+    /// The time after a check of the target's ID in which a shipment may write, in milliseconds.
+    /// It is shorter than the interval between shipments.
+    static let identityMilliseconds: UInt64 = 1_500
 
     /// The error that ends shipping when another shipper takes over.
     private struct Stopped: Error {}
@@ -59,12 +65,20 @@ final class TargetShipper: @unchecked Sendable {
     private let queue: DispatchQueue
     private let isBusy = Atomic(false)
     private let isStopped = Atomic(false)
+    /// Whether the last shipment failed, in which case background workers start nothing new.
+    private let hasFailed = Atomic(false)
+    /// The background workers that are running.
+    let background: DispatchGroup
+    /// The time of the last successful check of the target's ID.
+    var identifiedAt: MonotonicTime?
     /// The positions after which this target still needs the local log. Empty if they are unknown.
     let durableEnds = Mutex<[PartitionID: LogIndex]>([:])
 
     /// The contents of the last manifest that this shipper wrote or took over from a stolen signer,
     /// for other threads. Nil before that.
     let progress = Mutex<(ends: [PartitionID: LogIndex], restorableUntil: WallTime)?>(nil)
+    /// The uploaded files that the target lacks, for other threads. Nil while they are unknown.
+    let pendingFiles = Mutex<BackupManifest.Files?>(nil)
     let createdAt = MonotonicTime.now
     /// The last manifest that this shipper wrote, for other threads.
     let confirmed = Mutex<BackupManifest?>(nil)
@@ -85,8 +99,7 @@ final class TargetShipper: @unchecked Sendable {
     private var manifestWrittenAt = MonotonicTime.zero
     /// The time at which `expiryTime` was last advanced in a stored manifest.
     private var expiredAt: MonotonicTime?
-    /// The objects to delete.
-    var pendingDeletions: [BackupTarget.ObjectFile] = []
+    private let cleaner: TargetCleaner
     /// Whether the target must be searched for objects that no manifest lists.
     var needsListing = true
     /// The time at which all keys were last rewritten because of an erasure.
@@ -97,7 +110,7 @@ final class TargetShipper: @unchecked Sendable {
     /// Whether the backup continues from a manifest of a stolen signer. No manifest is written
     /// until a new base backup is complete, so later restores need nothing that a thief can forge.
     var awaitsTrustedBase = false
-    var media: MediaShipper
+    private(set) var media: MediaShipper?
 
     /// The last manifest that this shipper wrote.
     private(set) var stored: BackupManifest?
@@ -110,12 +123,14 @@ final class TargetShipper: @unchecked Sendable {
 
     /// The base backup that is being written.
     var base: BaseBackupWriter?
-    /// The state of `base` at the last manifest, from which it resumes after a failed upload.
-    private var storedBase: BaseBackupWriter?
+    let baseQueue: DispatchQueue
+    /// The unfinished base backup that a failure or a change of leader has interrupted.
+    var suspendedBase: BaseBackupProgress?
     /// Whether a new base backup must be written, for example to supersede a corrupt object.
     var isBaseRequested = false
-    /// The local error that prevented the last base backup, and the time of the next attempt.
-    var baseFailure: String?
+    /// The error that ended the last attempt. It is reported until the base backup is complete or
+    /// has an object after `lastObject`.
+    var baseFailure: (message: String, lastObject: UInt64)?
     var baseRetryAt = MonotonicTime.zero
     var baseSize = BaseBackupSize()
     /// The indexes of the Raft snapshots when the last base backup began and at the last manifest.
@@ -129,12 +144,17 @@ final class TargetShipper: @unchecked Sendable {
         keys: BackupKeys,
         term: UInt64,
         settings: Configuration.Testing,
+        baseQueue: DispatchQueue,
         erasures: @escaping @Sendable () -> Int,
         report: @escaping @Sendable (String?) -> Void,
         reportDamage: @escaping @Sendable (_ names: [String]) -> Void
     ) {
         self.source = source
-        media = MediaShipper(source)
+        self.baseQueue = baseQueue
+        background = DispatchGroup()
+        cleaner = TargetCleaner(
+            BackgroundWorkers(in: background, retrySeconds: settings.backupRetrySeconds)
+        )
         self.plan = plan
         self.keys = keys
         raftTerm = term
@@ -157,9 +177,9 @@ final class TargetShipper: @unchecked Sendable {
 
     var isRunning: Bool { isBusy.load(ordering: .acquiring) }
 
-    private var retryMilliseconds: UInt64 { UInt64(settings.backupRetrySeconds) * 1_000 }
+    var retryMilliseconds: UInt64 { UInt64(settings.backupRetrySeconds) * 1_000 }
 
-    /// The time for which a base backup waits for a failure to end, normally ten minutes.
+    /// The time for which a base backup waits for a local repair, normally ten minutes.
     var patienceMilliseconds: UInt64 {
         max(UInt64(settings.backupDaySeconds) * 1_000 / 144, 2 * retryMilliseconds)
     }
@@ -175,10 +195,8 @@ final class TargetShipper: @unchecked Sendable {
             do {
                 try ship(seen)
                 waitsSince = nil
-                return report(baseFailure)
+                if !isStopped.load(ordering: .relaxed) { report(backgroundFailure) }
             } catch is Stopped {
-                // A read waits for the last upload, whose name a successor may use again.
-                _ = try? opened?.storage.read(BackupTarget.identity)
                 return
             } catch let wait as NotReady {
                 let since = waitsSince ?? MonotonicTime.now
@@ -190,23 +208,23 @@ final class TargetShipper: @unchecked Sendable {
                 // Read the target again, because the last write may have succeeded.
                 (newest, erasuresAtKeySet, isBranching, needsManifest) = (nil, nil, false, false)
                 (isVerified, needsListing, snapshotsAtBase, stored) = (false, true, [:], nil)
-                // A snapshot that is corrupt on this node must not be read again from the same
-                // view.
-                if error is StoreError || error is LogError { storedBase = nil }
-                if base != nil, storedBase == nil { isBaseRequested = true }
-                base = storedBase
-                media = MediaShipper(source)
+                hasFailed.store(true, ordering: .relaxed)
+                identifiedAt = nil
+                suspendBase()
                 waitsSince = nil
                 retryAt = MonotonicTime.now.adding(milliseconds: retryMilliseconds)
                 if !isStopped.load(ordering: .relaxed) { report("\(error)") }
             }
-            // An unfinished base backup keeps deleted data on this node's disk.
-            if base?.isWritten == false,
-                manifestWrittenAt.adding(milliseconds: patienceMilliseconds) < MonotonicTime.now
-            {
-                (base, storedBase, isBaseRequested) = (nil, nil, true)
-            }
+            // The lag of files also grows while the target is unavailable.
+            if let files = try? media?.waiting() { pendingFiles.withLock { $0 = files } }
         }
+    }
+
+    private var backgroundFailure: String? {
+        if let baseFailure, base?.progress.uploaded.chain.last ?? 0 <= baseFailure.lastObject {
+            return baseFailure.message
+        }
+        return media?.failure ?? cleaner.workers.failure
     }
 
     func checkNotStopped() throws {
@@ -217,11 +235,19 @@ final class TargetShipper: @unchecked Sendable {
         let recipient = try RecoveryRecipient(plan.recipient)
         let destination = try opened ?? source.open(name, by: plan)
         opened = destination
-        try checkIdentity(of: destination)
+        try checkIdentity(of: destination, ifOlderThan: retryMilliseconds)
         if newest == nil {
             try destination.storage.prepare(BackupTarget.Kind.allCases.map(\.rawValue))
-            try destination.storage.removeLeftovers(in: BackupTarget.Kind.allCases.map(\.rawValue))
+            // Later partial files may belong to background workers.
+            if media == nil {
+                try destination.storage.removeLeftovers(
+                    in: BackupTarget.Kind.allCases.map(\.rawValue)
+                )
+            }
             newest = try resume(destination, for: recipient)
+            // A target without a manifest may have lost its files too.
+            if newest == nil, background.wait(timeout: .now()) == .success { media = nil }
+            try loadSuspendedBase(from: destination)
         }
         let objects = BackupObjectWriter(
             source: source,
@@ -243,10 +269,12 @@ final class TargetShipper: @unchecked Sendable {
             let mayWriteAll = erasedAt.map { $0.adding(milliseconds: pause) < .now } ?? true
             let wantsKeySet = erasuresAtKeySet.map { $0 != erasures && mayWriteAll } ?? true
             if let newest, !wantsKeySet, snapshots == snapshotsAtManifest,
-                isCurrent(newest, seen, in: window, at: now)
+                try isCurrent(newest, seen, in: window, at: now)
             {
-                return try deleteObjects(in: destination, notIn: newest)
+                clean(destination, keeping: newest)
+                return try shipMedia(to: destination, in: window, at: now)
             }
+            try checkIdentity(of: destination)
             let cut = try currentCut()
             // Entries that follow a rotation must not be encrypted with the earlier keys.
             try checkNotStopped()
@@ -257,10 +285,8 @@ final class TargetShipper: @unchecked Sendable {
                 }
             }
             let last = newest?.state.clock
-            // Ship media before a manifest lists the entries that reference it.
-            try media.ship(to: destination, at: now, deletingUpTo: purgeCutoff(window, now)) {
-                try checkNotStopped()
-            }
+            hasFailed.store(false, ordering: .relaxed)
+            try shipMedia(to: destination, in: window, at: now)
             var next: BackupManifest
             do { next = try manifest(of: cut, for: recipient, at: now) } catch let missing
                 as CutFailure
@@ -278,8 +304,6 @@ final class TargetShipper: @unchecked Sendable {
                 if erasuresAtKeySet != nil { erasedAt = MonotonicTime.now }
                 erasuresAtKeySet = erasures
             }
-            // During a large shipment, the next object is encrypted while this one uploads. Writing
-            // a manifest would wait for the upload.
             let isRestorable = isComplete && !next.needsBase && !awaitsTrustedBase
             let isOverdue = manifestWrittenAt.adding(milliseconds: Self.manifestPause) < .now
             if isRestorable || !isBranching && !awaitsTrustedBase && isOverdue {
@@ -288,18 +312,63 @@ final class TargetShipper: @unchecked Sendable {
                 needsManifest = true
             }
             (newest, isVerified) = (next, true)
-            guard isComplete, base?.isWritten != false else {
-                if isRestorable, next.stall == nil { report(nil) }
-                continue
-            }
+            guard isComplete else { continue }
             if let stall = source.stallDescription(of: next) { throw NotReady(stall) }
             let isBehind = seen.contains { status in
                 status.partition != .keys && status.applied > next.ends[status.partition] ?? .zero
             }
             // A busy server always has more entries, but the cut's timestamp must advance.
-            guard next.needsBase || isBehind && cut.clock == last else { return }
+            let awaitsLog =
+                next.needsBase && baseFailure == nil && (base == nil || base?.result != nil)
+            guard awaitsLog || isBehind && cut.clock == last else { return }
             throw closedTimestampPending()
         }
+    }
+
+    /// Returns the newest manifest if it belongs to this cluster's timeline.
+    func ownManifest() throws -> BackupManifest? {
+        try newest?.lineage == source.lineage() ? newest : nil
+    }
+
+    /// Returns whether a restore may still need the target's files, so that nothing may be deleted.
+    private func isRestoreSource(_ manifest: BackupManifest) -> Bool {
+        !manifest.branches.isEmpty && source.isRestoringFiles()
+    }
+
+    private func access(to target: BackupTarget) -> TargetAccess {
+        TargetAccess(target: target, id: plan.id) { [self] in
+            !isStopped.load(ordering: .relaxed) && !hasFailed.load(ordering: .relaxed)
+        }
+    }
+
+    private func shipMedia(
+        to target: BackupTarget,
+        in window: BackupWindow,
+        at now: WallTime
+    ) throws {
+        if media == nil {
+            media = MediaShipper(source, after: try ownManifest()) {
+                BackgroundWorkers(in: background, retrySeconds: settings.backupRetrySeconds)
+            }
+        }
+        if let stored, stored.branches.isEmpty, !stored.needsBase { media?.releaseUnreferenced() }
+        let mayDelete = stored.map { !isRestoreSource($0) } ?? false
+        try media?.ship(
+            access(to: target),
+            at: now,
+            deletingUpTo: mayDelete ? purgeCutoff(window, now) : nil
+        )
+    }
+
+    /// Starts to delete the files that a stored manifest does not need.
+    private func clean(_ target: BackupTarget, keeping manifest: BackupManifest) {
+        let kept = TargetCleaner.Kept(
+            manifest: manifest,
+            hasUnfinishedBase: hasUnfinishedBase,
+            isRestoreSource: isRestoreSource(manifest)
+        )
+        cleaner.run(access(to: target), keeping: kept, search: needsListing)
+        needsListing = false
     }
 
     /// Returns the cut up to which to ship.
@@ -308,13 +377,13 @@ final class TargetShipper: @unchecked Sendable {
         let needsBase = newest.map { $0.needsBase || cut.hasTruncated(after: $0.ends) } ?? true
         // A base backup cannot be used until the log has reached its Raft snapshots. Waiting for a
         // later pass could lose those entries to truncation again.
-        guard needsBase, cut.stalled.isEmpty, (try? cut.earliestClock()) ?? .zero > cut.clock else {
+        guard needsBase, cut.stalled.isEmpty, cut.earliestClock() > cut.clock else {
             return cut
         }
         return (try? source.node.cutLogs()) ?? cut
     }
 
-    /// Ships log entries and a part of any base backup that is due. Returns whether the target has
+    /// Ships log entries and starts any base backup that is due. Returns whether the target has
     /// the log up to the cut.
     private func shipPartitions(_ shipment: Shipment, _ next: inout BackupManifest) throws -> Bool {
         let cut = shipment.cut
@@ -341,25 +410,25 @@ final class TargetShipper: @unchecked Sendable {
     private func store(_ next: inout BackupManifest, _ shipment: Shipment) throws {
         let (target, before, started) = (shipment.objects.target, next.chains, MonotonicTime.now)
         expire(&next, outside: shipment.window, at: shipment.now)
-        next.files = media.waiting
+        if let media { next.files = try media.waiting() }
         next.check.forgetObjects(outside: next.chains)
         next.writerSummary.clocks = try source.clocks(of: next.ends, in: shipment.cut)
-        try target.check(id: plan.id)
+        try checkIdentity(of: target)
         try checkNotStopped()
         try target.write(next, signedBy: keys.signer)
         (isBranching, needsManifest, manifestWrittenAt) = (false, false, MonotonicTime.now)
-        (storedBase, expiredAt, snapshotsAtManifest) = (base, started, shipment.snapshots)
+        (expiredAt, snapshotsAtManifest) = (started, shipment.snapshots)
         stored = next
         confirmed.withLock { [next] in $0 = next }
         let summary = CheckSummary(next)
         checkSummary.withLock { $0 = summary }
-        let ends = next.mergedEnds
+        // The next attempt at an unfinished base backup needs the entries after its objects.
+        let ends = hasUnfinishedBase ? [:] : next.mergedEnds
         durableEnds.withLock { $0 = ends }
         let reached = (next.ends, next.state.clock.wallTime)
         progress.withLock { $0 = reached }
-        if next.branches.isEmpty, !next.needsBase { media.releaseUnreferenced() }
-        queueDeletions(of: before, notIn: next)
-        try deleteObjects(in: target, notIn: next)
+        if next.chains != before { needsListing = true }
+        clean(target, keeping: next)
     }
 
     private func expire(
@@ -367,6 +436,7 @@ final class TargetShipper: @unchecked Sendable {
         outside window: BackupWindow,
         at now: WallTime
     ) {
+        guard !isRestoreSource(next) else { return }
         next.expire(outside: window, at: next.advanceExpiryTime(to: now, stepMax: expiryStepMax))
     }
 
@@ -390,13 +460,14 @@ final class TargetShipper: @unchecked Sendable {
         _ seen: [PartitionStatus],
         in window: BackupWindow,
         at now: WallTime
-    ) -> Bool {
+    ) throws -> Bool {
         let isIdle = seen.allSatisfy { status in
             status.partition == .keys || status.applied <= manifest.ends[status.partition] ?? .zero
         }
-        guard isIdle, isManifestFresh(at: now), !needsManifest, !media.isBehind,
-            !media.hasPurged(before: purgeCutoff(window, now)), base == nil, !baseSize.isUndecided,
-            !wantsBase(for: manifest, in: window, at: now)
+        let hasBaseWork =
+            base.map { $0.result != nil } ?? wantsBase(for: manifest, in: window, at: now)
+        guard isIdle, isManifestFresh(at: now), !needsManifest, !hasBaseWork, !baseSize.isUndecided,
+            try media?.waiting() == manifest.files
         else { return false }
         var expired = manifest
         expire(&expired, outside: window, at: now)
@@ -437,13 +508,7 @@ final class TargetShipper: @unchecked Sendable {
         let read = try keys.newestManifest(in: destination)
         let found = read?.manifest
         awaitsTrustedBase = read?.isTrusted == false
-        if awaitsTrustedBase { (base, storedBase, isBaseRequested) = (nil, nil, true) }
-        // The manifest whose upload appeared to fail may have completed the base backup.
-        if found?.term != writer.term
-            || found?.bases.last?.chain.last ?? 0 >= base?.base.chain.first ?? 0
-        {
-            (base, storedBase) = (nil, nil)
-        }
+        if awaitsTrustedBase { isBaseRequested = true }
         guard var newest = found else { return nil }
         let lineage = try source.lineage()
         guard newest.state.cluster == source.node.timeline.cluster,
