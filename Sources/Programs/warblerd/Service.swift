@@ -257,6 +257,16 @@ final class Service: Sendable {
         let conflicts = SeedConflictMonitor(admission, health, logger)?.start() ?? []
         jobs.start(conflicts)
         let node = makeNode(files, feed, cluster)
+        // The start itself handles a corrupt state store.
+        if (try? node.needsSecondGeneration()) == true,
+            let shortage = try DiskReserve(configuration).shortage(forCopyOf: ["state"])
+        {
+            throw StartFailure(
+                .diskLow,
+                "This release rebuilds the state store, which needs \(shortage). Free some space, "
+                    + "or start the release that ran before."
+            )
+        }
         // The node may need wrap keys from its peers before it can decrypt its keys and serve.
         let keyRings = makeKeyRings(node, files, cluster)
         keyRings.thread.start()

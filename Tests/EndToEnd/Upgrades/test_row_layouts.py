@@ -1,10 +1,16 @@
 """Tests of the consistency checks and the backups during an upgrade that changes the row layout."""
 
 import json
+import os
+import random
+import shutil
 import time
+
+import pytest
 
 from harness.backups import backup_status, restore, wait_for_backup
 from harness.cluster import Cluster
+from harness.corruption import corrupt_snapshot
 from harness.defaults import FEW
 from harness.eventually import eventually
 from harness.matrix import Client
@@ -85,3 +91,44 @@ def test_backup_after_finalization_needs_the_new_release(context):
         assert f"level {level}\n" in (restored.data / "identity").read_text()
         restored.release = release
         assert read_messages(anna.clone(restored.start().port), room) == messages
+
+
+@pytest.mark.timeout(240)
+def test_first_backup_succeeds_with_a_raft_snapshot_that_was_corrupted_during_the_upgrade(context):
+    settings = {**SETTINGS, "partitions": {"count": 1}}
+    node = context.node("one", settings=settings).start()
+    anna = Client.register(node.port, "anna")
+    room = anna.create_room()
+    for number in range(60):
+        anna.send(room, f"t{number}", random.randbytes(2_000).hex())
+    await_snapshots(node)
+    node.restart_as(Release.NEXT).stop()
+    corrupt_snapshot(node)
+    anna = anna.clone(node.start().port)
+    anna.send(room, "new", "written by the new release")
+    key = context.scratch / "recovery"
+    node.cli("backup", "start", str(context.scratch / "target"), "--recovery-file", str(key))
+    wait_for_backup(node)
+    assert "corrupt_snapshots" in node.cli("log", "verify", "--json", check=False).stdout
+    old = context.node("old", settings=settings)
+    result = restore(old, key)
+    assert result.returncode == 0, result.stderr
+    assert read_messages(anna.clone(old.start().port), room) == read_messages(anna, room)
+
+
+def test_upgrade_without_space_for_the_second_row_generation_is_refused(context):
+    node = context.node("one", settings=FEW).start()
+    Client.register(node.port, "anna").close()
+    node.stop()
+    # A sparse file makes the state store larger than the disk.
+    padding = node.data / "state" / "padding"
+    padding.touch()
+    os.truncate(padding, shutil.disk_usage(node.data).total)
+    context.cleanup.callback(padding.unlink, missing_ok=True)
+    node.release = Release.NEXT
+    node.launch()
+    assert node.wait_exit() == 74 and "E-DISK-LOW" in node.log_text(), node.log_tail()
+    node.release = Release.CURRENT
+    node.start()
+    padding.unlink()
+    node.restart_as(Release.NEXT)

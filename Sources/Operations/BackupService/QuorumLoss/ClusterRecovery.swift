@@ -97,7 +97,7 @@ package struct ClusterRecovery: Sendable {
         var settings = configuration
         settings.data.directory = RecoveredDirectory.path(in: directory)
         try RecoveredDirectory.remove(settings.data.directory)
-        try checkDiskSpace(in: directory)
+        try checkDiskSpace()
         try NodeFiles.createDirectory(settings.data.directory)
         var isComplete = false
         // An abandoned directory would contain keys that are never destroyed.
@@ -199,21 +199,13 @@ package struct ClusterRecovery: Sendable {
     }
 
     /// Throws unless there is space for a second copy of the log and the state store.
-    private func checkDiskSpace(in directory: String) throws {
-        let size = try ["log", "state"].reduce(0) { size, name in
-            try fileNames(in: "\(directory)/\(name)").reduce(size) {
-                $0 + fileSize("\(directory)/\(name)/\($1)")
-            }
-        }
-        let free = DiskReserve(configuration).freeBytes
-        guard free > UInt64(size) else {
-            throw AdminFailure(
-                .diskLow,
-                "Quorum loss recovery needs \(size >> 20) MiB of free space in "
-                    + "\(directory), but only \(free >> 20) MiB is available. Free some "
-                    + "space and try again."
-            )
-        }
+    private func checkDiskSpace() throws {
+        guard let shortage = try DiskReserve(configuration).shortage(forCopyOf: ["log", "state"])
+        else { return }
+        throw AdminFailure(
+            .diskLow,
+            "Quorum loss recovery needs \(shortage). Free some space and try again."
+        )
     }
 
     /// Describes the surviving data of each partition.

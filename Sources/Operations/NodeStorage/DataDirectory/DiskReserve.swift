@@ -1,6 +1,7 @@
 package import Configuration
 import Glibc
 package import Homeserver
+import Platform
 import Synchronization
 
 /// A monitor of free disk space. Partition leaders use its level to decide which writes to accept
@@ -30,6 +31,19 @@ package final class DiskReserve: Sendable {
         var statistics = statvfs()
         guard statvfs(directory, &statistics) == 0 else { return 0 }
         return UInt64(statistics.f_blocks) * UInt64(statistics.f_frsize)
+    }
+
+    /// Describes the lack of space for a second copy of these databases, or returns nil if it fits.
+    package func shortage(forCopyOf databases: [String]) throws -> String? {
+        let size = try databases.reduce(0) { size, name in
+            try fileNames(in: "\(directory)/\(name)").reduce(size) {
+                $0 + fileSize("\(directory)/\(name)/\($1)")
+            }
+        }
+        let free = freeBytes
+        guard free <= UInt64(size) else { return nil }
+        return
+            "\(size >> 20) MiB of free space in \(directory), but only \(free >> 20) MiB is available"
     }
 
     /// Measures the free space again. Returns the level and whether it changed.
