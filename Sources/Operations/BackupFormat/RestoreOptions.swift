@@ -1,4 +1,5 @@
 package import ArgumentParser
+package import Homeserver
 
 /// The options that select what `warblerd --restore` and `warbler setup --restore` restore.
 package struct RestoreOptions: ParsableArguments, Sendable {
@@ -33,6 +34,46 @@ package struct RestoreOptions: ParsableArguments, Sendable {
     )
     package var acceptLoss = false
 
+    /// The later changes that are undone although a restore keeps them by default.
+    @Option(
+        help: ArgumentHelp(
+            "With --restore and --to: also undo the later changes of this kind, or only those of "
+                + "one actor, such as redaction:@eve:example.org. You can repeat the option. The "
+                + "kinds are: \(RestoreOptions.discardableKinds).",
+            valueName: "kind[:actor]"
+        ),
+        transform: { try RestoreOptions.selector($0) }
+    )
+    package var discard: [LaterChange.Selector] = []
+
+    /// Whether to only read the source and report the later changes.
+    @Flag(
+        help: """
+            With --restore: list the changes after the time in --to and what a restore would do \
+            with them, but change nothing. The server may be running.
+            """
+    )
+    package var dryRun = false
+
+    private static var discardableKinds: String {
+        LaterChange.Kind.allCases.filter(\.isDiscardable).map(\.rawValue).joined(separator: ", ")
+    }
+
+    private static func selector(_ text: String) throws -> LaterChange.Selector {
+        guard let selector = LaterChange.Selector(text), selector.kind.isDiscardable else {
+            throw ValidationError(
+                "Specify KIND or KIND:ACTOR with one of these kinds: \(discardableKinds). To undo "
+                    + "an erasure or a purge, use --restore-keys-as-of."
+            )
+        }
+        return selector
+    }
+
+    /// Throws a usage error if the options contradict each other.
+    package func validate() throws {
+        if !discard.isEmpty, to == nil { throw ValidationError("--discard requires --to.") }
+    }
+
     /// Creates options for the argument parser to fill. Other code calls `parse`.
     package init() {}
 
@@ -42,6 +83,8 @@ package struct RestoreOptions: ParsableArguments, Sendable {
         if let to { words += ["--to", to] }
         if let restoreKeysAsOf { words += ["--restore-keys-as-of", restoreKeysAsOf] }
         if acceptLoss { words.append("--accept-loss") }
+        for selector in discard { words += ["--discard", selector.description] }
+        if dryRun { words.append("--dry-run") }
         return words
     }
 

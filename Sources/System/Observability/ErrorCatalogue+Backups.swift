@@ -135,7 +135,8 @@ extension ErrorCatalogue {
             """
             The time has the wrong format, is before the creation of the server, or is after the \
             last write in the backup. This code is also reported if `--restore-keys-as-of` is \
-            used with a snapshot file, which does not support that option.
+            used with a snapshot file, which does not support that option, or if `--discard` \
+            matches no change after the time.
             """,
             """
             Give the time in UTC, for example `--to '2026-12-24 17:30'`. `warbler backup verify` \

@@ -77,7 +77,7 @@ def test_later_changes_apply_to_the_same_account_but_not_to_another_one_with_its
     # The second timeline reused the name, but the third one deactivated the original account.
     server.restore(after)
     Client.login(server.node.port, "builds")
-    assert json.loads(server.node.cli("user", "show", "carol", "--json").stdout)["deactivated"]
+    assert json.loads(server.node.cli("user", "show", "carol", "--json").stdout)["locked"]
 
 
 @pytest.mark.parametrize("hidden_by", ["restore", "truncation"])

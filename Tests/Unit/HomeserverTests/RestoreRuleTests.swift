@@ -60,14 +60,14 @@ struct RestoreRuleTests {
     }
 
     private var deactivation: Fact {
-        .accountDeactivated(AccountDeactivated(userID: alice, erased: false))
+        .accountDeactivated(AccountDeactivated(userID: alice, erased: true))
     }
 
     /// Returns the facts that a restore appends, given the facts before and after the restore point.
     private func appended(before: [Fact] = [], later: [Fact], hasGaps: Bool = false) -> [Fact] {
         var changes = RestoredChanges()
         for fact in [account(keyID: 9)] + before { changes.restore(fact) }
-        changes.recordLater(later, at: LogIndex(5), of: .control)
+        changes.recordLater(later, at: LogIndex(5), clock: .zero, of: .control)
         return changes.facts(of: .control, hasGaps: hasGaps) + changes.control
     }
 
@@ -118,7 +118,7 @@ struct RestoreRuleTests {
     func nothingAppended() {
         let rules = [
             "undo", "undoAccount", "undoRoom", "undoFinalization", "stopBackups", "keepAuditLog",
-            "keepKeys",
+            "keepKeys", "followRoom", "undoReactivation",
         ]
         for rule in rules {
             let facts = GoldenFact.all.map(\.fact).filter { name(of: $0.restoreRule) == rule }
@@ -134,7 +134,7 @@ struct RestoreRuleTests {
         let later = [other, spent, password(2), password(3), deactivation]
         #expect(
             appended(before: [password(1)], later: later) == [
-                deactivation, password(3), spent, other,
+                password(3), spent, other, deactivation,
             ]
         )
         #expect(appended(before: [password(1)], later: []) == [])
@@ -152,16 +152,6 @@ struct RestoreRuleTests {
         // The ciphertext is sufficient evidence in both directions.
         #expect(appended(later: [factors(keyID: 8)]) == [])
         #expect(appended(later: [account(keyID: 8), factors(keyID: 9)]) == [factors(keyID: 9)])
-    }
-
-    @Test("A reused name refers to the original account again in the next timeline")
-    func nextTimeline() {
-        var changes = RestoredChanges()
-        changes.restore(account(keyID: 9))
-        changes.recordLater([account(keyID: 8)], at: LogIndex(5), of: .control)
-        changes.recordLater([deactivation], at: LogIndex(6), of: .control)
-        changes.recordLater([password(2)], at: LogIndex(5), of: .control)
-        #expect(changes.facts(of: .control, hasGaps: false) == [password(2)])
     }
 
     @Test("The latest locks are kept, unless they show that the account is another one")
@@ -262,7 +252,9 @@ extension RestoredChanges {
 
     mutating func restore(_ fact: Fact) { recordRestored(fact, of: .control) }
 
-    mutating func later(_ fact: Fact) { recordLater([fact], at: LogIndex(5), of: .control) }
+    mutating func later(_ fact: Fact) {
+        recordLater([fact], at: LogIndex(5), clock: .zero, of: .control)
+    }
 
     var control: [Fact] { controlFacts(pausingIntegrations: false, pausingExpiry: false) }
 }

@@ -48,7 +48,7 @@ package struct Restoration: Sendable {
     /// Begins the new timeline after the snapshot's last entry.
     ///
     /// - Parameter facts: The changes that take effect in the new timeline.
-    package mutating func end(
+    package func end(
         _ log: inout MessageLog,
         _ facts: [Fact] = [],
         into batch: inout WriteBatch
@@ -63,7 +63,19 @@ package struct Restoration: Sendable {
             entries.append(entry(behind: log, by: entries.count + 1, kind: .facts, body))
         }
         try append(entries, to: &log, into: &batch)
-        finish(log)
+    }
+
+    /// Appends one further entry of the new timeline.
+    package func append(
+        facts: [Fact],
+        to log: inout MessageLog,
+        into batch: inout WriteBatch
+    ) throws {
+        try append(
+            [entry(behind: log, kind: .facts, EntryBody.encode(facts))],
+            to: &log,
+            into: &batch
+        )
     }
 
     /// Creates the key partition's log with its first entry.
@@ -87,15 +99,6 @@ package struct Restoration: Sendable {
         let body = EntryBody.encode([.keyLogBegun(begun)])
         try append([entry(behind: log, kind: .facts, body)], to: &log, into: &batch)
         return log
-    }
-
-    package func appendRewrapped(
-        _ keys: KeysRewrapped,
-        in log: inout MessageLog,
-        into batch: inout WriteBatch
-    ) throws {
-        let body = EntryBody.encode([.keysRewrapped(keys)])
-        try append([entry(behind: log, kind: .facts, body)], to: &log, into: &batch)
     }
 
     /// Completes the restore of a partition and records its watermark.

@@ -44,17 +44,21 @@ package struct AccountCreated: FactPayload {
 
     package var encryptedItems: [[UInt8]] { [encryptedCredentials] }
 
-    package func apply(
-        into rows: inout Projector,
-        at position: FactPosition
-    ) throws {
-        let row = AccountRow(
+    /// The row of the new account.
+    var row: AccountRow {
+        AccountRow(
             keyID: keyID,
             createdAt: createdAt,
             isAdministrator: isAdministrator,
             isDeactivated: false,
             encryptedCredentials: encryptedCredentials
         )
+    }
+
+    package func apply(
+        into rows: inout Projector,
+        at position: FactPosition
+    ) throws {
         rows.put(rows.keys.account(userID), row)
         rows.notify(.profile(userID: userID))
         if isAdministrator { rows.notify(.initialOwner(userID: userID)) }

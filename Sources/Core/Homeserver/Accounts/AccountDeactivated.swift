@@ -6,7 +6,7 @@ package import Primitives
 package struct AccountDeactivated: FactPayload {
     package static var kind: UInt8 { 32 }
     package static var introduced: FeatureLevel { .first }
-    package var restoreRule: RestoreRule { .keepLatest(.deactivation(userID)) }
+    package var restoreRule: RestoreRule { .sessions(.lockUnlessErased(self)) }
     package var userID: UserID
     package var erased: Bool
 

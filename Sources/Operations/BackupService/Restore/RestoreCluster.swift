@@ -179,6 +179,7 @@ package struct RestoreCluster {
                     + "options as the original server."
             )
         }
+        if options.dryRun { return try dryRun(&reader, until: end) }
         let known = root.withLock { $0 }
         if known == nil { try NodeFiles.claimDirectory(directory) }
         if access(note, F_OK) == 0 {
@@ -204,7 +205,7 @@ package struct RestoreCluster {
                 configuration: configuration,
                 mode: mode,
                 root: key,
-                isPointInTime: restorePoint != nil,
+                changes: try makeChanges(),
                 stolenSigners: recovery.stolen
             )
             written = try restored.fill(from: &reader, until: end)
@@ -216,9 +217,13 @@ package struct RestoreCluster {
             throw error
         }
         let time = JSONValue.string(utc(end))
+        let discarded = options.discard.map(\.description).joined(separator: " ")
         let request = AdminRequest(
             command: "backup.restore",
-            arguments: acceptsLoss ? ["to": time, "accept_loss": .bool(true)] : ["to": time]
+            arguments: [
+                "to": time, "accept_loss": .bool(acceptsLoss),
+                "discard": discarded.isEmpty ? .null : .string(discarded),
+            ]
         )
         try spool.add(offline: request)
         try removeFile(note)
@@ -276,7 +281,7 @@ package struct RestoreCluster {
                 (\(problem)). The users in the partitions with missing entries were signed out. \
                 Legal holds, account deactivations and password changes in that part were applied \
                 only if a later base backup contains them. Review them with `warbler hold list` \
-                and `warbler user list`.
+                and `warbler user list`. Repeat the bans, redactions and quarantines of that part.
                 """
             )
         }
@@ -288,6 +293,7 @@ package struct RestoreCluster {
             "bytes_read": .integer(Int64(reader.bytesRead)),
             "complete_until": .integer(Int64(min(end, manifest.clock).milliseconds)),
             "excluded_until": end < latest ? .integer(Int64(latest.milliseconds)) : .null,
+            "later_changes": LaterChangeReport(written.changes.summary).json,
             "restored_keys": .array(written.revivedOwners.map { .string($0.raw) }),
             "corrupt_files": .integer(Int64(written.fileDamage.corrupt)),
             "missing_files": .integer(Int64(written.fileDamage.missing)),

@@ -20,8 +20,8 @@ struct RestoredDirectory {
     /// The root key, which is read only once because reading it from the environment clears the
     /// variable.
     let root: RootKey
-    /// Whether the administrator chose the restore point.
-    var isPointInTime = false
+    /// The calculation of the later changes, with the administrator's choices.
+    var changes = RestoredChanges(drawnBy: Entropy.bytes)
     /// The backup signers of the server keys that a thief has.
     var stolenSigners: Set<BackupSigner.PublicKey> = []
 
@@ -52,7 +52,7 @@ struct RestoredDirectory {
             partitions: Int(manifest.partitions),
             mode: mode.name,
             // The restore point may precede an upgrade, and the level selects the file format.
-            level: isPointInTime ? BuildInfo.release.levels.lowerBound : manifest.level
+            level: changes.isPointInTime ? BuildInfo.release.levels.lowerBound : manifest.level
         )
         try identity.write(in: directory)
         try NodeFiles.createDirectory(directory + "/keys")
@@ -81,60 +81,24 @@ struct RestoredDirectory {
         defer { if !isClosed { try? files.close() } }
         var writer = RestoredLogs(manifest, until: end, in: files.log, under: ring.currentWrapKey)
         defer { writer.abandon() }
-        writer.isPointInTime = isPointInTime
+        writer.changes = changes
         writer.serverKeys.stolenSigners = stolenSigners
-        writer.agreed = reader.agreed
-        writer.audit.pending = try reader.pendingAuditEntries()
-        writer.audit.isOfLaterTimeline = later != nil
         var media = RestoredMedia(directory)
         let begun = WallTime.now
         var lastProgress = begun
-        while let item = try reader.next() {
-            switch item {
-            case .keys(let keys):
-                try writer.take(keys)
-                writer.revived = reader.revivedIDs
-            case .records(let partition, let entries) where reader.isReadingLaterHistory:
-                try writer.noteLater(entries, of: partition)
-            case .records(let partition, let entries):
-                if partition != .audit { try writer.take(entries, of: partition) }
-                if later == nil { try writer.takeAudit(from: entries, of: partition) }
-            case .raftSnapshot(let snapshot): try writer.take(snapshot)
-            case .raftSnapshotChunk(let partition, let number, let bytes):
-                try writer.take(chunk: number, bytes, of: partition)
-                if later == nil { try writer.takeAudit(fromChunk: bytes, of: partition) }
-            case .blob(let name, let isLast, let bytes):
+        try writer.copy(from: &reader, and: &later) { item, fraction in
+            if case .blob(let name, let isLast, let bytes) = item {
                 try media.take(bytes, of: name, isLast: isLast)
-            case .manifest, .end: break
             }
             let now = WallTime.now
-            guard now > lastProgress.adding(milliseconds: 1_000) else { continue }
+            guard now > lastProgress.adding(milliseconds: 1_000) else { return }
             lastProgress = now
             let left = Int(
                 Double(now.milliseconds(since: begun)) / 1_000
-                    * (1 / max(reader.progress, 0.001) - 1)
+                    * (1 / max(fraction, 0.001) - 1)
             )
-            progress(Int(reader.progress * 100), left)
+            progress(Int(fraction * 100), left)
         }
-        let (firstLaterKey, gaps) = (reader.manifest.nextKeyID, reader.partitionsWithGaps)
-        writer.partitionsWithGaps = gaps
-        while let item = try later?.next() {
-            switch item {
-            case .keys(let keys): try writer.take(keys.filter { $0.id >= firstLaterKey })
-            case .records(let partition, let entries):
-                try writer.takeAudit(from: entries, of: partition)
-                if gaps.contains(partition), partition != .control {
-                    try writer.noteLater(entries, of: partition)
-                }
-            case .raftSnapshotChunk(let partition, _, let bytes):
-                try writer.takeAudit(fromChunk: bytes, of: partition)
-                if gaps.contains(partition) { try writer.noteLater(chunk: bytes, of: partition) }
-            case .raftSnapshot, .blob, .manifest, .end: break
-            }
-        }
-        writer.mayLackHolds = reader.isSnapshotFile
-        writer.audit.problem = later == nil ? reader.auditError : later?.auditError
-        writer.laterFacts = reader.laterPurges
         writer.fileDamage =
             try media.copy(from: reader) { percent in
                 guard WallTime.now > lastProgress.adding(milliseconds: 1_000) else { return }

@@ -3,6 +3,7 @@ import Encryption
 import Homeserver
 import KeyFiles
 import KeyValue
+import MatrixModel
 import MessageLog
 import NodeStorage
 import Partitions
@@ -25,11 +26,12 @@ struct RestoredLogs {
     /// they never change accounts or devices.
     private static let bulkKinds = [
         ReceiptsSet.kind, ToDeviceSent.kind, ToDeviceAcknowledged.kind, EventsPushed.kind,
-        EventAppended.kind,
     ]
 
     private let manifest: SnapshotManifest
-    private let store: RocksKeyValueStore
+    /// The log database, or nil in a dry run.
+    private let database: RocksKeyValueStore?
+    private let store: any KeyValueReader
     /// The write of the previous batch, which runs while the next batch is prepared.
     private var writing: BackgroundResult<Void>?
     private let wrapper: WrapKey
@@ -40,7 +42,7 @@ struct RestoredLogs {
     private var logs: [PartitionID: MessageLog] = [:]
     /// The Raft snapshots whose chunks are being copied.
     private var snapshots: [PartitionID: RaftSnapshot] = [:]
-    private var changes = RestoredChanges(drawnBy: Entropy.bytes)
+    var changes = RestoredChanges(drawnBy: Entropy.bytes)
     private let end: HybridTimestamp
     private(set) var records: UInt64 = 0
     /// The feature level of the restored data. It is lower than the source's if the restore point
@@ -63,7 +65,7 @@ struct RestoredLogs {
     /// Further facts to append to each partition.
     var laterFacts: [PartitionID: [Fact]] = [:]
     /// Whether the administrator chose the restore point.
-    var isPointInTime = false
+    var isPointInTime: Bool { changes.isPointInTime }
     /// Whether the source may lack later legal holds.
     var mayLackHolds = false
 
@@ -73,7 +75,7 @@ struct RestoredLogs {
     init(
         _ manifest: SnapshotManifest,
         until end: HybridTimestamp,
-        in store: RocksKeyValueStore,
+        in database: RocksKeyValueStore?,
         under wrapper: WrapKey
     ) {
         var manifest = manifest
@@ -87,7 +89,8 @@ struct RestoredLogs {
         manifest.nextKeyID = max(manifest.nextKeyID, floor) + 1
         self.manifest = manifest
         self.end = end
-        self.store = store
+        self.database = database
+        if let database { store = database } else { store = MemoryKeyValueStore(families: []) }
         self.wrapper = wrapper
         // This machine's clock may be behind the cluster's clock.
         let now = HybridTimestamp(WallTime.now)
@@ -100,7 +103,15 @@ struct RestoredLogs {
 
     // MARK: Log entries
 
+    /// Makes keys available for the report of the later changes.
+    mutating func record(_ more: [SnapshotKey]) {
+        for key in more {
+            changes.recordKey(key.id, kind: key.live?.kind, secret: key.live?.secret)
+        }
+    }
+
     mutating func take(_ more: [SnapshotKey]) throws {
+        record(more)
         // Generations outlast a restore to an earlier time, and the first level cannot read them.
         if more.contains(where: { $0.live?.kind.isServerKeyGeneration == true }) {
             changes.require(.integrations)
@@ -150,7 +161,7 @@ struct RestoredLogs {
                 nextKeyID: manifest.nextKeyID,
                 into: &batch
             )
-        try restoration.appendRewrapped(fact, in: &log, into: &batch)
+        try restoration.append(facts: [.keysRewrapped(fact)], to: &log, into: &batch)
         keyLog = log
     }
 
@@ -220,22 +231,24 @@ struct RestoredLogs {
         // Timestamps never decrease within a log.
         let kept = entries.prefix { $0.clock <= end }
         try append(kept, to: partition)
-        for entry in kept where !Self.isBulk(entry) {
+        for entry in kept where !isBulk(entry) {
             for fact in try entry.facts { changes.recordRestored(fact, of: partition) }
         }
         try noteLater(entries[kept.endIndex...], of: partition)
         if batch.byteSize > Self.batchBytes { try write() }
     }
 
-    private static func isBulk(_ entry: LogEntry) -> Bool {
-        EntryBody.firstKind(of: entry.body).map(bulkKinds.contains) ?? false
+    private func isBulk(_ entry: LogEntry) -> Bool {
+        guard let kind = EntryBody.firstKind(of: entry.body) else { return false }
+        // Restored events matter only if later events exist.
+        return kind == EventAppended.kind ? !isPointInTime : Self.bulkKinds.contains(kind)
     }
 
     /// Collects the changes that outlast the restore. The entries are from after the restore point,
     /// or from a later timeline whose restore is being undone.
     mutating func noteLater(_ entries: some Sequence<LogEntry>, of partition: PartitionID) throws {
         for entry in entries {
-            changes.recordLater(try entry.facts, at: entry.index, of: partition)
+            changes.recordLater(try entry.facts, at: entry.index, clock: entry.clock, of: partition)
         }
     }
 
@@ -297,11 +310,22 @@ struct RestoredLogs {
             }
             try restoration.end(&logs[partition]!, facts, into: &batch)
         }
+        let (kept, map) = (changes, PartitionMap(count: Int(manifest.partitions)))
+        try kept.appendRoomEntries(in: map, of: ServerName(trusted: manifest.serverName)) {
+            partition,
+            facts in
+            try restoration.append(facts: facts, to: &logs[partition]!, into: &batch)
+            if batch.byteSize > Self.batchBytes { try write() }
+            return logs[partition]!.lastIndex
+        }
+        for partition in logs.keys.sorted() { restoration.finish(logs[partition]!) }
     }
 
     private mutating func write() throws {
         try writing.take()?.value()
-        writing = BackgroundResult { [store, batch] in try store.write(batch, sync: false) }
+        writing = BackgroundResult { [database, batch] in
+            if let database { try database.write(batch, sync: false) }
+        }
         batch = WriteBatch()
         // The logs are only appended to, so they never read these entries back.
         for partition in logs.keys { logs[partition]!.markDurable(logs[partition]!.tail) }
@@ -318,7 +342,7 @@ struct RestoredLogs {
         try rewrap(keys, isLast: true)
         if let keyLog { restoration.finish(keyLog) }
         try writing.take()?.value()
-        try store.write(batch, sync: false)
+        try database?.write(batch, sync: false)
         return restoration.watermarks
     }
 

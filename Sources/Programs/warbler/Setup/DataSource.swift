@@ -119,6 +119,10 @@ struct DataSource: ParsableArguments {
         func time(_ key: String) -> String? {
             result[key]?.integer.map { Report.time(milliseconds: $0) }
         }
+        guard result["dry_run"]?.bool != true else {
+            return
+                "Dry run: \(name) can be restored to \(time("timestamp") ?? ""). Nothing was changed."
+        }
         let keys = (result["restored_keys"]?.elements ?? []).compactMap(\.string)
         let entries = result["entries"]?.integer ?? 0
         let lines: [String?] = [

@@ -114,6 +114,10 @@ struct SetupCommand: ParsableCommand {
             regions == nil || (server.region ?? server.zone ?? source.join) == nil,
             "--regions cannot be used with --region, --zone or --join."
         )
+        try require(
+            action == nil || !source.restoreOptions.dryRun,
+            "--dry-run cannot be used with --\(action?.rawValue ?? "")."
+        )
         try require(!purge || action == .uninstall, "--purge requires --uninstall.")
         try require(
             server.serverName == nil || !source.isGiven,
@@ -132,6 +136,10 @@ struct SetupCommand: ParsableCommand {
             try cluster.stop()
             Terminal.show("Warbler is stopped. To start it, run `\(installation.setupCommand)`.")
         case .uninstall: try uninstall(cluster)
+        case nil where source.restoreOptions.dryRun:
+            let file =
+                installation.isConfigured ? ["--config", installation.configurationFile] : []
+            _ = try source.fetch(with: [OfflineNode.daemonPath] + file)
         case nil: try start(cluster)
         }
     }

@@ -36,6 +36,9 @@ struct RestoredRoles: Sendable {
         }
     }
 
+    /// The users and rooms whose erasure is requested or in progress after the restore.
+    var erasureSubjects: [ByteString] { lasting.values.map(\.subject) }
+
     /// The facts to append to the restored log of the control partition.
     var facts: [Fact] {
         let ids = Set(approvals.keys).union(lasting.keys).sorted()

@@ -3,18 +3,32 @@ package import Primitives
 /// A change that was made after the restore point.
 package struct LaterChange: Hashable, Sendable {
     /// The kinds of changes, in the order of the report. The raw values are the names that
-    /// administrators read and type.
+    /// administrators read and type. A command with several effects counts as the first of them.
     package enum Kind: String, CaseIterable, Sendable {
-        case erasure, purge, deactivation, lock
-        case signOut = "sign-out"
-        case credentials, role
-        case ipRules = "ip-rules"
-        case integration, hold, pusher
-        case delayedEvent = "delayed-event"
-        case ban, removal, leave, redaction, quarantine
-        case account, room, membership
+        case account, room, message, upload, membership, leave
         case roomState = "room-state"
-        case message, upload
+        case erasure, purge, deactivation, reactivation, lock, credentials
+        case signOut = "sign-out"
+        case pusher
+        case delayedEvent = "delayed-event"
+        case role
+        case ipRules = "ip-rules"
+        case integration, hold, ban, unban, removal, redaction, quarantine, release
+
+        /// What a restore does by default with a change to something that it restores.
+        package var outcome: LaterChangeSummary.Outcome {
+            switch self {
+            case .account, .room, .message, .upload, .membership, .leave, .roomState: .undone
+            case .deactivation: .locked
+            case .role, .ipRules, .integration, .hold: .narrowed
+            case .erasure, .purge, .reactivation, .lock, .credentials, .signOut, .pusher,
+                .delayedEvent, .ban, .unban, .removal, .redaction, .quarantine, .release:
+                .kept
+            }
+        }
+
+        /// Whether an administrator can discard such changes. Erasures and purges follow the keys.
+        package var isDiscardable: Bool { outcome != .undone && self != .erasure && self != .purge }
     }
 
     package var kind: Kind

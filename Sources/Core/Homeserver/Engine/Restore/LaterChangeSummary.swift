@@ -7,6 +7,8 @@ package struct LaterChangeSummary: Sendable {
         case kept
         /// A deactivation becomes a lock.
         case locked
+        /// Only the restrictions that the change adds are kept.
+        case narrowed
         case undone
         /// The change is undone at the administrator's request.
         case discarded

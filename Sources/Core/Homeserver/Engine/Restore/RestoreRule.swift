@@ -37,6 +37,13 @@ package enum RestoreRule: Sendable {
     case keepHold(LegalHoldSet)
     /// A later legal hold that a grace period replaced is not placed again.
     case dropLaterHold(HoldGraceSet)
+    /// A later ban, removal or redaction in a restored room is appended again. Any other later event
+    /// is discarded. `RestoredRooms` implements this rule and the next one.
+    case keepModeration(EventAppended)
+    /// A later fact is discarded. The restore writes a new one for each member event that it keeps.
+    case followRoom(MembershipChanged)
+    /// A later quarantine is applied again, unless the file was also released.
+    case keepQuarantine(MediaQuarantined)
     /// Every backup target is stopped until an administrator starts it again.
     case stopBackups(BackupPlanSet)
 
@@ -46,7 +53,6 @@ package enum RestoreRule: Sendable {
 
     /// The state that a kept fact replaces. A restore appends the kept facts in this order.
     package enum Subject: Hashable, Comparable, Sendable {
-        case deactivation(UserID)
         case password(UserID)
         case device(UserID, DeviceID)
         case factors(UserID)
@@ -58,21 +64,30 @@ package enum RestoreRule: Sendable {
         case spentCodes(UserID)
         /// The login token with this MAC, in hexadecimal.
         case loginToken(String)
+        case pusher(UserID, PusherID)
+        /// The delayed event with this number.
+        case delayedEvent(UserID, UInt64)
 
         /// The account that must exist at the restore point for the fact to be kept, if any.
         var account: UserID? {
             switch self {
-            case .deactivation(let user), .password(let user), .device(let user, _),
+            case .password(let user), .device(let user, _),
                 .factors(let user), .locks(let user), .cliLogins(let user),
                 .openIDTokens(let user), .spentCodes(let user):
                 user
-            case .refresh, .loginToken: nil
+            case .refresh, .loginToken, .pusher, .delayedEvent: nil
             }
         }
     }
 
-    /// The rules for locks, devices and tokens, which `RestoredSessions` implements.
+    /// The rules for accounts, devices and tokens, which `RestoredSessions` implements.
     package enum Sessions: Sendable {
+        /// A later deactivation becomes a lock, unless the account is erased or awaits its erasure.
+        case lockUnlessErased(AccountDeactivated)
+        /// An account that is deactivated at the restore point stays deactivated.
+        case undoReactivation(UserID)
+        /// A pusher that was removed later stays removed. A later pusher is discarded.
+        case keepPusherRemoval(PusherSet)
         /// The latest locks of a restored account are applied again.
         case keepLocks(AccountLocked)
         /// A later login is discarded. If it replaced a device's token, that token stays invalid.

@@ -1,4 +1,5 @@
-import MatrixModel
+package import Encryption
+package import MatrixModel
 package import Primitives
 package import Projections
 
@@ -13,6 +14,13 @@ package struct RestoredChanges {
     package var revivedKeys: Set<UInt64> = []
     /// The users and rooms that become readable again because of `revivedKeys`.
     package private(set) var revivedOwners: [ByteString] = []
+    /// The time after which erasures and purges are undone, if the administrator asked for that.
+    package var keysTime: WallTime?
+    /// Whether the administrator chose the restore point. Only then are the restored events and the
+    /// keys needed.
+    package var isPointInTime = false
+    /// The later changes that the administrator discards.
+    package var discards: [LaterChange.Selector] = []
 
     private let draw: @Sendable (Int) -> [UInt8]
     private var sessions: [PartitionID: RestoredSessions] = [:]
@@ -24,12 +32,36 @@ package struct RestoredChanges {
     private var ipRules = RestoredIPRules()
     private var integrations = RestoredIntegrations()
     private var backupTargets: Set<ByteString> = []
+    private var rooms = RestoredRooms()
+    /// The files that were quarantined after the restore point and not released again.
+    private var laterQuarantines: [PartitionID: Set<ByteString>] = [:]
+
+    /// The keys that decrypt later audit entries.
+    private var keys: [UInt64: SecretKey] = [:]
+    private var generations: Set<UInt64> = []
+    private var destroyedKeys: Set<UInt64> = []
+
+    /// The later changes whose outcome is known.
+    private var counted = LaterChangeSummary()
+    /// The later changes whose outcome depends on the changes that follow.
+    private var moderation: [EventID: LaterChange] = [:]
+    private var deactivations: [(change: LaterChange, outcome: LaterChangeSummary.Outcome)] = []
+    /// The newest later entry of each partition. After a gap, some entries are read twice.
+    private var newest: [PartitionID: (HybridTimestamp, LogIndex)] = [:]
+    private var usedDiscards: Set<LaterChange.Selector> = []
 
     /// - Parameter draw: Returns the given number of random bytes.
     package init(drawnBy draw: @escaping @Sendable (Int) -> [UInt8]) { self.draw = draw }
 
     /// Raises `level` to at least the given level.
     package mutating func require(_ required: FeatureLevel) { level = max(level, required) }
+
+    /// Processes a key of the source. The kind and the secret of a destroyed key are nil.
+    package mutating func recordKey(_ id: UInt64, kind: WrappedKind?, secret: SecretKey?) {
+        guard isPointInTime else { return }
+        if secret == nil { destroyedKeys.insert(id) } else { keys[id] = secret }
+        if kind?.isServerKeyGeneration == true { generations.insert(id) }
+    }
 
     // MARK: Before the restore point
 
@@ -43,14 +75,17 @@ package struct RestoredChanges {
         switch table {
         case .account:
             guard let user = key.last(as: UserID.self) else { return }
-            let account = try AccountRow(Array(value))
-            sessions[partition, default: .init()]
-                .recordRestored(account: user, keyID: account.keyID, locks: account.restrictions)
-            if account.isAdministrator { roles.recordRestored(initialOwner: user) }
-            recordOwner(ByteString(user), of: account.keyID)
+            recordRestored(try AccountRow(Array(value)), of: user, in: partition)
         case .roomByID:
             guard let room = key.last(as: RoomID.self) else { return }
-            recordOwner(ByteString(room), of: try RoomRow(Array(value)).keyID)
+            let row = try RoomRow(Array(value))
+            recordOwner(ByteString(room), of: row.keyID)
+            if isPointInTime { rooms.recordRestored(room, row, of: partition) }
+        case .timeline:
+            guard isPointInTime, let number = key.u64() else { return }
+            rooms.recordRestored(try TimelineRow(Array(value)), in: number, of: partition)
+        case .membership:
+            if isPointInTime { rooms.recordDelivery(of: try MembershipRow(Array(value)).eventID) }
         default: try sessions[partition, default: .init()].recordRestored(rowOf: table, &key, value)
         }
     }
@@ -60,11 +95,18 @@ package struct RestoredChanges {
         require(fact.requiredLevel)
         switch fact.restoreRule {
         case .undoAccount(let account):
-            sessions[partition, default: .init()]
-                .recordRestored(account: account.userID, keyID: account.keyID, locks: [])
-            if account.isAdministrator { roles.recordRestored(initialOwner: account.userID) }
-            recordOwner(ByteString(account.userID), of: account.keyID)
-        case .undoRoom(let room): recordOwner(ByteString(room.roomID), of: room.keyID)
+            recordRestored(account.row, of: account.userID, in: partition)
+        case .keepLatest:
+            if case .credentialsChanged(let change) = fact {
+                sessions[partition]?.recordRestored(change)
+            }
+        case .undoRoom(let room):
+            recordOwner(ByteString(room.roomID), of: room.keyID)
+            if isPointInTime { rooms.recordRestored(room) }
+        case .keepModeration(let appended):
+            if isPointInTime { rooms.recordRestored(appended.event, in: appended.roomID) }
+        case .followRoom(let message):
+            if isPointInTime { rooms.recordDelivery(of: message.eventID) }
         case .undoFinalization(let change): require(change.level)
         case .narrowRole(let change): roles.recordRestored(change)
         case .cancelApproval(let change): roles.recordRestored(change)
@@ -72,10 +114,16 @@ package struct RestoredChanges {
         case .keepIntegration(let change): integrations.recordRestored(change)
         case .stopBackups(let plan): backupTargets.insert(ByteString(plan.target))
         case .sessions(let rule): sessions[partition, default: .init()].recordRestored(rule)
-        case .undo, .keepLatest, .keepAuditLog, .keepKeys, .keepAgentsStopped, .keepHold,
+        case .undo, .keepQuarantine, .keepAuditLog, .keepKeys, .keepAgentsStopped, .keepHold,
             .dropLaterHold, .media, .outbox:
             break
         }
+    }
+
+    private mutating func recordRestored(_ row: AccountRow, of user: UserID, in home: PartitionID) {
+        sessions[home, default: .init()].recordRestored(row, of: user)
+        if row.isAdministrator { roles.recordRestored(initialOwner: user) }
+        recordOwner(ByteString(user), of: row.keyID)
     }
 
     private mutating func recordOwner(_ owner: ByteString, of keyID: UInt64) {
@@ -105,35 +153,178 @@ package struct RestoredChanges {
     package mutating func recordLater(
         _ facts: [Fact],
         at index: LogIndex,
+        clock: HybridTimestamp,
         of partition: PartitionID
     ) {
-        sessions[partition, default: .init()].beginLaterEntry(at: index)
+        let isNew = newest[partition].map { $0 < (clock, index) } ?? true
+        if isNew { newest[partition] = (clock, index) }
+        let audit = LaterAuditEntry(in: facts, keys: keys, generations: generations)
+        sessions[partition, default: .init()].auditedAccount = audit.account
+        var effects: [(fact: Fact, change: LaterChange)] = []
+        var isCommand = false
         for fact in facts {
-            switch fact.restoreRule {
-            case .keepLatest(let subject): sessions[partition]?.keepLatest(fact, for: subject)
-            case .undoAccount(let account): sessions[partition]?.recordLater(account)
-            case .narrowRole(let change): roles.recordLater(change)
-            case .cancelApproval(let change):
-                roles.recordLater(change)
-                laterErasures[ByteString(change.id)] = change.row?.isErasing == true ? change : nil
-            case .narrowIPRules(let change): ipRules.recordLater(change)
-            case .keepIntegration(let change): integrations.recordLater(change)
-            case .keepAgentsStopped(let change): integrations.recordLater(change)
-            case .keepHold(let change):
-                laterHolds[partition, default: [:]][change.roomID] =
-                    change.hold == nil ? nil : change
-            case .dropLaterHold(let grace):
-                if grace.endsAt != nil { laterHolds[partition]?[grace.roomID] = nil }
-            case .sessions(let rule): sessions[partition]?.recordLater(rule, drawnBy: draw)
-            case .undo, .keepAuditLog, .keepKeys, .undoRoom, .undoFinalization, .stopBackups,
-                .media,
-                .outbox:
-                break
+            if case .commandCompleted = fact {
+                isCommand = true
+            } else if case .eventAppended(let event) = fact {
+                recordLater(event, at: clock.wallTime, isNew: isNew)
+            } else if let (kind, subject) = fact.laterChange {
+                let change = LaterChange(kind, by: audit.actor, of: subject, at: clock.wallTime)
+                effects.append((fact, change))
+            } else {
+                keep(fact, of: partition)
             }
+        }
+        // The entries that an earlier restore appended contain many unrelated changes.
+        for group in isCommand ? [effects] : effects.map({ [$0] }) where !group.isEmpty {
+            recordLater(group, of: partition, isNew: isNew)
+        }
+    }
+
+    private mutating func recordLater(_ event: EventAppended, at time: WallTime, isNew: Bool) {
+        guard let change = rooms.change(of: event, at: time) else { return }
+        if !isDiscarded(change) { rooms.recordLater(event, as: change.kind) }
+        if change.kind.outcome == .kept {
+            moderation[event.event.eventID] = moderation[event.event.eventID] ?? change
+        } else if isNew {
+            counted.record(change, .undone)
+        }
+    }
+
+    /// Keeps or discards the effects of one command, and counts them as one change.
+    private mutating func recordLater(
+        _ effects: [(fact: Fact, change: LaterChange)],
+        of partition: PartitionID,
+        isNew: Bool
+    ) {
+        let kinds = Set(effects.map { $0.change.kind })
+        let kind = LaterChange.Kind.allCases.first { kinds.contains($0) }
+        guard let main = effects.first(where: { $0.change.kind == kind }) else { return }
+        let isChosen = isDiscarded(main.change)
+        let result = isChosen ? .discarded : outcome(of: main.change, main.fact, in: partition)
+        for (fact, change) in effects {
+            // Credentials that another kind of change has revoked stay revoked.
+            if !isChosen || change.kind == .credentials && kind != .credentials {
+                keep(fact, of: partition)
+            } else if let subject = change.subject {
+                sessions[partition]?.discard(fact, of: UserID(trusted: subject.raw))
+            }
+        }
+        guard isNew else { return }
+        if kind == .deactivation, result != .undone {
+            deactivations.append((main.change, result))
+        } else {
+            counted.record(main.change, result)
+        }
+    }
+
+    private mutating func isDiscarded(_ change: LaterChange) -> Bool {
+        guard change.kind.isDiscardable else { return false }
+        let matching = discards.filter { $0.matches(change) }
+        usedDiscards.formUnion(matching)
+        return !matching.isEmpty
+    }
+
+    private mutating func outcome(
+        of change: LaterChange,
+        _ fact: Fact,
+        in partition: PartitionID
+    ) -> LaterChangeSummary.Outcome {
+        let (kind, subject) = (change.kind, change.subject ?? "")
+        if [.deactivation, .reactivation, .lock, .credentials].contains(kind) {
+            let user = UserID(trusted: subject.raw)
+            guard sessions[partition]?.concernsRestoredAccount(fact, of: user) == true else {
+                return .undone
+            }
+            if kind == .credentials, sessions[partition]?.hasDiscardedCredentials(of: user) == true
+            {
+                return .discarded
+            }
+        } else if kind == .release, laterQuarantines[partition]?.contains(subject) != true {
+            return .undone
+        } else if kind == .erasure || kind == .purge, let keysTime, change.time > keysTime {
+            return .undone
+        }
+        return kind.outcome
+    }
+
+    /// Applies the restore rule of a later fact.
+    private mutating func keep(_ fact: Fact, of partition: PartitionID) {
+        switch fact.restoreRule {
+        case .keepLatest(let subject): sessions[partition]?.keepLatest(fact, for: subject)
+        case .undoAccount(let account): sessions[partition]?.recordLater(account)
+        case .narrowRole(let change): roles.recordLater(change)
+        case .cancelApproval(let change):
+            roles.recordLater(change)
+            laterErasures[ByteString(change.id)] = change.row?.isErasing == true ? change : nil
+        case .narrowIPRules(let change): ipRules.recordLater(change)
+        case .keepIntegration(let change): integrations.recordLater(change)
+        case .keepAgentsStopped(let change): integrations.recordLater(change)
+        case .keepHold(let change):
+            laterHolds[partition, default: [:]][change.roomID] =
+                change.hold == nil ? nil : change
+        case .dropLaterHold(let grace):
+            if grace.endsAt != nil { laterHolds[partition]?[grace.roomID] = nil }
+        case .sessions(let rule): sessions[partition]?.recordLater(rule, drawnBy: draw)
+        case .keepQuarantine(let change):
+            if change.isQuarantined {
+                laterQuarantines[partition, default: []].insert(ByteString(change.mediaID))
+            } else {
+                laterQuarantines[partition]?.remove(ByteString(change.mediaID))
+            }
+        case .undo, .keepAuditLog, .keepKeys, .undoRoom, .undoFinalization, .stopBackups,
+            .keepModeration, .followRoom, .media, .outbox:
+            break
         }
     }
 
     // MARK: Results
+
+    /// The selectors in `discards` that match no later change.
+    package var unusedDiscards: [LaterChange.Selector] {
+        discards.filter { !usedDiscards.contains($0) }
+    }
+
+    /// The later changes and their outcomes.
+    package var summary: LaterChangeSummary {
+        var summary = counted
+        let (erased, kept) = (erasedAccounts(in: sessions.values), rooms.keptEventIDs)
+        for (change, outcome) in deactivations {
+            let isErased = erased[UserID(trusted: change.subject?.raw ?? "")] != nil
+            summary.record(change, isErased ? .kept : outcome)
+        }
+        for (id, change) in moderation {
+            let isDiscarded = discards.contains { $0.matches(change) }
+            summary.record(change, isDiscarded ? .discarded : kept.contains(id) ? .kept : .undone)
+        }
+        return summary
+    }
+
+    private func erasedAccounts(in partitions: some Sequence<RestoredSessions>) -> [UserID: UInt64]
+    {
+        let pending = Set(roles.erasureSubjects + laterErasures.values.compactMap(\.row?.subject))
+        var erased: [UserID: UInt64] = [:]
+        for partition in partitions {
+            let found = partition.erasedAccounts(destroyedKeys: destroyedKeys, pending: pending)
+            erased.merge(found) { first, _ in first }
+        }
+        return erased
+    }
+
+    /// Appends the kept changes of rooms. They must follow `facts(of:hasGaps:)`, so that a kept legal
+    /// hold preserves what a kept redaction removes.
+    ///
+    /// - Parameter append: Appends one log entry to a partition, and returns its index.
+    package func appendRoomEntries(
+        in map: PartitionMap,
+        of server: ServerName,
+        with append: (PartitionID, [Fact]) throws -> LogIndex
+    ) throws {
+        try rooms.appendEntries(in: map, of: server, with: append)
+        for leave in rooms.leaves(of: erasedAccounts(in: sessions.values)) {
+            let queued = leave.queued(for: map.partition(of: leave.roomID))
+            _ = try append(map.partition(of: leave.userID), [queued])
+        }
+    }
 
     /// Returns the facts to append to a partition that stores accounts and rooms.
     ///
@@ -142,7 +333,13 @@ package struct RestoredChanges {
         var restored = sessions[partition] ?? RestoredSessions()
         if hasGaps { restored.endAll() }
         let holds = (laterHolds[partition] ?? [:]).sorted { $0.key < $1.key }
-        return restored.facts + holds.map { Fact.legalHoldSet($0.value) }
+        let erased = erasedAccounts(in: [restored]).keys.sorted()
+        var facts = restored.finish(deactivating: erased)
+        facts += holds.map { Fact.legalHoldSet($0.value) }
+        facts += (laterQuarantines[partition] ?? []).sorted().map {
+            Fact.mediaQuarantined(MediaQuarantined(mediaID: $0.raw, isQuarantined: true))
+        }
+        return facts
     }
 
     /// Returns the facts to append to the control partition.

@@ -3,26 +3,23 @@ import MatrixModel
 import Primitives
 import Projections
 
-/// The calculation of the tokens and one-time keys that a restore invalidates in one partition.
+/// The calculation of the accounts, tokens and one-time keys that a restore changes in one partition.
 ///
 /// It receives the partition's Raft snapshot, then the facts up to the restore point, and then the
 /// later facts.
 struct RestoredSessions {
-    /// What distinguishes an account from another one that has the same name in a later timeline.
-    private struct Identity {
-        var keyID: UInt64
-        /// The locks that only the creation of an account sets.
-        var permanentLocks: AccountLocks = []
-    }
-
     /// The devices that are logged in at the restore point.
     private var devices: [UserID: Set<DeviceID>] = [:]
     /// The accounts that exist at the restore point.
-    private var accounts: [UserID: Identity] = [:]
-    /// The names that belong to another account in the timeline that is being read.
+    private var accounts: [UserID: AccountRow] = [:]
+    /// The names that belong to another account in some later timeline.
     private var reusedNames: Set<UserID> = []
-    /// The index of the later entry that would continue the log that is being read.
-    private var nextIndex = LogIndex.zero
+    /// The account that the audit entry of the current later entry names.
+    var auditedAccount: (name: ByteString?, keyID: UInt64)?
+    /// The accounts that were deactivated later, and whether that was part of an erasure.
+    private var deactivations: [UserID: Bool] = [:]
+    /// The accounts whose later credentials are discarded, with the latest password version.
+    private var discardedCredentials: [UserID: UInt64] = [:]
     /// The users who have had a remote CLI login.
     private var cliUsers: Set<UserID> = []
     /// The users who have had an OpenID token.
@@ -58,14 +55,14 @@ struct RestoredSessions {
         case .openIDTokens:
             if let user = key.last(as: UserID.self) { openIDUsers.insert(user) }
         // `RestoredChanges` reads these rows itself.
-        case .account, .roomByID: break
+        case .account, .roomByID, .timeline, .membership: break
         // Only data partitions have Raft snapshots. Handle one of their tables above if a restore
         // must revoke what its rows grant, because the log no longer has the facts that wrote them.
         case .generations, .applied, .outboxRow, .outboxNext, .inboxSequence, .keyBlock,
-            .commandResult, .outboxFloor, .group, .snapshot, .roomHead, .timeline, .eventByID,
+            .commandResult, .outboxFloor, .group, .snapshot, .roomHead, .eventByID,
             .currentState, .stateHistory, .stateLog, .receiptLog, .receipt, .publicRoom, .relation,
             .report, .relationBy, .relationSummary, .threadOrder, .relationTargets, .pendingMember,
-            .accessToken, .profile, .accountData, .filter, .membership, .loginToken,
+            .accessToken, .profile, .accountData, .filter, .loginToken,
             .accountDataCounts, .accountDataLog, .pusher, .pusherOwner, .pushed, .spentCodes,
             .credentialHashes, .factors, .delayedEvent, .assistantUsage, .agentGrants, .proposal,
             .deliveryCursor, .setAsideEvent, .alias, .aliasOfRoom, .externalAccount, .wrappedKey,
@@ -86,14 +83,22 @@ struct RestoredSessions {
     }
 
     /// Records an account that exists at the restore point.
-    mutating func recordRestored(account user: UserID, keyID: UInt64, locks: AccountLocks) {
-        accounts[user] = Identity(keyID: keyID, permanentLocks: locks.permanent)
+    mutating func recordRestored(_ account: AccountRow, of user: UserID) {
+        accounts[user] = account
+    }
+
+    /// Records a password from before the restore point.
+    mutating func recordRestored(_ change: CredentialsChanged) {
+        accounts[change.userID]?.encryptedCredentials = change.encryptedCredentials
     }
 
     /// Processes a fact from before the restore point.
     mutating func recordRestored(_ rule: RestoreRule.Sessions) {
         switch rule {
-        case .keepLocks(let fact): accounts[fact.userID]?.permanentLocks = fact.locks.permanent
+        case .keepLocks(let fact): accounts[fact.userID]?.restrictions = fact.locks
+        case .lockUnlessErased(let fact): accounts[fact.userID]?.isDeactivated = true
+        case .undoReactivation(let user): accounts[user]?.isDeactivated = false
+        case .keepPusherRemoval: break
         case .revokeReplacedToken(let fact): devices[fact.userID, default: []].insert(fact.deviceID)
         case .signOut(let fact): devices[fact.userID]?.subtract(fact.deviceIDs)
         case .voidOneTimeKeys(let fact):
@@ -108,13 +113,6 @@ struct RestoredSessions {
         keyOwners[user, default: [:]][id] = .init(id, last: last ?? known)
     }
 
-    /// Starts to process the entry at `index`, which is from after the restore point.
-    mutating func beginLaterEntry(at index: LogIndex) {
-        // The log of another timeline begins, in which the original accounts may exist again.
-        if index != nextIndex { reusedNames = [] }
-        nextIndex = index.next
-    }
-
     /// Processes the creation of an account after the restore point.
     mutating func recordLater(_ created: AccountCreated) {
         if let account = accounts[created.userID], account.keyID != created.keyID {
@@ -126,6 +124,14 @@ struct RestoredSessions {
     mutating func recordLater(_ rule: RestoreRule.Sessions, drawnBy draw: (Int) -> [UInt8]) {
         switch rule {
         case .keepLocks(let fact): keepLatest(.accountLocked(fact), for: .locks(fact.userID))
+        case .lockUnlessErased(let fact):
+            let user = fact.userID
+            guard concernsRestoredAccount(.accountDeactivated(fact), of: user) else { return }
+            deactivations[user] = fact.erased || deactivations[user] == true
+            lock(user)
+        case .undoReactivation: break
+        case .keepPusherRemoval(let fact):
+            if fact.sealed.isEmpty { revocations[.pusher(fact.userID, fact.id)] = .pusherSet(fact) }
         case .revokeReplacedToken(var fact):
             // A new login with the ID of an existing device revoked that device's token. The
             // restore undoes the login, so the device gets a token that no client has.
@@ -140,25 +146,68 @@ struct RestoredSessions {
         }
     }
 
+    private mutating func lock(_ user: UserID) {
+        var locks = accounts[user]?.restrictions ?? []
+        if case .accountLocked(let latest)? = revocations[.locks(user)] { locks = latest.locks }
+        locks.insert(.byAdministrator)
+        revocations[.locks(user)] = .accountLocked(AccountLocked(userID: user, locks: locks))
+    }
+
+    /// Processes a later fact that the administrator discards.
+    mutating func discard(_ fact: Fact, of user: UserID) {
+        guard concernsRestoredAccount(fact, of: user) else { return }
+        if case .accountDeactivated = fact {
+            // A pending erasure can still depend on the deactivation.
+            deactivations[user] = deactivations[user] ?? false
+        } else if case .credentialsChanged(let change) = fact {
+            discardedCredentials[user] = max(
+                discardedCredentials[user] ?? 0,
+                change.passwordVersion
+            )
+        } else if case .factorsSet = fact {
+            discardedCredentials[user] = discardedCredentials[user] ?? 0
+        }
+    }
+
+    /// Returns whether a change of the user's credentials has been discarded. Every further change
+    /// must be discarded too, because its facts repeat the discarded password or second factors.
+    func hasDiscardedCredentials(of user: UserID) -> Bool { discardedCredentials[user] != nil }
+
     /// Keeps a later fact in place of any previous one with the same subject.
     mutating func keepLatest(_ fact: Fact, for subject: RestoreRule.Subject) {
-        if let user = subject.account, !concernsRestoredAccount(fact, of: user) { return }
+        if let user = subject.account {
+            guard concernsRestoredAccount(fact, of: user) else { return }
+            if hasDiscardedCredentials(of: user),
+                [.password(user), .factors(user)].contains(subject)
+            {
+                return discard(fact, of: user)
+            }
+        }
         revocations[subject] = fact
     }
 
-    /// Returns whether a later fact concerns the account that `user` names at the restore point.
+    /// Returns whether a later fact concerns an account that is active at the restore point.
     ///
     /// A fact names its account only by user ID, and a later timeline can have another account with
     /// that name. The creation of the other account may be missing from the entries that are read,
-    /// so evidence in the fact itself is used first.
-    private func concernsRestoredAccount(_ fact: Fact, of user: UserID) -> Bool {
-        guard let account = accounts[user] else { return false }
-        if let item = fact.payload.encryptedItems.first,
-            let keyID = try? ItemSealer.keyID(of: item[...])
-        {
-            return keyID == KeyID(account.keyID)
+    /// so the user key that encrypts the fact or its audit entry decides.
+    mutating func concernsRestoredAccount(_ fact: Fact, of user: UserID) -> Bool {
+        guard let account = accounts[user], !account.isDeactivated else { return false }
+        var keyID = fact.payload.encryptedItems.first.flatMap {
+            (try? ItemSealer.keyID(of: $0[...]))?.raw
         }
-        if case .accountLocked(let lock) = fact, lock.locks.permanent != account.permanentLocks {
+        if keyID == nil, let audited = auditedAccount,
+            audited.name == nil || audited.name == ByteString(user)
+        {
+            keyID = audited.keyID
+        }
+        if let keyID {
+            if keyID != account.keyID { reusedNames.insert(user) }
+            return keyID == account.keyID
+        }
+        if case .accountLocked(let lock) = fact,
+            lock.locks.permanent != account.restrictions.permanent
+        {
             return false
         }
         return !reusedNames.contains(user)
@@ -171,8 +220,9 @@ struct RestoredSessions {
         _ value: ArraySlice<UInt8>
     ) throws {
         guard table == .account || table == .factors, let user = key.last(as: UserID.self),
-            let restored = accounts[user]
+            let restored = accounts[user], !restored.isDeactivated
         else { return }
+        auditedAccount = nil
         guard table == .account else {
             let factors = FactorsSet(
                 userID: user,
@@ -181,11 +231,16 @@ struct RestoredSessions {
             return keepLatest(.factorsSet(factors), for: .factors(user))
         }
         let account = try AccountRow(Array(value))
-        guard account.keyID == restored.keyID else { return accounts[user] = nil }
+        guard account.keyID == restored.keyID else {
+            reusedNames.insert(user)
+            return
+        }
         reusedNames.remove(user)
         guard !account.isDeactivated else {
-            let deactivation = AccountDeactivated(userID: user, erased: false)
-            return keepLatest(.accountDeactivated(deactivation), for: .deactivation(user))
+            // A deactivation whose entry was read may have been discarded.
+            guard deactivations[user] == nil else { return }
+            deactivations[user] = false
+            return lock(user)
         }
         let credentials = CredentialsChanged(
             userID: user,
@@ -220,14 +275,50 @@ struct RestoredSessions {
         )
     }
 
-    /// The facts to append to the restored log.
-    var facts: [Fact] {
+    /// Returns the later deactivations that stay in effect, as the ID of each user's key.
+    func erasedAccounts(destroyedKeys: Set<UInt64>, pending: Set<ByteString>) -> [UserID: UInt64] {
+        var erased: [UserID: UInt64] = [:]
+        for (user, isErased) in deactivations {
+            guard let keyID = accounts[user]?.keyID,
+                isErased || destroyedKeys.contains(keyID) || pending.contains(ByteString(user))
+            else { continue }
+            erased[user] = keyID
+        }
+        return erased
+    }
+
+    /// Returns the facts to append to the restored log.
+    ///
+    /// - Parameter erased: The accounts that stay deactivated.
+    mutating func finish(deactivating erased: [UserID]) -> [Fact] {
+        for (user, version) in discardedCredentials where version > 0 {
+            // Browser sessions that are bound to a discarded version must never become valid.
+            var password = accounts[user]?.encryptedCredentials ?? []
+            if case .credentialsChanged(let kept)? = revocations[.password(user)] {
+                password = kept.encryptedCredentials
+            }
+            revocations[.password(user)] = .credentialsChanged(
+                CredentialsChanged(
+                    userID: user,
+                    encryptedCredentials: password,
+                    passwordVersion: version &+ 1
+                )
+            )
+        }
+        var deactivated: [Fact] = []
+        for user in erased {
+            for device in devices[user] ?? [] { signOut(device, of: user) }
+            revocations[.locks(user)] = nil
+            let fact = AccountDeactivated(userID: user, erased: deactivations[user] == true)
+            deactivated.append(.accountDeactivated(fact))
+        }
         let voided = keyOwners.sorted { $0.key < $1.key }.map { user, devices in
             Fact.oneTimeKeysVoided(
                 OneTimeKeysVoided(userID: user, devices: devices.values.sorted { $0.id < $1.id })
             )
         }
-        return revocations.sorted { $0.key < $1.key }.map(\.value) + voided
+        let kept: [Fact] = revocations.sorted { $0.key < $1.key }.map(\.value)
+        return kept + voided + deactivated
     }
 }
 

@@ -64,7 +64,7 @@ package struct DelayedEventRestarted: FactPayload {
 package struct DelayedEventRemoved: FactPayload {
     package static var kind: UInt8 { 132 }
     package static var introduced: FeatureLevel { .first }
-    package var restoreRule: RestoreRule { .undo }
+    package var restoreRule: RestoreRule { .keepLatest(.delayedEvent(id.userID, id.number)) }
     package var id: DelayedEventID
 
     package init(_ id: DelayedEventID) { self.id = id }

@@ -168,7 +168,7 @@ package struct MediaRemoved: FactPayload {
 package struct MediaQuarantined: FactPayload {
     package static var kind: UInt8 { 113 }
     package static var introduced: FeatureLevel { .first }
-    package var restoreRule: RestoreRule { .undo }
+    package var restoreRule: RestoreRule { .keepQuarantine(self) }
     package var mediaID: String
     package var isQuarantined: Bool
 

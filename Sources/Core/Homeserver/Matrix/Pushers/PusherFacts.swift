@@ -6,7 +6,7 @@ import Projections
 package struct PusherSet: FactPayload {
     package static var kind: UInt8 { 56 }
     package static var introduced: FeatureLevel { .first }
-    package var restoreRule: RestoreRule { .undo }
+    package var restoreRule: RestoreRule { .sessions(.keepPusherRemoval(self)) }
     package var userID: UserID
     package var id: PusherID
     /// Nil if the pusher is removed.

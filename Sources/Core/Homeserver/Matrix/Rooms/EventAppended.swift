@@ -6,7 +6,7 @@ import Projections
 package struct EventAppended: FactPayload {
     package static var kind: UInt8 { 2 }
     package static var introduced: FeatureLevel { .first }
-    package var restoreRule: RestoreRule { .undo }
+    package var restoreRule: RestoreRule { .keepModeration(self) }
     package var roomID: RoomID
     package var event: StoredEvent
 

@@ -135,7 +135,7 @@ package struct SendEvent: CommandPayload {
     }
 
     /// The state events from which a redaction can remove a rule of the room.
-    private static let policySlots = [
+    static let policySlots = [
         "m.room.retention", "m.room.power_levels", "m.room.join_rules", "m.room.encryption",
         "m.room.server_acl", "m.room.tombstone",
     ].map { StateSlot($0) }

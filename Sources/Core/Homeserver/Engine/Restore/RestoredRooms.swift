@@ -1,0 +1,203 @@
+import MatrixModel
+import MatrixRules
+import Primitives
+import Projections
+
+/// The calculation of the later bans, removals and redactions that a restore appends again.
+///
+/// A kept event is a copy of the original, which its room has already authorized. It stays valid if
+/// its sender became a moderator after the restore point, and nothing is encrypted a second time.
+struct RestoredRooms {
+    /// A later ban, unban or removal.
+    private struct Exclusion {
+        var event: StoredEvent
+        var isBan: Bool
+    }
+
+    private struct Room {
+        var version: RoomVersion?
+        /// The memberships at the restore point.
+        var members: [UserID: (membership: String, eventID: EventID)] = [:]
+        /// The events that define the room's rules at the restore point, by type.
+        var policies: [ByteString: EventID] = [:]
+        var exclusions: [UserID: Exclusion] = [:]
+        /// The later redactions. They are encoded, which takes less memory.
+        var redactions: [[UInt8]] = []
+    }
+
+    private var rooms: [RoomID: Room] = [:]
+    private var roomsByNumber: [PartitionID: [UInt64: RoomID]] = [:]
+    /// The events that must not be appended, because the log has them. An earlier restore may have
+    /// copied them into a later timeline.
+    private var restoredEvents: Set<EventID> = []
+    /// The restored events of which an invitation or a knock can contain a copy.
+    private var strippedEvents: Set<EventID> = []
+    /// The restored member events that have reached the member's account.
+    private var deliveredEvents: Set<EventID> = []
+    private var bans: Set<EventID> = []
+    private var keptRedactions: Set<EventID> = []
+
+    // MARK: Before the restore point
+
+    mutating func recordRestored(_ created: RoomCreated) {
+        rooms[created.roomID] = Room(version: RoomVersion(rawValue: created.version))
+    }
+
+    mutating func recordRestored(_ id: RoomID, _ row: RoomRow, of partition: PartitionID) {
+        rooms[id] = Room(version: RoomVersion(rawValue: row.version))
+        roomsByNumber[partition, default: [:]][row.number] = id
+    }
+
+    /// Processes a timeline row. State events never expire, so these rows show the room's state.
+    mutating func recordRestored(_ row: TimelineRow, in number: UInt64, of partition: PartitionID) {
+        if let id = roomsByNumber[partition]?[number] { recordRestored(row.event, in: id) }
+    }
+
+    mutating func recordRestored(_ event: StoredEvent, in room: RoomID) {
+        if event.redacts != nil { restoredEvents.insert(event.eventID) }
+        if let member = event.member {
+            let membership = membershipValue(event)
+            rooms[room]?.members[member] = (membership, event.eventID)
+            if membership == "ban" { bans.insert(event.eventID) }
+            if membership != "join" { restoredEvents.insert(event.eventID) }
+        } else if event.stateKey == "" {
+            if SendEvent.policySlots.contains(StateSlot(event.type.raw)) {
+                rooms[room]?.policies[event.type] = event.eventID
+            }
+            if RoomHead.strippedTypes.contains(event.type.raw) {
+                strippedEvents.insert(event.eventID)
+            }
+        }
+    }
+
+    mutating func recordDelivery(of eventID: EventID) { deliveredEvents.insert(eventID) }
+
+    // MARK: After the restore point
+
+    /// Returns the change that a later event makes, or nil if the restored log has the event.
+    mutating func change(of fact: EventAppended, at time: WallTime) -> LaterChange? {
+        let event = fact.event
+        guard !restoredEvents.contains(event.eventID) else { return nil }
+        let (kind, subject) = fact.laterChange
+        if kind == .ban { bans.insert(event.eventID) }
+        let isUnban = kind == .removal && !bans.isDisjoint(with: event.authEvents)
+        let sender = ByteString(event.sender)
+        return LaterChange(isUnban ? .unban : kind, by: sender, of: subject, at: time)
+    }
+
+    /// Processes a later event. The same events may be passed again in the same order.
+    mutating func recordLater(_ fact: EventAppended, as kind: LaterChange.Kind) {
+        let (id, event) = (fact.roomID, fact.event)
+        if let target = event.redacts {
+            // The event that replaced the target is undone, so a redaction would change a rule.
+            guard rooms[id]?.policies.values.contains(target) == false,
+                keptRedactions.insert(event.eventID).inserted
+            else { return }
+            rooms[id]?.redactions.append(event.encoded)
+        } else if let member = event.member, rooms[id]?.members[member]?.membership != "ban" {
+            let isBanned = rooms[id]?.exclusions[member]?.isBan == true
+            // An unban does not make the user a member again, so it replaces the ban.
+            if kind == .ban || kind == (isBanned ? .unban : .removal) {
+                rooms[id]?.exclusions[member] = Exclusion(event: event, isBan: kind == .ban)
+            } else if !isBanned, membershipValue(event) == "join" {
+                rooms[id]?.exclusions[member] = nil
+            }
+        }
+    }
+
+    // MARK: Results
+
+    private func exclusions(in room: Room) -> [StoredEvent] {
+        let needed = room.exclusions.filter {
+            $0.value.isBan || (room.members[$0.key]?.membership ?? "leave") != "leave"
+        }
+        return needed.sorted { $0.key < $1.key }.map(\.value.event)
+    }
+
+    /// The later events whose effect remains.
+    var keptEventIDs: Set<EventID> {
+        keptRedactions.union(rooms.values.flatMap { $0.exclusions.values.map(\.event.eventID) })
+    }
+
+    /// Returns the messages that remove the given users, by user key ID, from their restored rooms.
+    func leaves(of users: [UserID: UInt64]) -> [LeaveRequested] {
+        guard !users.isEmpty else { return [] }
+        var leaves: [LeaveRequested] = []
+        for (id, room) in rooms {
+            for (user, state) in room.members where !["leave", "ban"].contains(state.membership) {
+                guard let keyID = users[user] else { continue }
+                leaves.append(LeaveRequested(userID: user, roomID: id, userKeyID: keyID))
+            }
+        }
+        return leaves
+    }
+
+    /// Appends the kept events, and their effects on the accounts of the members.
+    func appendEntries(
+        in map: PartitionMap,
+        of server: ServerName,
+        with append: (PartitionID, [Fact]) throws -> LogIndex
+    ) throws {
+        for (id, room) in rooms.sorted(by: { $0.key < $1.key }) {
+            let partition = map.partition(of: id)
+            // The account receives the message at once, so that no client sees the earlier state.
+            // An older message that is still in the outbox would overwrite it, so it follows again.
+            func deliver(_ message: Fact, to user: UserID) throws {
+                guard user.serverName == server.raw else { return }
+                let home = map.partition(of: user)
+                _ = try append(home, [message])
+                guard let last = room.members[user]?.eventID, !deliveredEvents.contains(last),
+                    let payload = message.payload as? any PartitionMessage
+                else { return }
+                _ = try append(partition, [payload.queued(for: home)])
+            }
+            func appendEvent(_ event: StoredEvent) throws -> LogIndex {
+                try append(partition, [.eventAppended(EventAppended(roomID: id, event: event))])
+            }
+            for event in exclusions(in: room) {
+                guard let member = event.member else { continue }
+                let message = MembershipChanged(
+                    userID: member,
+                    roomID: id,
+                    membership: membershipValue(event),
+                    eventID: event.eventID,
+                    sender: event.sender,
+                    roomPartition: partition.raw,
+                    position: StreamPosition(try appendEvent(event), 0).raw,
+                    strippedState: [],
+                    isDirect: false
+                )
+                try deliver(.membershipChanged(message), to: member)
+            }
+            var pending: [EventID: UserID] = [:]
+            for (user, state) in room.members where ["invite", "knock"].contains(state.membership) {
+                pending[state.eventID] = user
+            }
+            for bytes in room.redactions {
+                let event = try StoredEvent(bytes[...])
+                _ = try appendEvent(event)
+                guard let target = event.redacts, let version = room.version else { continue }
+                let holders: [UserID] =
+                    strippedEvents.contains(target)
+                    ? pending.values.sorted() : pending[target].map { [$0] } ?? []
+                for user in holders {
+                    let message = StrippedStateRedacted(
+                        roomID: id,
+                        roomVersion: version,
+                        eventID: target,
+                        redactionID: event.eventID,
+                        userIDs: [user]
+                    )
+                    try deliver(.strippedStateRedacted(message), to: user)
+                }
+            }
+        }
+    }
+}
+
+extension StoredEvent {
+    /// The user whose membership the event sets, or nil if it is not a member event.
+    var member: UserID? {
+        type == "m.room.member" ? stateKey.map { UserID(trusted: $0.raw) } : nil
+    }
+}

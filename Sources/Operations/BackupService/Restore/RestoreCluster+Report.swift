@@ -1,0 +1,57 @@
+import BackupFormat
+import Encryption
+import Homeserver
+import KeyFiles
+import MatrixModel
+import NodeStorage
+import Platform
+import Primitives
+
+/// The administrator's choices among the later changes, and the dry run that shows their effect.
+extension RestoreCluster {
+    /// Returns the calculation of the later changes that the options select.
+    func makeChanges() throws -> RestoredChanges {
+        var changes = RestoredChanges(drawnBy: Entropy.bytes)
+        changes.isPointInTime = restorePoint != nil
+        changes.keysTime = try keysOf.map(Self.time)
+        changes.discards = options.discard
+        return changes
+    }
+
+    /// Reads the source as a restore does, but writes nothing.
+    func dryRun<Source: RestoreSource & ~Copyable>(
+        _ reader: inout Source,
+        until end: HybridTimestamp
+    ) throws -> JSONValue {
+        let secret = SecretKey(drawnBy: Entropy.bytes)
+        let key = WrapKey(epoch: WrapEpoch(1, of: secret), key: secret)
+        var writer = RestoredLogs(reader.manifest, until: end, in: nil, under: key)
+        writer.changes = try makeChanges()
+        var later = try reader.laterHistory()
+        try writer.copy(from: &reader, and: &later) { _, _ in }
+        _ = try writer.finish()
+        if let problem = reader.readError {
+            writeError("Warning: the list of later changes is incomplete: \(problem)")
+        }
+        return [
+            "dry_run": .bool(true),
+            "server_name": .string(reader.manifest.serverName),
+            "partitions": .integer(Int64(reader.manifest.partitions)),
+            "timestamp": .integer(Int64(end.milliseconds)),
+            "later_changes": LaterChangeReport(writer.changes.summary).json,
+        ]
+    }
+}
+
+extension RestoredLogs {
+    /// Prints the later changes, and throws if the administrator has selected some that do not exist.
+    func reportLaterChanges() throws {
+        if isPointInTime { writeError(LaterChangeReport(changes.summary).text) }
+        guard let unused = changes.unusedDiscards.first else { return }
+        throw StartFailure(
+            .restoreTime,
+            "Nothing was restored, because --discard \(unused) matches no change after the restore "
+                + "point. Specify a kind and an actor as listed above, or an earlier time in --to."
+        )
+    }
+}

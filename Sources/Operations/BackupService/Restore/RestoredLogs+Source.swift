@@ -1,0 +1,63 @@
+import BackupFormat
+import Primitives
+
+/// The reading of a restore source.
+extension RestoredLogs {
+    /// Copies the keys and the logs of a source, and reports the changes after the restore point.
+    ///
+    /// - Parameter later: The source's `laterHistory()`.
+    /// - Parameter observe: Receives each item and the fraction of the source that has been read.
+    mutating func copy<Source: RestoreSource & ~Copyable>(
+        from reader: inout Source,
+        and later: inout BackupReader?,
+        observe: (SnapshotItem, Double) throws -> Void
+    ) throws {
+        agreed = reader.agreed
+        audit.pending = try reader.pendingAuditEntries()
+        audit.isOfLaterTimeline = later != nil
+        // The audit entries of a later timeline can need keys that the restored timeline lacks.
+        var laterKeys = try reader.laterHistory()
+        while case .keys(let keys)? = try laterKeys?.next() {
+            record(keys.filter { $0.live != nil })
+        }
+        laterKeys = nil
+        while let item = try reader.next() {
+            switch item {
+            case .keys(let keys):
+                try take(keys)
+                revived = reader.revivedIDs
+            case .records(let partition, let entries) where reader.isReadingLaterHistory:
+                try noteLater(entries, of: partition)
+            case .records(let partition, let entries):
+                if partition != .audit { try take(entries, of: partition) }
+                if later == nil { try takeAudit(from: entries, of: partition) }
+            case .raftSnapshot(let snapshot): try take(snapshot)
+            case .raftSnapshotChunk(let partition, let number, let bytes):
+                try take(chunk: number, bytes, of: partition)
+                if later == nil { try takeAudit(fromChunk: bytes, of: partition) }
+            case .blob, .manifest, .end: break
+            }
+            try observe(item, reader.progress)
+        }
+        let (firstLaterKey, gaps) = (reader.manifest.nextKeyID, reader.partitionsWithGaps)
+        partitionsWithGaps = gaps
+        while let item = try later?.next() {
+            switch item {
+            case .keys(let keys): try take(keys.filter { $0.id >= firstLaterKey })
+            case .records(let partition, let entries):
+                try takeAudit(from: entries, of: partition)
+                if gaps.contains(partition), partition != .control {
+                    try noteLater(entries, of: partition)
+                }
+            case .raftSnapshotChunk(let partition, _, let bytes):
+                try takeAudit(fromChunk: bytes, of: partition)
+                if gaps.contains(partition) { try noteLater(chunk: bytes, of: partition) }
+            case .raftSnapshot, .blob, .manifest, .end: break
+            }
+        }
+        mayLackHolds = reader.isSnapshotFile
+        audit.problem = later == nil ? reader.auditError : later?.auditError
+        laterFacts = reader.laterPurges
+        try reportLaterChanges()
+    }
+}
