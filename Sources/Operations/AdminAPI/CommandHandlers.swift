@@ -57,6 +57,7 @@ package struct CommandHandlers: Sendable {
         add(\.userDeactivate) {
             .completed(try $0.server.deactivate($1, by: $0.caller, $0.progress))
         }
+        add(\.userReactivate) { try $0.server.reactivate($1) }
         add(\.roleAssign) { .completed(try $0.server.assignRole($1, by: $0.caller)) }
         add(\.detectionList) { try $0.server.listDetections($1) }
         add(\.detectionDismiss) { try $0.server.dismissDetection($1, by: $0.caller.remoteUser) }

@@ -41,6 +41,7 @@ ACTIONS = {
     "users/suspend": ("users.manage", "user.suspend"),
     "users/unsuspend": ("users.manage", "user.unsuspend"),
     "users/deactivate": ("users.manage", "user.deactivate"),
+    "users/reactivate": ("users.manage", "user.reactivate"),
     "rooms/close-report": ("rooms.moderate", "report.close"),
     "rooms/quarantine": ("rooms.moderate", "media.quarantine"),
     "rooms/release": ("rooms.moderate", "media.quarantine"),
@@ -99,6 +100,9 @@ class Objects:
         self.erased = [self.client.create_room() for _ in range(2)]
         self.requests = [data.erasure_request(requester, room) for room in self.erased]
         self.token = "none"
+        self.closed = f"closed-{name}"
+        data.node.create_account(self.closed, "a long password")
+        data.node.cli("user", "deactivate", self.closed, "--yes")
         self.hook = f"hook-{name}"
         data.node.cli("webhook", "add", self.hook, "--room", self.room)
 
@@ -116,6 +120,7 @@ class Objects:
             "users/revoke-invitation": ({"name": f"invited-{self.name}"}, {}),
             "users/role": ({"name": user}, {"role": "bot"}),
             "users/deactivate": ({"name": user}, {"confirmation": user}),
+            "users/reactivate": ({"name": self.closed}, {}),
             "rooms/media": ({"name": user}, {}),
             "rooms/close-report": ({"id": self.report}, {}),
             "rooms/quarantine": ({"uri": self.file}, {}),
@@ -201,6 +206,7 @@ def test_each_role_sees_and_can_do_exactly_what_the_permission_table_says(contex
     # Exactly the permitted roles have changed their objects.
     for role, own in objects.items():
         assert data.json("user", "show", own.client.user)["deactivated"] == _has(role, "users.manage"), role
+        assert data.json("user", "show", own.closed)["deactivated"] != _has(role, "users.manage"), role
         is_open = own.report in [each["id"] for each in data.json("report", "list")["reports"]]
         assert is_open != _has(role, "rooms.moderate"), role
         states = {each["name"]: each["state"] for each in data.json("integration", "list")["integrations"]}

@@ -19,7 +19,8 @@ PERMISSIONS = {
     "users.read":       ("✓ ✓ - - ✓ ✓", "user list, user show, invitation list, ldap check"),
     "users.support":    ("✓ ✓ - - - ✓", "user unlock, user logout, user reset-password, user recover"),
     "users.manage":     ("✓ ✓ - - - -", "user create, user invite, user lock, user link, user unlink, user deactivate, "
-                                        "user suspend, user unsuspend, invitation revoke, ldap confirm"),
+                                        "user reactivate, user suspend, user unsuspend, invitation revoke, "
+                                        "ldap confirm"),
     "users.erase":      ("2 2 - - - -", "user deactivate --erase"),
     "rooms.moderate":   ("✓ ✓ - ✓ - -", "report list, report close, media list, media quarantine, media purge, "
                                         "room list, room show"),

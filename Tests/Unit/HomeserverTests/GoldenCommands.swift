@@ -190,6 +190,10 @@ struct GoldenCommand: Sendable, CustomStringConvertible {
             hex: "16010440613a7401"
         ),
         GoldenCommand(
+            action: .reactivateAccount(ReactivateAccount(userID: alice)),
+            hex: "4f010440613a74"
+        ),
+        GoldenCommand(
             action: .setProfile(
                 SetProfile(
                     userID: alice,

@@ -170,6 +170,10 @@ struct GoldenFact: Sendable, CustomStringConvertible {
             hex: "20010440613a7401"
         ),
         GoldenFact(
+            fact: .accountReactivated(AccountReactivated(userID: alice)),
+            hex: "4f010440613a74"
+        ),
+        GoldenFact(
             fact: .deviceAdded(
                 DeviceAdded(
                     userID: alice,

@@ -215,7 +215,10 @@ struct RandomFacts {
                     passwordVersion: UInt64(below(9))
                 )
             )
-        case 2: return .accountDeactivated(AccountDeactivated(userID: user, erased: false))
+        case 2:
+            return below(3) == 0
+                ? .accountReactivated(AccountReactivated(userID: user))
+                : .accountDeactivated(AccountDeactivated(userID: user, erased: false))
         case 3...4:
             return .deviceAdded(
                 DeviceAdded(

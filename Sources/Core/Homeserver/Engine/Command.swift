@@ -44,6 +44,7 @@ package struct Command: Hashable, Sendable {
         case changePassword(ChangePassword)
         case revokeCredentials(RevokeCredentials)
         case deactivateAccount(DeactivateAccount)
+        case reactivateAccount(ReactivateAccount)
         case setProfile(SetProfile)
         case issueLoginToken(IssueLoginToken)
         case spendLoginToken(SpendLoginToken)
@@ -177,6 +178,7 @@ extension Command.Action {
         case .changePassword(let command): command
         case .revokeCredentials(let command): command
         case .deactivateAccount(let command): command
+        case .reactivateAccount(let command): command
         case .setProfile(let command): command
         case .issueLoginToken(let command): command
         case .spendLoginToken(let command): command
@@ -302,6 +304,8 @@ extension Command.Action {
             self = .revokeCredentials(try .read(version, from: &reader))
         case DeactivateAccount.kind:
             self = .deactivateAccount(try .read(version, from: &reader))
+        case ReactivateAccount.kind:
+            self = .reactivateAccount(try .read(version, from: &reader))
         case SetProfile.kind: self = .setProfile(try .read(version, from: &reader))
         case IssueLoginToken.kind: self = .issueLoginToken(try .read(version, from: &reader))
         case SpendLoginToken.kind: self = .spendLoginToken(try .read(version, from: &reader))

@@ -20,6 +20,7 @@ package enum Fact: Sendable, Hashable {
     case accountCreated(AccountCreated)
     case credentialsChanged(CredentialsChanged)
     case accountDeactivated(AccountDeactivated)
+    case accountReactivated(AccountReactivated)
     case deviceAdded(DeviceAdded)
     case deviceRenamed(DeviceRenamed)
     case devicesRemoved(DevicesRemoved)
@@ -144,6 +145,7 @@ package enum Fact: Sendable, Hashable {
         case .accountCreated(let fact): fact
         case .credentialsChanged(let fact): fact
         case .accountDeactivated(let fact): fact
+        case .accountReactivated(let fact): fact
         case .deviceAdded(let fact): fact
         case .deviceRenamed(let fact): fact
         case .devicesRemoved(let fact): fact
@@ -281,6 +283,7 @@ package enum Fact: Sendable, Hashable {
         case AccountCreated.kind: self = .accountCreated(try read(version, &reader))
         case CredentialsChanged.kind: self = .credentialsChanged(try read(version, &reader))
         case AccountDeactivated.kind: self = .accountDeactivated(try read(version, &reader))
+        case AccountReactivated.kind: self = .accountReactivated(try read(version, &reader))
         case DeviceAdded.kind: self = .deviceAdded(try read(version, &reader))
         case DeviceRenamed.kind: self = .deviceRenamed(try read(version, &reader))
         case DevicesRemoved.kind: self = .devicesRemoved(try read(version, &reader))

@@ -168,6 +168,48 @@ package struct AccountAdministration: Sendable {
         if erase { try await Erasures(gateway).erase(account) }
     }
 
+    /// Makes a deactivated account active again, without credentials, rooms or an administrative
+    /// role, and returns its user ID.
+    package func reactivate(_ name: String) async throws -> UserID {
+        let account = try await find(name)
+        let user = account.userID
+        guard account.isDeactivated else {
+            throw MatrixError.invalidParam("\(user) is not deactivated.")
+        }
+        guard !gateway.reading.isErased(account), !account.isIntegration else {
+            throw MatrixError.forbidden(
+                "Cannot reactivate \(user), because it was erased or belonged to an integration. "
+                    + "Use another name."
+            )
+        }
+        guard try gateway.reading.localIntegrations().featureLevel() >= .integrations else {
+            throw MatrixError.invalidParam(
+                "Reactivation needs a finalized upgrade. Upgrade all nodes, and then run "
+                    + "`warbler cluster finalize`."
+            )
+        }
+        let approvals = try await roles.approvals()
+        if approvals.contains(where: { $0.row.neverExpires && $0.row.subject == ByteString(user) })
+        {
+            throw MatrixError.forbidden(
+                "Cannot reactivate \(user) while its erasure is pending. See `warbler approval list`."
+            )
+        }
+        // The role ends first, so that no crash can leave an active account with its former role.
+        try await gateway.retryingOnConflict {
+            let holder = try await RoleDirectory(gateway).holder(user)
+            guard holder.role.isPrivileged else { return }
+            var row = holder.row
+            (row.role, row.provider, row.expiresAt) = (.user, "", .zero)
+            _ = try await gateway.perform(.setRole(SetRole(holder, to: row)), in: .control)
+        }
+        _ = try await gateway.perform(
+            .reactivateAccount(ReactivateAccount(userID: user)),
+            in: gateway.node.map.partition(of: user)
+        )
+        return user
+    }
+
     package func find(_ name: String) async throws -> AccountView {
         let user = try userID(name)
         guard let account = try await gateway.account(user) else {
@@ -180,7 +222,9 @@ package struct AccountAdministration: Sendable {
     func findLoginAccount(_ name: String) async throws -> AccountView {
         let account = try await find(name)
         guard !account.isDeactivated else {
-            throw MatrixError.notFound("This account is deactivated and cannot be recovered.")
+            throw MatrixError.notFound(
+                "This account is deactivated. Unless it was erased, run `warbler user reactivate` first."
+            )
         }
         guard !account.isIntegration, !account.isBridged else {
             throw MatrixError.forbidden(

@@ -147,6 +147,11 @@ extension AdminCommands {
         )
     }
 
+    func reactivate(_ request: NameRequest) throws(AdminFailure) -> AccountResponse {
+        let user = try waiting { [accounts] in try await accounts.reactivate(request.name) }
+        return AccountResponse(userID: user)
+    }
+
     func invite(
         _ request: UserInviteRequest,
         by caller: AdminCaller

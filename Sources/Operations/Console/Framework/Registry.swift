@@ -16,7 +16,7 @@ extension ConsoleAction {
     static let all: [ConsoleAction] = [
         silenceAlert, unsilenceAlert, drainNode, undrainNode, removeNode, runDrill,
         inviteUser, revokeInvitation, assignRole, recoverUser, endSessions, lockUser, unlockUser,
-        suspendUser, unsuspendUser, deactivateUser,
+        suspendUser, unsuspendUser, deactivateUser, reactivateUser,
         closeReport, quarantineFile, releaseFile, placeHold, liftHold,
         pauseIntegration, resumeIntegration, removeIntegration, stopAgents, resumeAgents,
         skipEvents, resendEvents, discardEvents,

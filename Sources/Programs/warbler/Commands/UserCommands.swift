@@ -17,7 +17,7 @@ struct UserCommands: ParsableCommand {
             UserCreate.self, UserInvite.self, UserList.self, UserShow.self,
             UserResetPassword.self, UserRecover.self, UserLock.self, UserUnlock.self,
             UserSuspend.self, UserUnsuspend.self, UserLink.self, UserUnlink.self,
-            UserLogout.self, UserDeactivate.self,
+            UserLogout.self, UserDeactivate.self, UserReactivate.self,
         ]
     )
 }
@@ -188,7 +188,7 @@ struct UserResetPassword: ParsableCommand {
 struct UserDeactivate: ParsableCommand {
     static let configuration = CommandConfiguration(
         commandName: "deactivate",
-        abstract: "Deactivate an account permanently.",
+        abstract: "Deactivate an account.",
         discussion: """
             The user leaves all rooms and can no longer log in. The user name cannot be \
             registered again. To block an account temporarily, use `warbler user lock`.
@@ -212,12 +212,29 @@ struct UserDeactivate: ParsableCommand {
     func run() throws {
         if !yes {
             try Terminal.confirm(
-                "Permanently \(erase ? "deactivate and erase" : "deactivate") \(name)?",
+                "\(erase ? "Permanently deactivate and erase" : "Deactivate") \(name)?",
                 cancelled: "Cancelled. No changes were made."
             )
         }
         node.show(try node.call(\.userDeactivate, .init(name: name, erase: erase)))
     }
+}
+
+struct UserReactivate: ParsableCommand {
+    static let configuration = CommandConfiguration(
+        commandName: "reactivate",
+        abstract: "Reactivate a deactivated account that was not erased.",
+        discussion: """
+            The account has no password, second factors, linked identities, key backup, rooms or \
+            administrative role. To let the user log in, run `warbler user recover` or `warbler \
+            user link` afterwards.
+            """
+    )
+
+    @Argument(help: "The user name (alice) or full user ID (@alice:example.org).") var name: String
+    @OptionGroup var node: NodeOptions
+
+    func run() throws { node.show(try node.call(\.userReactivate, .init(name: name))) }
 }
 
 struct UserInvite: ParsableCommand {

@@ -61,6 +61,9 @@ package struct CommandCatalogue: Sendable {
         "user.deactivate", .manageUsers, .atomicWrite(Text("Deactivate account")),
         effect: .sensitive(.deactivation), about: [.user("name")], audited: ["erase"],
         variant: .init(flag: "erase", action: .eraseUsers, audit: .atomicWrite))
+    package let userReactivate = AdminCommand<NameRequest, AccountResponse>(
+        "user.reactivate", .manageUsers, .atomicWrite(Text("Reactivate account")),
+        effect: .nonDestructive, about: [.user("name")])
 
     package let invitationList = AdminCommand<NoArguments, InvitationListResponse>(
         "invitation.list", .readUsers, .read(Text("List invitations")), effect: .readOnly)

@@ -127,7 +127,7 @@ package enum AccessAction: String, CaseIterable, Sendable {
         case .supportUsers:
             "Unlock accounts, end sessions, reset passwords and start account recovery."
         case .manageUsers:
-            "Create, invite, lock, suspend and deactivate users, and link external identities."
+            "Create, invite, lock, suspend, deactivate and reactivate users, and link external identities."
         case .eraseUsers:
             "Deactivate an account and permanently erase its messages and files."
         case .moderateRooms:

@@ -186,6 +186,12 @@ extension DeactivateAccount {
     }
 }
 
+extension ReactivateAccount {
+    package func auditDetails(in decider: Decider) throws -> [AuditDetail] {
+        AuditDetail.change(from: "deactivated", to: "active")
+    }
+}
+
 extension DestroyKeys {
     package func auditDetails(in decider: Decider) throws -> [AuditDetail] {
         [AuditDetail("keys_destroyed", String(keyIDs.count))]

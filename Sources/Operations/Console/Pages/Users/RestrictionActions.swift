@@ -76,7 +76,7 @@ extension ConsoleAction {
         )
         return ActionForm(
             summary: c.t(
-                "\(user.userID) will be signed out and leave all rooms. This cannot be undone, and the username cannot be used again."
+                "\(user.userID) will be signed out and leave all rooms. The key backup is deleted, and the username cannot be registered again."
             ),
             details: c.identity(of: user),
             fields: [
@@ -104,6 +104,18 @@ extension ConsoleAction {
             )
         }
     }
+
+    static let reactivateUser = restriction(
+        "users/reactivate",
+        Text("Reactivate account"),
+        command: \.userReactivate,
+        effect: { name in
+            Text(
+                "\(name) will be active again, without a password, rooms or an administrative role. Reset the password afterwards."
+            )
+        },
+        outcome: { name, _ in Text("\(name) has been reactivated.") }
+    )
 
     /// Creates an action whose only argument is another user's account.
     private static func restriction<Response>(

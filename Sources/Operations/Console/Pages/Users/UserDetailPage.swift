@@ -133,6 +133,10 @@ private struct UserDetails {
 
     var restrictions: HTML {
         guard !c.isOwnAccount(user) else { return c.notice(.information, c.ownAccountAdvice) }
+        guard !user.summary.deactivated else {
+            let role = Role(name: user.summary.role)
+            return c.buttons([c.button(.reactivateUser, ["name": name], on: role, label: nil)])
+        }
         let buttons = c.buttons([
             button(user.summary.locked ? .unlockUser : .lockUser),
             button(user.summary.suspended ? .unsuspendUser : .suspendUser),
@@ -140,7 +144,7 @@ private struct UserDetails {
         let deactivate = c.buttons([button(.deactivateUser)])
         guard !buttons.text.isEmpty || !deactivate.text.isEmpty else { return "" }
         let note = c.hint(
-            c.t("Deactivation is permanent.")
+            c.t("Deactivation permanently deletes the key backup.")
         )
         let permanent: HTML =
             deactivate.text.isEmpty ? "" : "<div class=\"submit\">\(deactivate)\(note)</div>"
