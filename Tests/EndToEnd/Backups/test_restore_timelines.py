@@ -81,7 +81,7 @@ def test_later_changes_apply_to_the_same_account_but_not_to_another_one_with_its
 
 
 @pytest.mark.parametrize("hidden_by", ["restore", "truncation"])
-def test_password_of_another_account_is_not_carried_over_if_its_creation_is_not_read(context, hidden_by):
+def test_changes_of_another_account_are_not_carried_over_if_its_creation_is_not_read(context, hidden_by):
     # A log is then truncated only while backups are off.
     testing = SHORT_SNAPSHOTS["testing"] | {"truncation_wait_seconds": 600}
     server = Timelines(context, FEW | {"testing": testing} if hidden_by == "truncation" else FEW)
@@ -96,6 +96,8 @@ def test_password_of_another_account_is_not_carried_over_if_its_creation_is_not_
     server.start_backup()
     unchanged = restore_point()
     _change_password(other)
+    server.node.cli("user", "lock", "carol")
+    server.node.cli("user", "deactivate", "carol", "--erase", "--yes")
     if hidden_by == "restore":
         server.restore(unchanged)
         server.start_backup()

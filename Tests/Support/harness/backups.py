@@ -73,9 +73,9 @@ def export_snapshot(node, file, key, *more):
     return json.loads(done.stdout)
 
 
-def restore(node, key, place=None, moment=None, keys_of=None, accept_loss=False):
+def restore(node, key, place=None, moment=None, keys_of=None, accept_loss=False, options=()):
     """Restores `node` with the recovery file `key`, optionally from `place` and to the time `moment`."""
-    words = ["--restore", str(key)]
+    words = ["--restore", str(key), *options]
     if place:
         words += ["--from", str(place)]
     if moment:
