@@ -42,14 +42,14 @@ extension AdminCommands {
         do {
             var cut = try node.cutLogs()
             if let timeText = request.to {
-                guard let time = parseUTC(timeText) else {
+                guard let time = parseUTC(timeText, toEndOfSecond: true) else {
                     throw AdminFailure(
                         .restoreTime,
-                        "Invalid time \(timeText). Specify a time in UTC, such as "
+                        "Invalid time \(timeText). Specify an RFC 3339 time, such as "
                             + "\(utc(cut.clock))."
                     )
                 }
-                let end = HybridTimestamp(time.adding(milliseconds: 999), counter: .max)
+                let end = HybridTimestamp(time, counter: .max)
                 guard end >= (try source.beginning()) else {
                     throw AdminFailure(
                         .restoreTime,

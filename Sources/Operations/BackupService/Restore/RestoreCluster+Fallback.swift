@@ -85,7 +85,7 @@ extension RestoreCluster {
                     var reader = try BackupReader(
                         recovery.open(name),
                         with: recovery.credentials,
-                        at: try restorePoint.map { try Self.time($0).adding(milliseconds: 999) },
+                        at: try restorePoint.map(Self.inclusiveTime),
                         keysOf: try keysOf.map(Self.time),
                         tolerating: tolerance,
                         avoiding: damagedBases
@@ -145,7 +145,7 @@ extension RestoreCluster {
     private func refuseLoss(in opened: BackupReader, of name: String, outdated: [String]) throws {
         var reader = opened
         while try reader.next() != nil {}
-        let end = try restorePoint.map { try Self.time($0).adding(milliseconds: 999) }
+        let end = try restorePoint.map(Self.inclusiveTime)
         guard reader.loss.affects(end) else { return }
         let lines =
             ["Nothing was restored from \(name), because the backup is damaged."]

@@ -133,11 +133,16 @@ package struct RestoreCluster {
         guard let time = parseUTC(restorePoint) else {
             throw StartFailure(
                 .restoreTime,
-                "Invalid time \(restorePoint). Specify a time in UTC, such as "
+                "Invalid time \(restorePoint). Specify an RFC 3339 time, such as "
                     + "\(utc(WallTime.now))."
             )
         }
         return time
+    }
+
+    /// Parses a time that includes its whole second, unless it has a fraction.
+    static func inclusiveTime(_ text: String) throws -> WallTime {
+        try parseUTC(text, toEndOfSecond: true) ?? time(text)
     }
 
     /// Returns the timestamp up to which to restore.
@@ -147,7 +152,7 @@ package struct RestoreCluster {
     private func end(upTo latest: HybridTimestamp, isSuperseded: Bool) throws -> HybridTimestamp {
         guard let restorePoint else { return latest }
         let second = try Self.time(restorePoint)
-        let end = HybridTimestamp(second.adding(milliseconds: 999), counter: .max)
+        let end = HybridTimestamp(try Self.inclusiveTime(restorePoint), counter: .max)
         // Commands display the end of a backup rounded down to a second, so that second is valid.
         guard isSuperseded || second <= latest.wallTime else {
             throw StartFailure(
