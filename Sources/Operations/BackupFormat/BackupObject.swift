@@ -208,7 +208,9 @@ extension BackupTarget {
             }
             contents.signedMessage = archive.digest.bytes
             return (contents, memory <= memoryMax)
-        } catch let error as StorageError {
+        } catch let error
+            where error is StorageError || (error as? SystemFailure)?.isTimeout == true
+        {
             throw ArchiveError.unreachable("\(name): \(error)")
         } catch { throw ArchiveError.corrupt("\(name): \(error)") }
     }

@@ -99,6 +99,8 @@ extension BackupTarget {
             return false
         } catch let error as SystemFailure where error.code == EIO {
             return false
+        } catch let error as SystemFailure where error.isTimeout {
+            throw StorageError(message: "\(error)")
         } catch is MissingFile { return false }
     }
 

@@ -15,10 +15,13 @@ package struct RecoveryFile: Sendable {
     package var pins: Set<Digest> = []
     /// The locations of the backups.
     package private(set) var targets: [String] = []
-    /// The sections of rclone's configuration, by remote name.
+    /// The text form of each remote's settings, by the name in its `remote` lines.
     private var remotes: [ByteString: String] = [:]
+    /// The settings that have been chosen for each remote target.
+    private let chosenAccess = Shared<[ByteString: String]>([:])
 
     private static let bytesMax = 256 << 20
+    private static let keyBytesMax = 256
     private static let signerPrefix = "signer "
     private static let stolenPrefix = "stolen "
     private static let pinPrefix = "pin "
@@ -33,8 +36,43 @@ package struct RecoveryFile: Sendable {
     /// Returns the text of the recovery file at `path`, or nil if there is no such file. Throws if
     /// another user could have written it, because that user would then know the recovery key.
     package static func text(at path: String) throws -> String? {
-        try readOwnFile(path, limit: bytesMax).map { String(decoding: $0, as: UTF8.self) }
+        try readOwnFile(path, limit: bytesMax).map(text(decoding:))
     }
+
+    /// Decodes a recovery file, and undoes the invisible changes that editors make: another
+    /// encoding, a byte order mark, other line ends, and additional or non-breaking spaces.
+    package static func text(decoding bytes: [UInt8]) -> String {
+        let isBigEndian = bytes.starts(with: [0xFE, 0xFF]) || bytes.first == 0
+        let decoded: String
+        if isBigEndian || bytes.starts(with: [0xFF, 0xFE]) || bytes.dropFirst().first == 0 {
+            let units = stride(from: 1, to: bytes.count, by: 2).map { index -> UInt16 in
+                let unit = UInt16(bytes[index]) << 8 | UInt16(bytes[index - 1])
+                return isBigEndian ? unit.byteSwapped : unit
+            }
+            decoded = String(decoding: units, as: UTF16.self)
+        } else {
+            // The fallback is Latin-1.
+            decoded =
+                String(validating: bytes, as: UTF8.self)
+                ?? String(decoding: bytes.map { UInt16($0) }, as: UTF16.self)
+        }
+        var text = ""
+        for scalar in decoded.unicodeScalars {
+            switch scalar {
+            case "\u{FEFF}", "\u{200B}": break
+            case "\t", "\u{A0}", "\u{2007}", "\u{202F}": text.unicodeScalars.append(" ")
+            default: text.unicodeScalars.append(scalar)
+            }
+        }
+        return lines(of: text).map(\.trimmed).joined(separator: "\n")
+    }
+
+    private static func lines(of text: String) -> [Substring] {
+        text.split(omittingEmptySubsequences: false, whereSeparator: \.isNewline)
+    }
+
+    /// Returns the name of a remote as one word. rclone allows spaces in a name, but no `%`.
+    private static func word(for name: String) -> String { name.replacing(" ", with: "%20") }
 
     package func text(for serverName: String) -> String {
         let text = """
@@ -67,7 +105,7 @@ package struct RecoveryFile: Sendable {
     package static func text(_ text: String, naming target: String, section: String?) -> String {
         var lines = text.split(whereSeparator: \.isNewline).map(String.init)
         if !lines.contains(targetPrefix + target) { lines.append(targetPrefix + target) }
-        if let section, let name = remote(of: target)?.name {
+        if let section, let name = remote(of: target).map({ word(for: $0.name) }) {
             lines.removeAll { $0.hasPrefix("\(remotePrefix)\(name) ") }
             lines += section.split(whereSeparator: \.isNewline).filter { $0.contains("=") }
                 .map { "\(remotePrefix)\(name) \($0)" }
@@ -88,52 +126,122 @@ package struct RecoveryFile: Sendable {
         ArchiveCredentials(.recovery(key), signer: trust)
     }
 
-    package func open(_ target: String) throws -> BackupTarget {
+    /// Opens a target for a command, which waits for minutes if the target does not respond.
+    ///
+    /// If the storage refuses the credentials in this file, the remote with the same name in the
+    /// current user's rclone configuration is used.
+    ///
+    /// - Parameter spoolParent: The directory for files in transit, or nil for the temporary one.
+    package func open(_ target: String, spoolParent: String? = nil) throws -> BackupTarget {
         guard let (name, path) = Self.remote(of: target) else {
-            return BackupTarget(DirectoryStorage(try resolvingOwnLinks(target)))
+            return BackupTarget(DirectoryStorage(try resolvingOwnLinks(target), isPatient: true))
         }
-        guard let section = remotes[ByteString(name)] ?? RemoteSettings.section(of: name) else {
+        let retries = StorageRetries(of: target)
+        func connect(_ section: String) throws -> BackupTarget {
+            chosenAccess.withLock { $0[ByteString(target)] = section }
+            let opened = try BackupTarget.remote(
+                section: section,
+                path: path,
+                spool: Spool(in: spoolParent)
+            )
+            guard var storage = opened.storage as? RemoteStorage else { return opened }
+            storage.retries = retries
+            return BackupTarget(storage)
+        }
+        if let section = chosenAccess.withLock({ $0[ByteString(target)] }) {
+            return try connect(section)
+        }
+        guard let stored = remotes[ByteString(Self.word(for: name))] else {
+            if let section = try RemoteSettings.section(of: name) { return try connect(section) }
             throw ArchiveError.unrecognized(
-                "the rclone remote \(name) is not configured; create it with `rclone "
-                    + "config`"
+                "the rclone remote \(name) is not configured; create it with `rclone config`"
             )
         }
-        return try .remote(section: section, path: path, spool: Spool())
+        do {
+            let opened = try connect(stored)
+            // With a random name, the result does not depend on the contents of the target.
+            _ = try opened.storage.read(String(UInt64.random(in: 0 ... .max)))
+            return opened
+        } catch let error as StorageError where !error.isTransient {
+            guard let section = try RemoteSettings.section(of: name), section != stored else {
+                throw error
+            }
+            printNotice(
+                "The settings for \(target) in the recovery file no longer work. Using the remote "
+                    + "\(name) from the rclone configuration."
+            )
+            return try connect(section)
+        }
     }
 
-    /// Parses a recovery file, ignoring lines that start with `#`. Returns nil if it is malformed
-    /// or contains no recovery key.
-    package init?(_ text: String) {
-        var words = ""
-        for line in text.split(whereSeparator: \.isNewline) where !line.hasPrefix("#") {
-            if line.hasPrefix(Self.targetPrefix) {
-                targets.append(String(line.dropFirst(Self.targetPrefix.count)))
-                continue
+    /// Returns the settings with which `open` reaches a target, as `backup.start` takes them. They
+    /// are empty for a directory. This can contact the target.
+    package func access(to target: String) throws -> String {
+        if chosenAccess.withLock({ $0[ByteString(target)] }) == nil { _ = try open(target) }
+        return chosenAccess.withLock { $0[ByteString(target)] } ?? ""
+    }
+
+    /// A syntax error. The description follows the name of the file and never quotes its contents.
+    package struct ParseError: Error, CustomStringConvertible {
+        package let description: String
+    }
+
+    /// Parses the result of `text(decoding:)`, ignoring lines that start with `#`.
+    package init(_ text: String) throws(ParseError) {
+        // A key that was entered from paper can span several lines.
+        var (words, keyLines) = ("", [Int]())
+        var key: RecoveryKey?
+        for (number, line) in zip(1..., Self.lines(of: text))
+        where !line.isEmpty && !line.hasPrefix("#") {
+            func invalid(_ remedy: String, line: Int? = nil) -> ParseError {
+                ParseError(description: "has an error in line \(line ?? number). \(remedy)")
             }
-            if line.hasPrefix(Self.remotePrefix) {
-                let words = line.dropFirst(Self.remotePrefix.count).split(
-                    separator: " ",
-                    maxSplits: 1
-                )
-                guard words.count == 2 else { return nil }
-                remotes[ByteString(String(words[0])), default: ""] += words[1] + "\n"
-                continue
-            }
-            let prefixes = [Self.signerPrefix, Self.stolenPrefix, Self.pinPrefix]
-            guard let prefix = prefixes.first(where: { line.hasPrefix($0) }) else {
-                words += line
-                continue
-            }
-            guard let bytes = hexadecimalBytes(line.dropFirst(prefix.count)),
-                let key = BackupSigner.PublicKey(bytes)
-            else { return nil }
+            let (first, rest) = line.cut(at: " ") ?? (String(line), "")
+            let (prefix, value) = (first + " ", rest.trimmed)
             switch prefix {
-            case Self.signerPrefix: signer = key
-            case Self.stolenPrefix: stolen.insert(key)
-            default: pins.insert(Digest(bytes))
+            case Self.targetPrefix:
+                guard !value.isEmpty else { throw invalid("Write it as `target LOCATION`.") }
+                targets.append(value)
+            case Self.remotePrefix:
+                guard let (name, setting) = value.cut(at: " "), setting.cut(at: "=") != nil else {
+                    throw invalid("Write it as `remote NAME KEY = VALUE`.")
+                }
+                remotes[ByteString(name), default: ""] += setting + "\n"
+            case Self.signerPrefix, Self.stolenPrefix, Self.pinPrefix:
+                guard let bytes = hexadecimalBytes(value), let found = BackupSigner.PublicKey(bytes)
+                else { throw invalid("Check that 64 hexadecimal digits follow `\(first)`.") }
+                switch prefix {
+                case Self.signerPrefix: signer = found
+                case Self.stolenPrefix: stolen.insert(found)
+                default: pins.insert(Digest(bytes))
+                }
+            default:
+                // Word processors replace hyphens with other dashes.
+                let part = String(line).filter {
+                    $0.unicodeScalars.first?.properties.isDash != true
+                }
+                guard key == nil, keyLines.isEmpty || RecoveryKey(part) == nil else {
+                    throw invalid(
+                        "If it continues the previous line, join the two. If it is a comment, start it with #.",
+                        line: key == nil ? keyLines.first : nil
+                    )
+                }
+                keyLines.append(number)
+                if words.utf8.count < Self.keyBytesMax {
+                    words += part
+                    key = RecoveryKey(words)
+                }
             }
         }
-        guard let key = RecoveryKey(words) else { return nil }
+        guard let key else {
+            let place = keyLines.first.map { " in line \($0)" } ?? ""
+            throw ParseError(
+                description: """
+                    does not contain a valid recovery key\(place). A recovery key consists of 14 \
+                    groups of four letters and digits. Check the file for typing errors.
+                    """
+            )
+        }
         self.key = key
     }
 }

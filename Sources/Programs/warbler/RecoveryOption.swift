@@ -26,15 +26,9 @@ struct RecoveryOption: ParsableArguments {
             throw Outcome.fail("\(error)", Outcome.refused)
         }
         guard let text else { return nil }
-        guard let file = RecoveryFile(text) else {
-            throw Outcome.fail(
-                "\(path) does not contain a valid recovery key. A recovery key "
-                    + "consists of 14 groups of four letters and digits. Check the file for "
-                    + "typing errors.",
-                Outcome.refused
-            )
+        do { return try RecoveryFile(text) } catch {
+            throw Outcome.fail("\(path) \(error)", Outcome.refused)
         }
-        return file
     }
 
     func readExisting() throws -> RecoveryFile {

@@ -50,7 +50,8 @@ package enum BackupReaderTarget {
                 "Summary round trip"
             )
         }
-        _ = RecoveryFile(String(decoding: input, as: UTF8.self))
+        _ = try? RecoveryFile(RecoveryFile.text(decoding: input))
+        _ = try? RemoteSettings(section: String(decoding: input, as: UTF8.self))
     }
 
     private static func check(_ manifest: BackupManifest, in target: BackupTarget) throws {

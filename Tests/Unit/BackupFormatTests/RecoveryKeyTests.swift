@@ -45,7 +45,7 @@ struct RecoveryKeyTests {
         }
         #expect(text == RecoveryFile.text(text, naming: "/mnt/x", section: nil))
         #expect(text.contains("remote s3 secret = new") && !text.contains("old"))
-        let file = try #require(RecoveryFile(text))
+        let file = try RecoveryFile(text)
         #expect(file.targets == ["/mnt/x", "s3:b/c"] && file.key.words == words)
     }
 
@@ -56,9 +56,48 @@ struct RecoveryKeyTests {
         let signer = try BackupSigner(SecretKey([UInt8](repeating: 7, count: 32))).publicKey
         let file = RecoveryFile(try RecoveryKey(), signer: signer)
         let text = file.text(for: "example.org")
-        let read = try #require(RecoveryFile(text))
+        let read = try RecoveryFile(text)
         #expect(read.signer == signer && read.key.words == file.key.words)
-        #expect(RecoveryFile(file.key.words)?.signer == nil)
-        #expect(RecoveryFile(text.replacing("signer ", with: "signer x")) == nil)
+        #expect(try RecoveryFile(file.key.words).signer == nil)
+    }
+
+    private func sample() throws -> String {
+        let signer = try BackupSigner(SecretKey([UInt8](repeating: 7, count: 32))).publicKey
+        let text = RecoveryFile(try RecoveryKey(), signer: signer).text(for: "example.org")
+        return RecoveryFile.text(text, naming: "far away:Büro 1", section: "type = s3\n")
+    }
+
+    @Test("A recovery file is unchanged by the encodings and the white space of editors")
+    func editors() throws {
+        let text = try sample()
+        let windows = "\u{FEFF}" + text.replacing("\n", with: " \t\r\n")
+        let pasted = text.replacing("\n", with: "\u{200B}\r  ").replacing(" ", with: "\u{A0}")
+        var saved: [[UInt8]] = [Array(windows.utf8), Array(pasted.utf8)]
+        saved.append(text.replacing(" ", with: "\u{A0}").utf16.map { UInt8($0) })
+        for units in [text.utf16, windows.utf16] {
+            saved.append(units.map(\.bigEndian).withUnsafeBytes { Array($0) })
+            saved.append(units.map(\.littleEndian).withUnsafeBytes { Array($0) })
+        }
+        for bytes in saved { #expect(RecoveryFile.text(decoding: bytes) == text) }
+        let words = try RecoveryFile(text).key.words
+        for dash in ["\u{2013}", "\u{2011}", "\n"] {
+            #expect(try RecoveryFile(words.replacing("-", with: dash)).key.words == words)
+        }
+    }
+
+    @Test("An error in a recovery file names its line")
+    func errors() throws {
+        let text = try sample()
+        let words = try RecoveryFile(text).key.words
+        let changes: [(String, String, Int)] = [
+            ("# Store", "Store", 4), (words, String(words.dropFirst()), 8),
+            ("signer ", "signer x", 9), ("type =", "type", 11), ("= s3", "=\ns3", 12),
+        ]
+        for (old, new, line) in changes {
+            let error = #expect(throws: RecoveryFile.ParseError.self) {
+                try RecoveryFile(text.replacing(old, with: new))
+            }
+            #expect(error?.description.contains("line \(line).") == true)
+        }
     }
 }

@@ -34,6 +34,20 @@ extension AdminCommands {
         return try reading { try source.backupKeys }
     }
 
+    /// Throws unless all nodes can use these rclone settings.
+    private func checkAccess(_ access: String) throws(AdminFailure) {
+        let settings: RemoteSettings
+        do { settings = try RemoteSettings(section: access) } catch {
+            throw AdminFailure(.backupTarget, "Cannot use the backup target: \(error)")
+        }
+        guard settings.featureLevel <= node.featureLevel else {
+            throw .badArgument(
+                "Cannot use a remote that refers to other remotes during an upgrade. Upgrade all "
+                    + "nodes, and run `warbler cluster finalize`."
+            )
+        }
+    }
+
     func startBackup(_ request: BackupStartRequest) throws(AdminFailure) -> BackupStartResponse {
         let given = request.target
         // A caller without a recovery key omits the recipient, to find out whether it must create a
@@ -50,6 +64,7 @@ extension AdminCommands {
                     + "(NAME:PATH), and must not contain control characters."
             )
         }
+        if !access.isEmpty { try checkAccess(access) }
         let keys = try currentBackupKeys()
         var (target, id) = try prepare(given, access)
         if let known = try backupPlans().first(where: { $0.plan.id == id }) {
@@ -58,6 +73,13 @@ extension AdminCommands {
             }
             if try reading({ try keys.open(access: known.plan.access) }) != access {
                 // The credentials of the remote storage have changed.
+                let path = RecoveryFile.remote(of: known.target)?.path
+                guard path == RecoveryFile.remote(of: target)?.path else {
+                    throw .badArgument(
+                        "\(target) is already a backup target with the name \(known.target). Use "
+                            + "that name, or first run `warbler backup stop \(known.target)`."
+                    )
+                }
                 var plan = known.plan
                 plan.access = keys.seal(access: access)
                 let change = SetBackupPlan(target: known.target, plan: plan)

@@ -1,4 +1,3 @@
-import Glibc
 package import Platform
 import Primitives
 
@@ -32,6 +31,8 @@ package protocol BackupStorage: Sendable {
 /// A failure to use a store. It says nothing about the state of the stored files.
 package struct StorageError: Error, CustomStringConvertible {
     package let message: String
+    /// Whether the same operation may succeed later.
+    var isTransient = false
     package var description: String { message }
 }
 
@@ -64,103 +65,21 @@ extension BackupStorage {
         }
     }
 
-    func sizeError(_ bytesMax: Int) -> ArchiveError {
-        .corrupt("the file is larger than \(bytesMax) bytes")
-    }
-}
-
-/// Backup storage in a local or mounted directory.
-///
-/// A file server controls the links in a mounted directory, but they resolve on this machine. No
-/// symbolic link is therefore followed, neither in the directory nor in its path.
-package struct DirectoryStorage: BackupStorage {
-    package let path: String
-
-    package init(_ path: String) { self.path = path }
-
-    /// Opens the directory that contains a file, and returns the file's name in it.
-    private func locate(_ name: String) throws -> (directory: OpenDirectory, name: String) {
-        var parts = name.split(separator: "/").map(String.init)
-        let last = parts.removeLast()
-        return (try .withoutLinks(([path] + parts).joined(separator: "/")), last)
-    }
-
-    private func ifPresent<Result>(_ body: () throws -> Result) throws -> Result? {
-        do { return try body() } catch let failure as SystemFailure where failure.code == ENOENT {
-            return nil
-        }
-    }
-
-    package func prepare(_ directories: [String]) throws {
-        for directory in [""] + directories {
-            _ = try writing {
-                try OpenDirectory.withoutLinks("\(path)/\(directory)", creating: true)
-            }
-        }
-    }
-
     package func read(_ name: String) throws -> [UInt8]? {
         do {
-            var file = try open(name, bytesMax: .max)
-            return try file.read(min(file.count, Self.smallBytesMax))
-        } catch is MissingFile { return nil }
-    }
-
-    package func remove(_ name: String) throws {
-        guard let place = try ifPresent({ try locate(name) }) else { return }
-        try place.directory.remove(place.name)
-    }
-
-    package func removeLeftovers(in directories: [String]) throws {
-        for directory in directories {
-            for (name, _) in try uncheckedFiles(in: directory) where name.hasSuffix(".part") {
-                try OpenDirectory.withoutLinks("\(path)/\(directory)").remove(name)
-            }
+            var file = try open(name, bytesMax: Self.smallBytesMax)
+            return try file.read(file.count)
+        } catch is MissingFile {
+            return nil
+        } catch ArchiveError.corrupt {
+            // Every caller treats an empty file as corrupt.
+            return []
+        } catch let error as SystemFailure where error.isTimeout {
+            throw StorageError(message: "\(error)")
         }
-    }
-
-    package func uncheckedFiles(in directory: String) throws -> [(name: String, bytes: Int)] {
-        guard let opened = try ifPresent({ try OpenDirectory.withoutLinks("\(path)/\(directory)") })
-        else { return [] }
-        guard let files = try opened.regularFiles(limit: ListingLimits.entriesMax) else {
-            throw ArchiveError.unreachable("\(directory): \(ListingLimits.exceeded)")
-        }
-        return files
-    }
-
-    package func put<Result>(
-        _ name: String,
-        _ body: (consuming FileDraft) throws -> Result
-    ) throws -> Result {
-        let place = try locate(name)
-        return try writing { try body(FileDraft(place.name, in: place.directory)) }
-    }
-
-    /// Runs `body`, and adds the remedy to the error if the directory is read-only.
-    private func writing<Result>(_ body: () throws -> Result) throws -> Result {
-        do { return try body() } catch let failure as SystemFailure where failure.code == EROFS {
-            throw ReadOnlyDirectory(path: path, failure: failure)
-        }
-    }
-
-    package func open(_ name: String, bytesMax: Int) throws -> FileStream {
-        do {
-            let place = try locate(name)
-            let file = try FileStream(place.name, in: place.directory)
-            guard file.count <= bytesMax else { throw sizeError(bytesMax) }
-            return file
-        } catch let failure as SystemFailure where failure.code == ENOENT { throw MissingFile() }
     }
 }
 
-/// The error for a backup directory that is read-only, which is the default in a hardened service.
-private struct ReadOnlyDirectory: Error, CustomStringConvertible {
-    let path: String
-    let failure: SystemFailure
-
-    var description: String {
-        "\(failure). Under systemd, create the directory for the user \"warbler\", run "
-            + "`systemctl edit warbler`, add `ReadWritePaths=\(path)` in a `[Service]` section and "
-            + "restart the service. In a container, mount a writable volume at this path."
-    }
+func sizeError(_ bytesMax: Int) -> ArchiveError {
+    .corrupt("the file is larger than \(bytesMax) bytes")
 }

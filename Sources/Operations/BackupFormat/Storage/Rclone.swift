@@ -1,4 +1,3 @@
-import AdminProtocol
 import Egress
 import Glibc
 import KeyFiles
@@ -14,8 +13,13 @@ import Platform
 /// sockets. Both sides therefore prove with mutual TLS that they have this process's key. The
 /// password alone is not enough: rclone does not check it for `OPTIONS` requests.
 package final class Rclone: Sendable {
-    /// The name of the remote within the rclone process.
-    static let remote = "target:"
+    /// The statistics group of all transfers. A group for each would cost rclone a timer each.
+    static let transferGroup: JSONValue = "transfers"
+    /// The interval at which the size of a download is checked.
+    private static let sizeCheckMilliseconds: UInt64 = 50
+    private static let progressCheckMilliseconds: UInt64 = 5_000
+    /// The lowest average rate of a large transfer.
+    private static let bytesPerMillisecondMin = 2
     private static let startSeconds = 20
     private static let probeMilliseconds = 2_000
     /// The amount of rclone's text that an error includes.
@@ -26,8 +30,6 @@ package final class Rclone: Sendable {
     /// The HTTP client for all rclone processes. It calls only the loopback interface.
     private static let client = identity.map { identity -> EgressClient in
         var settings = EgressClient.Settings()
-        // rclone's own timeouts for the remote are shorter.
-        settings.timeoutMilliseconds = 600_000
         settings.responseBytesMax = ListingLimits.responseBytesMax
         settings.authorities = identity.certificate
         settings.identity = (identity.certificate, identity.privateKey)
@@ -40,51 +42,181 @@ package final class Rclone: Sendable {
         var password: String
     }
 
-    private let settings: RemoteSettings
-    private let spool: Spool
-    private let process = Mutex<Process?>(nil)
+    /// The kind of a command, which determines its limits.
+    enum Work {
+        case request
+        case listing
+        case upload(bytes: Int)
+        case download(to: String, bytesMax: Int)
+
+        /// The time limit that applies even if the command makes progress.
+        fileprivate var millisecondsMax: Int {
+            switch self {
+            case .request, .listing: Int(StorageTimes.listingMilliseconds)
+            case .upload(let bytes), .download(_, let bytes):
+                Work.request.millisecondsMax + min(bytes, 1 << 32) / Rclone.bytesPerMillisecondMin
+            }
+        }
+    }
+
+    private enum State {
+        case stopped
+        case running(Process)
+        case failed(StorageError, at: MonotonicTime)
+    }
+
+    let settings: RemoteSettings
+    /// The path of the target within the remote.
+    let path: String
+    /// A private directory for the files that rclone reads and writes.
+    let spool: Spool
+    private let state = Mutex(State.stopped)
+    /// The number of transferred bytes, and the time at which any command last made progress.
+    private let progress = Shared<(bytes: Int64, time: MonotonicTime)>((0, .zero))
 
     /// Creates an instance. The process starts on first use.
-    ///
-    /// - Parameter spool: A private directory for the files that rclone reads.
-    init(_ settings: RemoteSettings, spool: Spool) {
+    init(_ settings: RemoteSettings, path: String, spool: Spool) {
         self.settings = settings
+        self.path = path
         self.spool = spool
     }
 
-    deinit { process.withLock { $0 }?.child.send(SIGTERM) }
+    deinit {
+        if case .running(let process) = state.withLock({ $0 }) { process.child.send(SIGTERM) }
+    }
+
+    /// The directory of the target, in rclone's notation.
+    var root: String { "\(RemoteSettings.name(at: 0)):\(path)" }
 
     // MARK: Requests
 
-    func call(_ command: String, _ arguments: JSONValue) throws -> JSONView {
-        let running = try process.withLock { process in
-            if let process, process.child.exists { return process }
-            let started = try start()
-            process = started
-            return started
+    /// Runs a command once. Returns nil if the file or directory does not exist.
+    func call(_ command: String, _ arguments: JSONValue, _ work: Work) throws -> JSONView? {
+        let process = try connectedProcess()
+        let response: EgressResponse
+        do { response = try run(command, arguments, work, in: process) } catch let error
+            as StorageError where error.isTransient
+        {
+            // An abandoned upload could otherwise continue and destroy the result of its retry.
+            state.withLock { state in
+                guard case .running(let current) = state, current.child.id == process.child.id
+                else { return }
+                process.child.send(SIGKILL)
+                state = .stopped
+            }
+            throw error
         }
-        let (status, body) = try send(running, command, arguments.json())
-        let limits = JSONLimits(bytes: .max, depth: 64, values: body.count)
-        let response = try? JSONDocument(parsing: body, limits: limits).root
-        guard status == 200, let response else {
-            let reason = response?["error"]?.string ?? "rclone returned HTTP status \(status)"
-            // The remote chooses this text.
-            let start = reason.utf8.prefix(Self.errorBytesMax).map { max($0, UInt8(ascii: " ")) }
-            throw StorageError(message: String(decoding: start, as: UTF8.self))
-        }
-        return response
+        return try result(of: response)
     }
 
+    /// Returns a process that has opened the remote. If several commands opened it at once, each
+    /// would log in, and an SSH server would refuse most of them.
+    private func connectedProcess() throws -> Process {
+        let begun = MonotonicTime.now
+        return try state.withLock { state -> Process in
+            if case .running(let process) = state, process.child.exists { return process }
+            // The threads that waited for an attempt share its result.
+            if case .failed(let error, let time) = state, time > begun { throw error }
+            var child: Subprocess?
+            do {
+                let process = try start()
+                child = process.child
+                _ = try result(
+                    of: run("operations/fsinfo", ["fs": .string(root)], .request, in: process)
+                )
+                state = .running(process)
+                return process
+            } catch {
+                child?.send(SIGKILL)
+                // Callers would mistake other errors for a missing or corrupt file of the target.
+                let failure = error as? StorageError ?? StorageError(message: "\(error)")
+                state = .failed(failure, at: .now)
+                throw failure
+            }
+        }
+    }
+
+    private static func json(of response: EgressResponse) -> JSONView? {
+        let limits = JSONLimits(bytes: .max, depth: 64, values: response.body.count)
+        return try? JSONDocument(parsing: response.body, limits: limits).root
+    }
+
+    private func result(of response: EgressResponse) throws -> JSONView? {
+        let json = Self.json(of: response)
+        if response.status == 200, let json {
+            progress.withLock { $0.time = .now }
+            return json
+        }
+        let reason = json?["error"]?.string ?? "rclone returned HTTP status \(response.status)"
+        // The remote chooses this text.
+        let start = reason.utf8.prefix(Self.errorBytesMax).map { max($0, UInt8(ascii: " ")) }
+        let message = String(decoding: start, as: UTF8.self)
+        switch RcloneFailure(status: response.status, message: message) {
+        case .missing: return nil
+        case .corrupt: throw ArchiveError.corrupt(message)
+        case .refused:
+            throw StorageError(
+                message: message
+                    + "; if the credentials have changed, enter them with `rclone config`"
+            )
+        case .permanent: throw StorageError(message: message)
+        case .transient: throw StorageError(message: message, isTransient: true)
+        }
+    }
+
+    /// Sends a command, and cancels it if it exceeds its limits.
+    ///
+    /// Transfers compete for one link, so the progress of any of them counts for all. rclone itself
+    /// closes a single connection that has become silent.
+    private func run(
+        _ command: String,
+        _ arguments: JSONValue,
+        _ work: Work,
+        in process: Process
+    ) throws -> EgressResponse {
+        let begun = MonotonicTime.now
+        var checked = begun
+        return try send(process, command, arguments, timeoutMilliseconds: work.millisecondsMax) {
+            // A remote can send more than it lists, and the spool is on the data disk.
+            if case .download(let file, let bytesMax) = work, fileSize(file) > bytesMax {
+                throw sizeError(bytesMax)
+            }
+            if case .listing = work { return }
+            guard MonotonicTime.now.milliseconds(since: checked) >= Self.progressCheckMilliseconds
+            else { return }
+            checked = .now
+            let stall = StorageTimes.stallMilliseconds
+            guard checked.milliseconds(since: max(begun, lastProgress(of: process))) < stall else {
+                throw StorageError(
+                    message: "the target has not responded for \(stall / 1_000) seconds; check the "
+                        + "network and the storage server",
+                    isTransient: true
+                )
+            }
+        }
+    }
+
+    private func lastProgress(of process: Process) -> MonotonicTime {
+        let response = try? send(process, "core/stats", ["group": Self.transferGroup])
+        let bytes = response.flatMap(Self.json(of:))?["bytes"]?.integer
+        return progress.withLock { progress in
+            if let bytes, bytes != progress.bytes { progress = (bytes, .now) }
+            return progress.time
+        }
+    }
+
+    /// Sends a request. `check` runs repeatedly while it is pending, and cancels it by throwing.
     private func send(
         _ process: Process,
         _ command: String,
-        _ body: String,
-        timeoutMilliseconds: Int? = nil
-    ) throws -> (status: Int, body: [UInt8]) {
+        _ arguments: JSONValue,
+        timeoutMilliseconds: Int = Rclone.probeMilliseconds,
+        check: () throws -> Void = {}
+    ) throws -> EgressResponse {
         guard let url = EgressURL("https://127.0.0.1:\(process.port)/\(command)") else {
             throw StorageError(message: "\(command) is not a valid rclone command")
         }
-        var request = EgressRequest(.post(Array(body.utf8), type: "application/json"), url)
+        var request = EgressRequest(.post(arguments.serialized(), type: "application/json"), url)
         request.allowsPrivateAddress = true
         // Every command is safe to repeat.
         request.reusesConnection = true
@@ -92,21 +224,28 @@ package final class Rclone: Sendable {
         let key = Base64.encode(Array("warbler:\(process.password)".utf8))
         request.headers = [("Authorization", "Basic \(key)")]
         // A callback, unlike a task, does not depend on a free thread in the cooperative pool.
-        let result = Mutex<Result<EgressResponse, EgressFailure>>(.failure(.stopped))
+        let result = Shared<Result<EgressResponse, EgressFailure>?>(nil)
         let isDone = Semaphore()
-        try Self.client.get().call(request) { outcome in
+        let pending = try Self.client.get().call(request) { outcome in
             result.withLock { $0 = outcome }
             isDone.signal()
         }
-        isDone.wait()
-        switch result.withLock({ $0 }) {
-        case .success(let response): return (response.status, response.body)
-        case .failure(.tooLarge): throw StorageError(message: ListingLimits.exceeded)
-        case .failure(let failure):
-            throw StorageError(
-                message: "rclone is not responding: \(failure). If it reported a lack of memory, "
-                    + ListingLimits.remedy
+        defer { pending.cancel() }
+        while true {
+            _ = isDone.wait(
+                until: MonotonicTime.now.adding(milliseconds: Self.sizeCheckMilliseconds)
             )
+            switch result.withLock({ $0 }) {
+            case nil: try check()
+            case .success(let response)?: return response
+            case .failure(.tooLarge)?: throw StorageError(message: ListingLimits.exceeded)
+            case .failure(let failure)?:
+                throw StorageError(
+                    message: "rclone or the target is not responding: \(failure). If rclone "
+                        + "reported a lack of memory, \(ListingLimits.remedy)",
+                    isTransient: true
+                )
+            }
         }
     }
 
@@ -132,14 +271,21 @@ package final class Rclone: Sendable {
             "rclone", "rcd", "--rc-addr", "127.0.0.1:\(port)",
             "--rc-cert", certificate, "--rc-client-ca", certificate, "--rc-key", "/dev/stdin",
             "--rc-user", "warbler", "--config", "/dev/null", "--contimeout", "10s", "--timeout",
-            "30s", "--retries", "1", "--low-level-retries", "2", "--transfers", "1",
-            "--buffer-size", "1M", "--log-level", "ERROR",
+            "30s", "--retries", "1", "--low-level-retries", "2", "--buffer-size", "0",
+            // The sum of these two options limits the number of concurrent requests.
+            "--transfers", "\(ParallelTransfers.countMax)", "--checkers",
+            "\(ParallelTransfers.countMax)",
+            "--fs-cache-expire-duration", "8760h", "--rc-job-expire-duration", "1s",
+            "--rc-job-expire-interval", "1s",
+            "--rc-server-read-timeout", "8760h", "--rc-server-write-timeout", "8760h",
+            // The responses contain the errors, and each file already has its own digest.
+            "--log-level", "CRITICAL", "--ignore-checksum",
             // An object that is encrypted again has the same size but different content.
             "--ignore-times",
             // A size that the remote claims must not reserve space on the local disk.
             "--multi-thread-streams", "0", "--local-no-preallocate",
         ]
-        var variables = ["RCLONE_RC_PASS=\(password)", "RCLONE_S3_NO_CHECK_BUCKET=true"]
+        var variables = ["RCLONE_RC_PASS=\(password)"]
         for name in ["PATH", "HOME", "SSH_AUTH_SOCK"] {
             if let value = getenv(name) { variables.append("\(name)=\(String(cString: value))") }
         }
@@ -147,7 +293,7 @@ package final class Rclone: Sendable {
         variables += ["GOMAXPROCS=4", "GOMEMLIMIT=\(ListingLimits.rcloneBytesMax / 2)"]
         var files: [Int32] = []
         defer { for file in files { close(file) } }
-        variables += try settings.environment(spool: spool, files: &files)
+        variables += try settings.environment(files: &files)
         let spawned = Mutex<Subprocess?>(nil)
         let didSpawn = Semaphore()
         let exitReport = Mutex<String?>(nil)
@@ -186,12 +332,7 @@ package final class Rclone: Sendable {
         let process = Process(child: child, port: port, password: password)
         let end = MonotonicTime.now.adding(milliseconds: UInt64(Self.startSeconds) * 1_000)
         while MonotonicTime.now < end {
-            let probe = try? send(
-                process,
-                "rc/noop",
-                "{}",
-                timeoutMilliseconds: Self.probeMilliseconds
-            )
+            let probe = try? send(process, "rc/noop", [:])
             if probe?.status == 200 { return process }
             if let report = exitReport.withLock({ $0 }) {
                 throw StorageError(
@@ -199,7 +340,7 @@ package final class Rclone: Sendable {
                         + "(`apt-get install rclone`) and that the service may run it"
                 )
             }
-            usleep(50_000)
+            usleep(20_000)
         }
         child.send(SIGKILL)
         throw StorageError(message: "rclone did not start within \(Self.startSeconds) seconds")

@@ -1,154 +1,94 @@
-import AdminProtocol
 import MatrixModel
 import Platform
+import Synchronization
 
 extension BackupTarget {
     /// Opens a target on an rclone remote. rclone follows symbolic links, so it never receives a
     /// target on this machine's file system.
     ///
-    /// - Parameter section: The remote's configuration, as printed by `rclone config show NAME`.
+    /// - Parameter section: The text form of the remote's `RemoteSettings`.
     /// - Parameter path: The path within the remote, such as a bucket and a directory in it.
     package static func remote(section: String, path: String, spool: Spool) throws -> BackupTarget {
-        let settings = RemoteSettings(section: section)
+        let settings = try RemoteSettings(section: section)
         if settings.isLocal { return BackupTarget(DirectoryStorage(path.isEmpty ? "." : path)) }
-        guard !settings.wrapsLocalPath else {
-            throw ArchiveError.unreachable(
-                "the rclone remote refers to a local directory, in which rclone would follow "
-                    + "symbolic links; specify a directory by its path instead"
-            )
-        }
-        return BackupTarget(RemoteStorage(Rclone(settings, spool: spool), path: path, spool: spool))
+        return BackupTarget(RemoteStorage(Rclone(settings, path: path, spool: spool)))
     }
 }
 
 /// Backup storage on an rclone remote, such as an S3-compatible store, SFTP or WebDAV.
 ///
-/// rclone may leave a truncated file under its final name, so an upload is complete only after its
-/// size has been read back.
+/// An interrupted upload may leave a truncated file under its final name. rclone confirms a complete
+/// one: S3 checks the MD5 digest in the request, and for other stores rclone reads the size back.
 struct RemoteStorage: BackupStorage {
-    private let rclone: Rclone
-    private let path: String
-    /// The temporary directory for files in transit.
-    private let spool: Spool
-    private let transfers = Transfer()
+    private static let spooledCount = Atomic(0)
 
-    init(_ rclone: Rclone, path: String, spool: Spool) {
+    let rclone: Rclone
+    /// The directory of the target, in rclone's notation.
+    var root: String
+    /// The retries after transient errors, or nil to fail at once.
+    var retries: StorageRetries?
+
+    init(_ rclone: Rclone) {
         self.rclone = rclone
-        self.path = path
-        self.spool = spool
+        root = rclone.root
     }
 
-    private var remote: JSONValue { .string(Rclone.remote + path) }
+    /// Runs a command. Returns nil if the file or directory does not exist.
+    func call(_ command: String, _ arguments: JSONValue, _ work: Rclone.Work) throws -> JSONView? {
+        guard let retries else { return try rclone.call(command, arguments, work) }
+        return try retries.run { try rclone.call(command, arguments, work) }
+    }
+
+    /// Returns an unused path for a file in transit.
+    private func spoolPath() -> String {
+        "\(rclone.spool.path)/\(Self.spooledCount.add(1, ordering: .relaxed).newValue)"
+    }
 
     func prepare(_ directories: [String]) throws {
-        _ = try rclone.call("operations/mkdir", ["fs": remote, "remote": ""])
+        _ = try call("operations/mkdir", ["fs": .string(root), "remote": ""], .request)
     }
-
-    func forAnotherThread() throws -> any BackupStorage {
-        RemoteStorage(rclone, path: path, spool: try Spool(in: spool.path))
-    }
-
-    private func spoolPath(of name: String) -> String {
-        spool.path + "/" + String(name.map { $0 == "/" ? "-" : $0 })
-    }
-
-    /// Disables rclone's checksums, because each file already has its own digest.
-    private static let settings: JSONValue = ["IgnoreChecksum": true]
 
     func put<Result>(
         _ name: String,
         _ body: (consuming FileDraft) throws -> Result
     ) throws -> Result {
-        let file = spoolPath(of: name)
-        let result: Result
-        do {
-            result = try body(FileDraft(file))
-            try transfers.finish()
-        } catch {
-            try? removeFile(file)
-            throw error
-        }
-        transfers.begin(name) { [self] in
-            defer { try? removeFile(file) }
-            try upload(file, as: name)
+        let path = spoolPath()
+        defer { try? removeFile(path) }
+        let result = try body(FileDraft(path, isDurable: false))
+        let arguments: JSONValue = [
+            "srcFs": .string(rclone.spool.path), "srcRemote": .string(Files.name(of: path)),
+            "dstFs": .string(root), "dstRemote": .string(name), "_group": Rclone.transferGroup,
+        ]
+        guard try call("operations/copyfile", arguments, .upload(bytes: fileSize(path))) != nil
+        else {
+            throw StorageError(
+                message: "cannot store \(name); check that the bucket or directory exists"
+            )
         }
         return result
     }
 
-    private func upload(_ file: String, as name: String) throws {
-        _ = try rclone.call(
-            "operations/copyfile",
-            [
-                "srcFs": .string(spool.path),
-                "srcRemote": .string(String(file.dropFirst(spool.path.count + 1))),
-                "dstFs": remote, "dstRemote": .string(name), "_config": Self.settings,
-            ]
-        )
-        let item = try rclone.call("operations/stat", ["fs": remote, "remote": .string(name)])[
-            "item"
-        ]
-        guard item?["Size"]?.integer == Int64(fileSize(file)) else {
-            throw ArchiveError.corrupt(
-                "the upload of \(name) is incomplete: the remote object has the wrong size"
-            )
-        }
-    }
-
-    func prefetch(_ name: String, bytesMax: Int) {
-        transfers.begin(name) { [self] in try download(name, bytesMax: bytesMax) }
-    }
-
-    private func download(_ name: String, bytesMax: Int) throws {
-        // A remote can send more than it lists, and the spool is on the data disk. rclone counts
-        // both attempts of a transfer.
-        let limit = JSONValue.integer(2 * Int64(bytesMax) + 1)
-        do {
-            _ = try rclone.call(
-                "operations/copyfile",
-                [
-                    "srcFs": remote, "srcRemote": .string(name),
-                    "dstFs": .string(spool.path),
-                    "dstRemote": .string(
-                        String(spoolPath(of: name).dropFirst(spool.path.count + 1))
-                    ),
-                    "_config": ["IgnoreChecksum": true, "MaxTransfer": limit],
-                ]
-            )
-        } catch let error as StorageError where error.message.contains("transfer limit reached") {
-            throw sizeError(bytesMax)
-        }
-    }
-
     func open(_ name: String, bytesMax: Int) throws -> FileStream {
-        let path = spoolPath(of: name)
+        let path = spoolPath()
         defer { try? removeFile(path) }
-        if try transfers.finish() != name { try download(name, bytesMax: bytesMax) }
+        let arguments: JSONValue = [
+            "srcFs": .string(root), "srcRemote": .string(name), "_group": Rclone.transferGroup,
+            "dstFs": .string(rclone.spool.path), "dstRemote": .string(Files.name(of: path)),
+            // rclone 1.63 and later would write to another name, whose size nobody watches.
+            "_config": ["Inplace": true],
+        ]
+        let work = Rclone.Work.download(to: path, bytesMax: bytesMax)
+        guard try call("operations/copyfile", arguments, work) != nil else { throw MissingFile() }
         let file = try FileStream(path)
         guard file.count <= bytesMax else { throw sizeError(bytesMax) }
         return file
     }
 
-    func write(_ bytes: [UInt8], as name: String) throws {
-        try put(bytes, as: name)
-        try transfers.finish()
-    }
-
-    func read(_ name: String) throws -> [UInt8]? {
-        try transfers.finish()
-        let found = try rclone.call("operations/stat", ["fs": remote, "remote": .string(name)])
-        guard found["item"]?.kind == .object else { return nil }
-        do {
-            var file = try open(name, bytesMax: Self.smallBytesMax)
-            return try file.read(Self.smallBytesMax)
-        } catch ArchiveError.corrupt {
-            // Every caller treats an empty file as corrupt.
-            return []
-        }
-    }
-
     func remove(_ name: String) throws {
-        try transfers.finish()
-        _ = try rclone.call("operations/deletefile", ["fs": remote, "remote": .string(name)])
+        let arguments: JSONValue = [
+            "fs": .string(root), "remote": .string(name), "_group": Rclone.transferGroup,
+        ]
+        _ = try call("operations/deletefile", arguments, .request)
     }
 
     /// Does nothing, because rclone uploads from a local spool and remote stores do not list
@@ -156,17 +96,13 @@ struct RemoteStorage: BackupStorage {
     func removeLeftovers(in directories: [String]) {}
 
     func uncheckedFiles(in directory: String) throws -> [(name: String, bytes: Int)] {
-        let options: JSONValue = ["noModTime": true, "noMimeType": true, "filesOnly": true]
-        let found: JSONView
-        do {
-            found = try rclone.call(
-                "operations/list",
-                ["fs": remote, "remote": .string(directory), "opt": options]
-            )
-        } catch let error as StorageError where error.message.contains("directory not found") {
+        let arguments: JSONValue = [
+            "fs": .string(root), "remote": .string(directory),
+            "opt": ["noModTime": true, "noMimeType": true, "filesOnly": true],
+        ]
+        guard let list = try call("operations/list", arguments, .listing)?["list"] else {
             return []
         }
-        guard let list = found["list"] else { return [] }
         return list.elements.compactMap { item -> (name: String, bytes: Int)? in
             guard let name = item["Name"]?.string else { return nil }
             return (name, Int(item["Size"]?.integer ?? .max))

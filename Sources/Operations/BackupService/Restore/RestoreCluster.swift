@@ -83,21 +83,15 @@ package struct RestoreCluster {
         do { text = try RecoveryFile.text(at: recoveryFile) } catch {
             throw StartFailure(.snapshotKey, "\(error)")
         }
-        guard text != nil else {
+        guard let text else {
             throw StartFailure(
                 .snapshotKey,
                 "The recovery file \(recoveryFile) does not exist."
             )
         }
-        guard let text, let recovery = RecoveryFile(text) else {
-            throw StartFailure(
-                .snapshotKey,
-                "\(recoveryFile) does not contain a valid recovery key. A recovery key "
-                    + "consists of 14 groups of four letters and digits. Check the file for "
-                    + "typing errors."
-            )
+        do { return try RecoveryFile(text) } catch {
+            throw StartFailure(.snapshotKey, "\(recoveryFile) \(error)")
         }
-        return recovery
     }
 
     private func restore(

@@ -196,12 +196,10 @@ package struct JoinCluster {
         _ snapshot: (path: String, recoveryFile: String)
     ) throws -> SnapshotReader {
         do {
-            guard let text = try RecoveryFile.text(at: snapshot.recoveryFile),
-                let recovery = RecoveryFile(text)
-            else {
-                throw ArchiveError.unrecognized(
-                    "\(snapshot.recoveryFile) does not contain a recovery key"
-                )
+            let text = try RecoveryFile.text(at: snapshot.recoveryFile) ?? ""
+            let recovery: RecoveryFile
+            do { recovery = try RecoveryFile(text) } catch {
+                throw ArchiveError.unrecognized("\(snapshot.recoveryFile) \(error)")
             }
             return try SnapshotReader(snapshot.path, with: recovery.credentials)
         } catch {

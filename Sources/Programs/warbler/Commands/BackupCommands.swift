@@ -54,7 +54,10 @@ struct BackupStart: ParsableCommand {
 
     func run() throws {
         let remote = RecoveryFile.remote(of: target)
-        let section = remote.flatMap { RemoteSettings.section(of: $0.name) }
+        let section: String?
+        do { section = try remote.flatMap { try RemoteSettings.section(of: $0.name) } } catch {
+            throw Outcome.fail("Cannot use the backup target \(target): \(error)", Outcome.refused)
+        }
         if let remote, section == nil {
             throw Outcome.fail(
                 "The rclone remote \(remote.name) is not configured for the current "

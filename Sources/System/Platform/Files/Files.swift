@@ -15,6 +15,9 @@ package struct SystemFailure: Error, CustomStringConvertible {
         self.code = code
     }
 
+    /// Whether the file system did not respond, so that the state of the file is unknown.
+    package var isTimeout: Bool { code == ETIMEDOUT }
+
     package var description: String {
         "\(call) \(path): \(reason ?? String(cString: strerror(code)))"
     }

@@ -1,26 +1,70 @@
 import Glibc
+import Synchronization
+
+/// An open file that stays open until the calls that a `FileTimeLimit` abandoned have returned.
+private final class SharedFile: Sendable {
+    let file: OpenFile
+    /// The entry to delete when the file is closed, unless `isPublished` is set.
+    private let draft: (directory: OpenDirectory, name: String)?
+    let isPublished = Atomic(false)
+
+    init(_ file: consuming OpenFile, draft: (directory: OpenDirectory, name: String)? = nil) {
+        self.file = file
+        self.draft = draft
+    }
+
+    deinit {
+        if !isPublished.load(ordering: .relaxed), let draft {
+            try? draft.directory.remove(draft.name)
+        }
+    }
+}
 
 /// A large file that is written sequentially under a temporary name and renamed once it is durable.
 /// An unpublished draft is deleted.
 package struct FileDraft: ~Copyable, Sendable {
-    private let file: OpenFile
+    /// The lowest rate at which a sync must proceed under a time limit. Its progress is not visible.
+    private static let syncBytesPerMillisecond = 64
+
+    private let shared: SharedFile
     /// The final name, or nil if another process owns the draft and renames it.
     private let destination: (directory: OpenDirectory, name: String)?
     package private(set) var count = 0
-    private var isPublished = false
+    private var timeLimit: FileTimeLimit?
+    private var isDurable = true
 
     private static func draft(of name: String) -> String { name + ".part" }
 
     /// Creates the draft of the file at `path`, replacing any leftover from an earlier attempt.
-    package init(_ path: String) throws(SystemFailure) {
-        try self.init(Files.name(of: path), in: OpenDirectory.containing(path))
+    ///
+    /// - Parameter isDurable: Whether the published file must survive a power failure.
+    package init(_ path: String, isDurable: Bool = true) throws(SystemFailure) {
+        let (directory, name) = (try OpenDirectory.containing(path), Files.name(of: path))
+        shared = try Self.create(name, in: directory)
+        destination = (directory, name)
+        self.isDurable = isDurable
     }
 
     /// Creates the draft, replacing any leftover from an earlier attempt. Throws if another writer
     /// holds it.
     ///
     /// A leftover is never written to, because it may be a link or a file of another user.
-    package init(_ name: String, in directory: OpenDirectory) throws(SystemFailure) {
+    package init(
+        _ name: String,
+        in directory: OpenDirectory,
+        timeLimit: FileTimeLimit? = nil
+    ) throws(SystemFailure) {
+        shared = try timeLimit.run { () throws(SystemFailure) in
+            try FileDraft.create(name, in: directory)
+        }
+        destination = (directory, name)
+        self.timeLimit = timeLimit
+    }
+
+    private static func create(
+        _ name: String,
+        in directory: OpenDirectory
+    ) throws(SystemFailure) -> SharedFile {
         let (draft, path) = (Self.draft(of: name), directory.path(of: name))
         func lock(_ file: borrowing OpenFile, _ kind: Int32) throws(SystemFailure) {
             guard flock(file.descriptor, kind | LOCK_NB) == 0 else {
@@ -33,8 +77,7 @@ package struct FileDraft: ~Copyable, Sendable {
         }
         let opened = try OpenFile(draft, in: directory, O_WRONLY | O_CREAT | O_EXCL)
         try lock(opened, LOCK_EX)
-        file = opened
-        destination = (directory, name)
+        return SharedFile(opened, draft: (directory, draft))
     }
 
     /// Creates a draft for a file that must not exist yet. Throws if the draft exists, or if the
@@ -44,7 +87,8 @@ package struct FileDraft: ~Copyable, Sendable {
         let name = Files.name(of: path)
         var status = stat()
         guard lstat(path, &status) != 0 else { throw SystemFailure("create", path, code: EEXIST) }
-        file = try OpenFile(Self.draft(of: name), in: directory, O_WRONLY | O_CREAT | O_EXCL)
+        let file = try OpenFile(Self.draft(of: name), in: directory, O_WRONLY | O_CREAT | O_EXCL)
+        shared = SharedFile(file, draft: (directory, Self.draft(of: name)))
         destination = (directory, name)
     }
 
@@ -52,59 +96,81 @@ package struct FileDraft: ~Copyable, Sendable {
     ///
     /// - Parameter name: The name of the file in errors.
     package init(writingTo descriptor: Int32, name: String) throws(SystemFailure) {
-        file = try OpenFile(duplicating: descriptor, name)
+        shared = SharedFile(try OpenFile(duplicating: descriptor, name))
         destination = nil
     }
 
     /// The descriptor through which another process can write the draft. It is valid for the
     /// lifetime of this value.
-    package var descriptor: Int32 { file.descriptor }
+    package var descriptor: Int32 { shared.file.descriptor }
 
     /// Returns the size of the draft in bytes, including what another process has written.
-    package func size() throws(SystemFailure) -> Int { Int(try file.status().st_size) }
+    package func size() throws(SystemFailure) -> Int { Int(try shared.file.status().st_size) }
 
     package mutating func append(_ bytes: [UInt8]) throws(SystemFailure) {
-        try file.write(bytes, at: count)
+        let (shared, offset) = (shared, count)
+        try timeLimit.run { () throws(SystemFailure) in try shared.file.write(bytes, at: offset) }
         count += bytes.count
     }
 
     package consuming func publish() throws(SystemFailure) {
-        try file.sync()
+        let (shared, isDurable) = (shared, isDurable)
+        try timeLimit.run(extraMilliseconds: UInt64(count / Self.syncBytesPerMillisecond)) {
+            () throws(SystemFailure) in
+            if isDurable { try shared.file.sync() }
+        }
         guard let (directory, name) = destination else { return }
-        try directory.rename(Self.draft(of: name), to: name)
-        isPublished = true
-        try directory.sync()
-    }
-
-    deinit {
-        if !isPublished, let (directory, name) = destination {
-            try? directory.remove(Self.draft(of: name))
+        try timeLimit.run { () throws(SystemFailure) in
+            try directory.rename(FileDraft.draft(of: name), to: name)
+            shared.isPublished.store(true, ordering: .relaxed)
+            if isDurable { try directory.sync() }
         }
     }
 }
 
 /// A large file that is read sequentially.
 package struct FileStream: ~Copyable, Sendable {
-    private let file: OpenFile
+    /// The amount by which a read under a time limit reads ahead, because each call costs a thread.
+    private static let readAheadBytes = 64 << 10
+
+    private let shared: SharedFile
+    private var timeLimit: FileTimeLimit?
+    private var readAhead: ArraySlice<UInt8> = []
     package private(set) var position = 0
     package let count: Int
 
     package init(_ path: String) throws(SystemFailure) {
         let opened = try OpenFile(path, O_RDONLY | O_NONBLOCK | O_NOCTTY)
         count = Int(try opened.status().st_size)
-        file = opened
+        shared = SharedFile(opened)
     }
 
     /// Opens a regular file. Any other entry causes `ENOENT`, like a missing one.
-    package init(_ name: String, in directory: OpenDirectory) throws(SystemFailure) {
-        let opened = try directory.regularFile(name)
-        count = Int(try opened.status().st_size)
-        file = opened
+    package init(
+        _ name: String,
+        in directory: OpenDirectory,
+        timeLimit: FileTimeLimit? = nil
+    ) throws(SystemFailure) {
+        let (opened, size) = try timeLimit.run { () throws(SystemFailure) -> (SharedFile, Int) in
+            let opened = SharedFile(try directory.regularFile(name))
+            return (opened, Int(try opened.file.status().st_size))
+        }
+        shared = opened
+        count = size
+        self.timeLimit = timeLimit
     }
 
     /// Reads the next `limit` bytes, or fewer at the end of the file.
     package mutating func read(_ limit: Int) throws(SystemFailure) -> [UInt8] {
-        let bytes = try file.read(limit, at: position)
+        if readAhead.count < limit {
+            let (shared, offset) = (shared, position)
+            let size = limit + (timeLimit == nil ? 0 : min(count, Self.readAheadBytes))
+            readAhead = try timeLimit.run { () throws(SystemFailure) in
+                try shared.file.read(size, at: offset)[...]
+            }
+        }
+        let bytes = Array(readAhead.prefix(limit))
+        readAhead = readAhead.count > limit ? readAhead.dropFirst(limit) : []
         position += bytes.count
         return bytes
     }
@@ -134,14 +200,15 @@ package func replaceFile(_ bytes: [UInt8], at path: String) throws(SystemFailure
     try draft.publish()
 }
 
-/// Writes a secret to a file without a name, which a killed process cannot leave behind.
-/// Returns a descriptor that the caller closes.
-package func makeUnnamedFile(_ bytes: [UInt8], in directory: String) throws(SystemFailure) -> Int32
-{
-    var template = Array("\(directory)/unnamed-XXXXXX".utf8CString)
-    let file = mkstemp(&template)
-    guard file >= 0, unlink(template) == 0, write(file, bytes, bytes.count) == bytes.count else {
-        let failure = SystemFailure("write a temporary file in", directory)
+/// Creates a file that exists only in memory, for passing a secret to another program. Returns a
+/// descriptor that the caller closes.
+package func makeMemoryFile(_ bytes: [UInt8]) throws(SystemFailure) -> Int32 {
+    // Swift imports neither this function nor `MFD_CLOEXEC`.
+    typealias Create = @convention(c) (UnsafePointer<CChar>, UInt32) -> Int32
+    let closeOnExec: UInt32 = 1
+    let file = unsafeBitCast(dlsym(nil, "memfd_create"), to: Create.self)("secret", closeOnExec)
+    guard file >= 0, write(file, bytes, bytes.count) == bytes.count else {
+        let failure = SystemFailure("create", "a file in memory")
         if file >= 0 { close(file) }
         throw failure
     }
