@@ -12,6 +12,10 @@ package final class BlobExchange: @unchecked Sendable {
     package typealias Send = @Sendable (BlobMessage, _ to: NodeID) -> Void
     /// A predicate for whether copies on these nodes make a blob durable.
     package typealias IsQuorum = @Sendable (Set<NodeID>) -> Bool
+    /// A function that downloads a blob from a backup. `isSettled` is true if the blob has arrived
+    /// or never will, and false if a later attempt may succeed.
+    package typealias Backup =
+        @Sendable (Digest, _ done: @escaping @Sendable (_ isSettled: Bool) -> Void) -> Void
 
     /// The result of fetching a blob.
     package enum FetchResult: Hashable, Sendable {
@@ -67,6 +71,8 @@ package final class BlobExchange: @unchecked Sendable {
         var missingAt: Set<NodeID> = []
     }
 
+    /// The backup that supplies blobs after a restore, until all have arrived.
+    let backup = Shared<Backup?>(nil)
     private let own: NodeID
     private let directory: BlobDirectory
     private let others: @Sendable () -> [NodeID]
@@ -149,6 +155,11 @@ package final class BlobExchange: @unchecked Sendable {
     /// Deletes a blob that will never be referenced again, and cancels its transfers.
     package func forget(_ blob: Digest) { queue.async { [self] in remove(blob) } }
 
+    /// Deletes a blob that was forgotten while it was being copied from a backup.
+    package func removeIfForgotten(_ blob: Digest) {
+        queue.sync { if deleted.contains(blob) { directory.remove(blob) } }
+    }
+
     /// Deletes a rejected upload on this node and on the others. A node that misses the message
     /// removes its copy within a day.
     package func discard(_ blob: Digest) {
@@ -163,7 +174,7 @@ package final class BlobExchange: @unchecked Sendable {
         let blob = message.blob
         if case .chunkRequest(let offset, let count) = message.content {
             reading.async { [self] in
-                sendChunk(blob, Int(clamping: offset), Int(clamping: count), node)
+                respond(blob, Int(clamping: offset), Int(clamping: count), node)
             }
             return queue.async { [self] in offers[blob]?.lastProgressAt = now }
         }
@@ -206,6 +217,17 @@ package final class BlobExchange: @unchecked Sendable {
         end(blob, isHere: false)
         end(blob, isReplicated: false)
         directory.remove(blob)
+    }
+
+    /// Responds to a request for a chunk. While a backup may still supply the blob, the other node
+    /// receives no response, because it would count a missing blob as lost.
+    private func respond(_ blob: Digest, _ offset: Int, _ count: Int, _ node: NodeID) {
+        guard let backup = backup.withLock({ $0 }), !directory.has(blob) else {
+            return sendChunk(blob, offset, count, node)
+        }
+        backup(blob) { [self] isSettled in
+            if isSettled { reading.async { [self] in sendChunk(blob, offset, count, node) } }
+        }
     }
 
     private func sendChunk(_ blob: Digest, _ offset: Int, _ count: Int, _ node: NodeID) {

@@ -71,7 +71,15 @@ package final class MediaLibrary: Sendable {
         guard isReplicated else { throw NotReplicated() }
     }
 
-    /// Opens a file, first fetching it from another node if it is missing or corrupt.
+    /// Whether files are still arriving from a backup.
+    package var isRestoring: Bool { exchange.backup.withLock { $0 != nil } }
+
+    /// Sets the backup that supplies the files that no node has.
+    package func setBackup(_ backup: BlobExchange.Backup?) {
+        exchange.backup.withLock { $0 = backup }
+    }
+
+    /// Opens a file, first fetching it from another node or a backup if it is missing or corrupt.
     package func open(_ blob: Digest, with key: SecretKey) async throws(BlobError) -> BlobReader {
         let failure: BlobError
         do throws(BlobError) { return try directory.open(blob, with: key) } catch {
@@ -83,7 +91,11 @@ package final class MediaLibrary: Sendable {
                 continuation.resume(returning: $0)
             }
         }
-        guard fetched == .here else { throw failure }
+        if fetched != .here, let backup = exchange.backup.withLock({ $0 }) {
+            await withCheckedContinuation { (continuation: CheckedContinuation<Void, Never>) in
+                backup(blob) { _ in continuation.resume() }
+            }
+        }
         return try directory.open(blob, with: key)
     }
 

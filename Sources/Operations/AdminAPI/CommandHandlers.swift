@@ -137,6 +137,7 @@ package struct CommandHandlers: Sendable {
         add(\.backupKeep) { .completed(try $0.server.setBackupWindow($1)) }
         add(\.backupHistory) { try $0.server.drillHistory() }
         add(\.backupDrill) { try $0.server.drill($1, $0.progress) }
+        add(\.backupFetchFiles) { try $0.server.fetchFiles($1) }
         add(\.backupNoteDrill) { try $0.server.recordDrill($1) }
         add(\.backupReport) { try $0.server.drillReport($1) }
         add(\.messagesSample) { try $0.server.sampleMessages() }

@@ -190,7 +190,7 @@ extension BackupTarget {
         keeping memoryMax: Int
     ) throws -> (contents: BackupObjectContents, isComplete: Bool) {
         do {
-            let file = try storage.open(name, bytesMax: bytesMax)
+            let file = try open(object, named: name, bytesMax: bytesMax)
             var archive = try ArchiveReader(file, as: object.signedName, with: credentials)
             var (contents, memory) = (BackupObjectContents(byteCount: archive.count), 0)
             while var frame = try archive.next() {

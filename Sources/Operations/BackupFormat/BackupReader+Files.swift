@@ -1,5 +1,7 @@
 package import Blobs
 import Encryption
+import Glibc
+import Platform
 import Primitives
 
 /// The number of uploaded files that a backup refers to but cannot supply.
@@ -16,14 +18,16 @@ package struct FileDamage: Hashable, Sendable {
 
 /// The copying and verification of uploaded files. All items must have been read before.
 extension BackupReader {
-    package func copyMedia(
-        to directory: BlobDirectory,
-        _ progress: (_ percent: Int) -> Void
-    ) throws -> FileDamage {
+    /// The number of uploaded files that the restored data refers to.
+    package var fileCount: Int { files.needed.count }
+
+    /// Copies the files of which `directory` has no intact copy yet.
+    package func copyMedia(to directory: BlobDirectory) throws -> FileDamage {
         // A failed transfer fails the whole restore, which is then retried. A corrupt file must not
         // prevent everything else from being restored.
-        try checkFiles(progress) { blob, bytes, isListed in
-            try isListed && target.copy(blob, bytes: bytes, to: directory)
+        try checkFiles("Restoring uploaded files") { [target, otherTargets] blob, bytes, isListed in
+            if (try? directory.file(blob).digest()) == blob { return true }
+            return try isListed && target.copy(blob, bytes: bytes, to: directory)
                 || otherTargets.contains {
                     (try? $0.copy(blob, bytes: bytes, to: directory)) == true
                 }
@@ -31,29 +35,44 @@ extension BackupReader {
     }
 
     /// Reads all uploaded files that the backup refers to. Returns their number and the damage.
-    package func verifyFiles(
-        _ progress: (_ percent: Int) -> Void
-    ) throws -> (count: Int, damage: FileDamage) {
-        let damage = try checkFiles(progress) { blob, bytes, isListed in
+    package func verifyFiles(showsProgress: Bool) throws -> (count: Int, damage: FileDamage) {
+        let activity = showsProgress ? "Verifying uploaded files" : nil
+        let damage = try checkFiles(activity) { [target] blob, bytes, isListed in
             try isListed && target.isIntact(blob, bytes: bytes)
         }
-        return (files.needed.count, damage)
+        return (fileCount, damage)
     }
 
+    /// Reads the files in parallel.
+    ///
+    /// - Parameter activity: The label of the progress on standard error, or nil to print none.
     private func checkFiles(
-        _ progress: (_ percent: Int) -> Void,
-        _ read: (_ blob: Digest, _ bytes: Int, _ isListed: Bool) throws -> Bool
+        _ activity: String?,
+        _ read: @escaping @Sendable (_ blob: Digest, _ bytes: Int, _ isListed: Bool) throws -> Bool
     ) throws -> FileDamage {
-        let (listing, needed) = (try target.media(), files.needed)
-        let totalBytes = needed.values.reduce(1, +)
-        var (done, damage) = (0, FileDamage())
-        for (blob, bytes) in needed {
-            if try !read(blob, bytes, listing[blob] != nil) {
-                if listing[blob] == nil { damage.missing += 1 } else { damage.corrupt += 1 }
-                damage.example = BackupTarget.name(of: blob)
+        let (listing, needed) = (try target.media(), Array(files.needed))
+        let start = WallTime.now
+        let progress = Shared((count: 0, shownAt: start))
+        let results = try ParallelTransfers.map(needed) { file -> Bool in
+            let isIntact = try read(file.key, file.value, listing[file.key] != nil)
+            progress.withLock { progress in
+                progress.count += 1
+                let (done, now) = (progress.count, WallTime.now)
+                guard let activity, now > progress.shownAt.adding(milliseconds: 1_000) else {
+                    return
+                }
+                progress.shownAt = now
+                let left = Int(now.milliseconds(since: start)) * (needed.count - done) / done
+                let line =
+                    "\(activity): \(done) of \(needed.count), about \(left / 1_000) s remaining\n"
+                _ = write(STDERR_FILENO, line, line.utf8.count)
             }
-            done += bytes
-            progress(Int(Double(done) * 100 / Double(totalBytes)))
+            return isIntact
+        }
+        var damage = FileDamage()
+        for (file, isIntact) in zip(needed, results) where !isIntact {
+            if listing[file.key] == nil { damage.missing += 1 } else { damage.corrupt += 1 }
+            damage.example = BackupTarget.name(of: file.key)
         }
         return damage
     }
@@ -62,9 +81,12 @@ extension BackupReader {
     /// backups. Returns the names of the damaged ones, except those that are known to be lost.
     package func verifyRemainingObjects() throws -> [String] {
         let read = Set(plan.objects)
-        var damaged = try last.restorableObjects.filter {
-            try !read.contains($0) && !last.check.isLost($0)
-                && !target.isIntact($0, with: credentials)
+        let remaining = last.restorableObjects.filter {
+            !read.contains($0) && !last.check.isLost($0)
+        }
+        var damaged: [BackupObject] = []
+        for object in target.downloading(remaining) {
+            if try !target.isIntact(object, with: credentials) { damaged.append(object) }
         }
         // A running cluster may have deleted expired objects in the meantime.
         if !damaged.isEmpty, let current = try target.newestManifest(signedBy: credentials.signer) {

@@ -17,7 +17,8 @@ extension BackupReader {
     /// replacements.
     func oldKeys(of time: WallTime, among destroyed: Set<UInt64>) throws -> [UInt64: SnapshotKey] {
         var found: [UInt64: SnapshotKey] = [:]
-        for object in last.replacedKeys.filter({ $0.at > time }).flatMap(\.chain.objects) {
+        let objects = last.replacedKeys.filter { $0.at > time }.flatMap(\.chain.objects)
+        for object in target.downloading(objects) {
             do {
                 try readKeys(object) {
                     if $0.live != nil, destroyed.contains($0.id) { found[$0.id] = $0 }
@@ -39,7 +40,7 @@ extension BackupReader {
         var newestIDs: Set<UInt64>?
         for chain in [last.keys] + last.replacedKeys.reversed().map(\.chain) where !isComplete {
             result.usesOlderSet = newestIDs != nil
-            for object in chain.objects {
+            for object in target.downloading(chain.objects) {
                 do {
                     try readKeys(object) { if found[$0.id] == nil { found[$0.id] = $0 } }
                     // The first object of a chain is the complete set.

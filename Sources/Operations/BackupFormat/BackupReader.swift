@@ -115,7 +115,9 @@ package struct BackupReader: RestoreSource {
             if let salvagedKeys {
                 salvagedKeys.forEach(note)
             } else {
-                for object in last.keys.objects { try readKeys(object, note) }
+                for object in self.target.downloading(last.keys.objects) {
+                    try readKeys(object, note)
+                }
             }
             guard count >= plan.keyCountMin || salvagedKeys != nil else {
                 throw ArchiveError.outsideWindow(
@@ -137,7 +139,7 @@ package struct BackupReader: RestoreSource {
         _ tolerance: DamageTolerance,
         _ damagedBases: Set<BackupObject>
     ) {
-        self.target = target
+        self.target = target.readingAhead
         self.credentials = credentials
         self.plan = plan
         self.last = last
@@ -289,14 +291,18 @@ package struct BackupReader: RestoreSource {
 
     /// Starts reading and decrypting the object at an index of `objects` in the background.
     private func openInBackground(_ index: Int) -> BackgroundResult<BackupObjectContents> {
-        BackgroundResult { [self] in
-            try get(objects[index])
-        }
+        target.downloads?.start(objects[index...])
+        return BackgroundResult { [self] in try get(objects[index]) }
     }
 
     func get(_ object: BackupObject) throws -> BackupObjectContents {
         do {
-            return try target.read(object, with: credentials)
+            do {
+                return try target.read(object, with: credentials)
+            } catch ArchiveError.corrupt where target.downloads?.discard(object) == true {
+                // Only the cached copy may be damaged.
+                return try target.read(object, with: credentials)
+            }
         } catch ArchiveError.corrupt(let reason) {
             throw DamagedObject(object: object, description: reason)
         }

@@ -47,6 +47,14 @@ extension BackupTarget {
         "\(purged)/\(blob)-\(time.milliseconds)"
     }
 
+    /// Throws if the target has no manifest, as with a directory that is not mounted.
+    package func requireBackup() throws {
+        guard try manifestNames().isEmpty, try storage.read(Self.manifestCopy) == nil else {
+            return
+        }
+        throw ArchiveError.unreachable("the target contains no backup")
+    }
+
     /// Returns the uploaded files in the target, with their sizes in bytes.
     package func media() throws -> [Digest: Int] {
         var found: [Digest: Int] = [:]

@@ -20,6 +20,8 @@ import Platform
 /// Files with other names are ignored.
 package struct BackupTarget: Sendable {
     package let storage: any BackupStorage
+    /// The downloads through which objects are read, or nil to read them directly.
+    var downloads: ObjectDownloads?
 
     /// The number of manifests that are never deleted.
     package static let retainedManifests = 16

@@ -34,6 +34,15 @@ package struct RestoreOptions: ParsableArguments, Sendable {
     )
     package var acceptLoss = false
 
+    /// Whether to copy the uploaded files from a remote before the node starts.
+    @Flag(
+        help: """
+            With --restore: download all uploaded files from an rclone remote before the server \
+            starts. By default, the running server downloads them in the background.
+            """
+    )
+    package var waitForFiles = false
+
     /// The later changes that are undone although a restore keeps them by default.
     @Option(
         help: ArgumentHelp(
@@ -83,6 +92,7 @@ package struct RestoreOptions: ParsableArguments, Sendable {
         if let to { words += ["--to", to] }
         if let restoreKeysAsOf { words += ["--restore-keys-as-of", restoreKeysAsOf] }
         if acceptLoss { words.append("--accept-loss") }
+        if waitForFiles { words.append("--wait-for-files") }
         for selector in discard { words += ["--discard", selector.description] }
         if dryRun { words.append("--dry-run") }
         return words

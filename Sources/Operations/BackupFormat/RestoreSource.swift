@@ -45,12 +45,11 @@ package protocol RestoreSource: ~Copyable {
     /// Returns the next item, or nil at the end. Throws if data is missing, corrupt or out of
     /// sequence.
     mutating func next() throws -> SnapshotItem?
+    /// The number of files that `copyMedia` copies. It is valid only after all items have been read.
+    var fileCount: Int { get }
     /// Copies the uploaded files that are stored separately from the log entries. Returns the
     /// number of missing and corrupt files.
-    func copyMedia(
-        to directory: BlobDirectory,
-        _ reportProgress: (_ percent: Int) -> Void
-    ) throws -> FileDamage
+    func copyMedia(to directory: BlobDirectory) throws -> FileDamage
 }
 
 extension RestoreSource where Self: ~Copyable {
@@ -67,10 +66,8 @@ extension RestoreSource where Self: ~Copyable {
     package var auditError: String? { nil }
     package func laterHistory() throws -> BackupReader? { nil }
     package func pendingAuditEntries() throws -> PendingAuditEntries { PendingAuditEntries() }
-    package func copyMedia(
-        to directory: BlobDirectory,
-        _ reportProgress: (_ percent: Int) -> Void
-    ) throws -> FileDamage {
+    package var fileCount: Int { 0 }
+    package func copyMedia(to directory: BlobDirectory) throws -> FileDamage {
         FileDamage()
     }
 }

@@ -68,7 +68,7 @@ final class DrillServer {
     /// Restores the whole backup and returns the result that `warblerd` reports.
     func restore(with recoveryFile: String, from location: String?) throws -> JSONValue {
         try configure(serverName: "drill", partitions: nil)
-        var arguments = ["--restore", fullPath(recoveryFile)]
+        var arguments = ["--restore", fullPath(recoveryFile), "--wait-for-files"]
         if let location { arguments += ["--from", location] }
         let output = directory + "/answer"
         let status = wait(for: try start(arguments, output: output))

@@ -1,3 +1,4 @@
+import BackupService
 import Blobs
 import ChangeFeeds
 import ClientAPI
@@ -24,7 +25,10 @@ import Queries
 
 /// Creates the components of a running node, and registers their metrics.
 extension Service {
-    func makeReplicator(_ view: ClusterView, _ disk: DiskReserve) throws -> BlobReplicator {
+    func makeReplicator(
+        _ view: ClusterView,
+        _ disk: DiskReserve
+    ) throws -> (BlobReplicator, FileRestorer) {
         let (node, cluster) = (view.node, view.links)
         let mediaDirectory: BlobDirectory
         let thumbnailDirectory: BlobDirectory
@@ -62,11 +66,13 @@ extension Service {
             },
             send: { cluster.send($0, to: $1) }
         )
+        let source = SnapshotSource(node: node, directory: configuration.data.directory)
+        let restorer = FileRestorer(source, replicator, logger)
         cluster.handle(BlobMessage.self) { exchange.take($0, from: $1) }
         cluster.handle(FilesHeld.self) { inventory.take($0, from: $1) }
         view.inventory.withLock { $0 = inventory }
         self.replicator.withLock { $0 = replicator }
-        return replicator
+        return (replicator, restorer)
     }
 
     func makeGateway(

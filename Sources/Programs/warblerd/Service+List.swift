@@ -36,6 +36,7 @@ extension Service {
         let keyRings: ClusterKeyRingService
         let disk: DiskReserve
         let replicator: BlobReplicator
+        let fileRestorer: FileRestorer
         let gateway: Gateway
         let accounts: AccountService
         let client: ClientServices
@@ -88,6 +89,7 @@ extension Service {
         services.add(start: { [pushing.job] }, stop: pushing.stop)
         services.add(start: { core.replicator.start(gateway.commands) })
         services.add(stop: core.replicator.stop)
+        services.add(jobs: [core.fileRestorer.job])
         // The shipper's last pass includes everything that the later services have written.
         services.add(stop: backups.drills.stop)
         services.add(start: backups.shipper.start, stop: backups.shipper.stop)
@@ -184,11 +186,12 @@ extension Service {
         let (node, files, cluster, maintenance) = (
             core.node, core.files, core.cluster, core.maintenance
         )
-        let source = SnapshotSource(
+        var source = SnapshotSource(
             node: node,
             directory: files.directory,
             replicator: core.replicator
         )
+        source.fileRestorer = core.fileRestorer
         let drills = BackupDrills(source, files, core.disk, logger)
         let shipper = BackupShipper(
             source,

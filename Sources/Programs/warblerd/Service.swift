@@ -206,7 +206,7 @@ final class Service: Sendable {
         let (view, keyRings, monitorJobs, alertJobs) = try startCluster(files, feed)
         let node = view.node
         let disk = DiskReserve(configuration)
-        let replicator = try makeReplicator(view, disk)
+        let (replicator, fileRestorer) = try makeReplicator(view, disk)
         let gateway = makeGateway(node, feed, pool)
         let accounts = AccountService(gateway)
         let client = ClientServices(accounts, media: replicator.library, previewer: previewer)
@@ -230,6 +230,7 @@ final class Service: Sendable {
             keyRings: keyRings,
             disk: disk,
             replicator: replicator,
+            fileRestorer: fileRestorer,
             gateway: gateway,
             accounts: accounts,
             client: client,

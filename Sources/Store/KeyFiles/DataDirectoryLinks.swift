@@ -11,7 +11,7 @@ package enum DataDirectoryLinks {
     private static let depths: [String: Int] = [
         "alerts": 0, "before": 3, "closed": 0, "identity": 0, "joining": 0, "keys": 1, "lock": 0,
         "log": 2, "mark": 0, "media": 1, "peers": 0, "rebuild": 2, "recovered": 2, "recovering": 0,
-        "restoring": 0, "scrub": 0, "seal": 0, "search": 2, "seeded": 0, "state": 2,
+        "restoring": 1, "scrub": 0, "seal": 0, "search": 2, "seeded": 0, "state": 2,
         "thumbnails": 1, "unrecorded": 0, "usage": 0,
     ]
 

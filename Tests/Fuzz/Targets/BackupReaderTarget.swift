@@ -86,7 +86,7 @@ package enum BackupReaderTarget {
         var (reader, count) = (opened, 0)
         while count < itemsMax, try reader.next() != nil { count += 1 }
         _ = (reader.auditError, reader.loss.paragraphs)
-        return try reader.verifyFiles { _ in }.count
+        return try reader.verifyFiles(showsProgress: false).count
     }
 
     private static func storage(for input: [UInt8]) throws -> HostileStorage {

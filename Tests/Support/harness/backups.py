@@ -90,6 +90,14 @@ def restore(node, key, place=None, moment=None, keys_of=None, accept_loss=False,
     )  # fmt: skip
 
 
+def wait_for_files(node, seconds=60):
+    """Waits until a restored node has finished downloading the uploaded files."""
+    eventually(
+        lambda: backup_status(node).get("restoring_files"), "the uploaded files have arrived", seconds,
+        until=lambda progress: progress is None, interval=0.5,
+    )  # fmt: skip
+
+
 def take_restore_point():
     """Returns the current second as a restore point, after waiting until it has passed."""
     now = time.time()

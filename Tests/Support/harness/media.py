@@ -10,6 +10,11 @@ import zlib
 from .matrix import Refused
 from .wire import hosts
 
+#: Settings that lift the rate limits of uploads and downloads.
+MANY_TRANSFERS = {
+    "rate_limits": {f"{group}_{kind}": 1_000_000 for group in ("upload", "download") for kind in ("per_second", "burst")}
+}
+
 
 def _request(client, method, path, body=None, headers=None):
     connection = client.connection

@@ -15,7 +15,7 @@ PERMISSIONS = {
     "alerts.manage":    ("✓ ✓ ✓ - - -", "alert silence, alert unsilence, alert test"),
     "backups.stop":     ("✓ - - - - -", "backup stop, backup preview, backup keep"),
     "data.export":      ("- - - - - -", "backup start, snapshot export, cluster add, cluster recover, log accept-loss, "
-                                        "keys rotate-root, keys rotate-join-secret, backup note-drill, messages sample"),
+                                        "keys rotate-root, keys rotate-join-secret, backup note-drill, backup fetch-files, messages sample"),
     "users.read":       ("✓ ✓ - - ✓ ✓", "user list, user show, invitation list, ldap check"),
     "users.support":    ("✓ ✓ - - - ✓", "user unlock, user logout, user reset-password, user recover"),
     "users.manage":     ("✓ ✓ - - - -", "user create, user invite, user lock, user link, user unlink, user deactivate, "

@@ -223,6 +223,7 @@ extension AdminCommands {
         status.scheduledWindow = try scheduledBackupWindow()
         let gaps = zip(plans, results).flatMap { gapRows($0.target, $1, notBefore: beginning) }
         status.unrestorablePeriods = gaps.isEmpty ? nil : gaps
+        status.restoringFiles = source.fileRestorer?.status
         return status
     }
 

@@ -39,6 +39,13 @@ extension AdminCommands {
                     + "node have the same version."
             )
         }
+        guard !source.isRestoringFiles() else {
+            throw AdminFailure(
+                .backupTarget,
+                "The snapshot would lack the uploaded files that this node is still restoring. Wait "
+                    + "until `warbler status` no longer lists them."
+            )
+        }
         do {
             var cut = try node.cutLogs()
             if let timeText = request.to {

@@ -37,17 +37,25 @@ struct DrillMediaCheck {
         }
         var wrong = found.missing.count > manifest.files.waiting ? found.missing : []
         var read = 0
-        for (blob, bytes) in found.present.shuffled().prefix(Self.readMax) {
-            guard read == 0 || read + bytes <= Self.readBytesMax else { continue }
+        var sample: [(blob: Digest, bytes: Int)] = []
+        for file in found.present.shuffled().prefix(Self.readMax)
+        where read == 0 || read + file.bytes <= Self.readBytesMax {
+            read += file.bytes
+            sample.append(file)
+        }
+        for start in stride(from: 0, to: sample.count, by: ParallelTransfers.countMax) {
             try checkNotStopped()
-            read += bytes
-            do {
-                if try !target.isIntact(blob, bytes: bytes) { wrong.append(blob) }
-            } catch {
-                // The file was deleted meanwhile, both locally and in the backup.
-                guard source.media.has(blob) else { continue }
-                throw error
+            let batch = Array(sample[start...].prefix(ParallelTransfers.countMax))
+            let damaged = try ParallelTransfers.map(batch) { [source, target] file -> Digest? in
+                do {
+                    return try target.isIntact(file.blob, bytes: file.bytes) ? nil : file.blob
+                } catch {
+                    // The file was deleted meanwhile, both locally and in the backup.
+                    guard source.media.has(file.blob) else { return nil }
+                    throw error
+                }
             }
+            wrong += damaged.compactMap { $0 }
         }
         guard let first = wrong.first else { return }
         var repaired = 0

@@ -26,7 +26,7 @@ extension RestoreCluster {
         var failures: [(name: String, error: any Error)] = []
         for name in recovery.targets {
             do {
-                let target = try recovery.open(name)
+                let target = try openTarget(name, of: recovery)
                 guard let manifest = try target.newestManifest(signedBy: recovery.trust),
                     manifest.state.clock > .zero
                 else {
@@ -83,14 +83,14 @@ extension RestoreCluster {
                 let others = (targets.current + targets.outdated).filter { $0 != name }
                 func open() throws -> BackupReader {
                     var reader = try BackupReader(
-                        recovery.open(name),
+                        openTarget(name, of: recovery),
                         with: recovery.credentials,
                         at: try restorePoint.map(Self.inclusiveTime),
                         keysOf: try keysOf.map(Self.time),
                         tolerating: tolerance,
                         avoiding: damagedBases
                     )
-                    reader.otherTargets = others.compactMap { try? recovery.open($0) }
+                    reader.otherTargets = others.compactMap { try? openTarget($0, of: recovery) }
                     return reader
                 }
                 while true {
@@ -100,7 +100,8 @@ extension RestoreCluster {
                         }
                         var reader = try open()
                         if firstError != nil { Self.announce(reader, of: name) }
-                        return try restore(backup: &reader, from: name, with: recovery)
+                        let sources = try fileSources([name] + others, of: recovery)
+                        return try restore(backup: &reader, from: name, with: recovery, sources)
                     } catch ArchiveError.outsideWindow(let reason) {
                         // Another target may reach further back.
                         windowError = windowError ?? reason
@@ -159,14 +160,16 @@ extension RestoreCluster {
     private func restore(
         backup reader: inout BackupReader,
         from name: String,
-        with recovery: RecoveryFile
+        with recovery: RecoveryFile,
+        _ sources: FileSources?
     ) throws -> JSONValue {
-        let result = try restore(&reader, with: recovery)
+        let result = try restore(&reader, with: recovery, fileSources: sources)
         let loss = reader.loss.isEmpty ? [] : reader.loss.paragraphs
         for line in loss { writeError("Warning: \(line)") }
         return .object(
             (result.members ?? []) + [
                 .init("restored_files", .integer(Int64(reader.revivedFileCount))),
+                .init("background_files", .integer(Int64(sources == nil ? 0 : reader.fileCount))),
                 .init("lost", .array(loss.map { .string($0) })), .init("source", .string(name)),
             ]
         )

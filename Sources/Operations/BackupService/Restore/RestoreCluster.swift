@@ -23,7 +23,11 @@ package struct RestoreCluster {
     /// A snapshot file or a backup target. Nil uses the targets listed in the recovery file.
     let location: String?
     let options: RestoreOptions
-    /// The root key, once an attempt has locked the data directory. Neither step can be repeated.
+    /// The targets that have been opened, by name.
+    let opened = Shared<[ByteString: BackupTarget]>([:])
+    /// Whether the data directory is locked. The lock cannot be acquired twice.
+    let isClaimed = Shared(false)
+    /// The root key, which can be read only once.
     private let root = Shared<RootKey?>(nil)
 
     package init(
@@ -48,6 +52,7 @@ package struct RestoreCluster {
 
     package func run() throws {
         let recovery = try readKey()
+        try prepareDownloads(for: recovery)
         let targets = try location.map { Targets(current: [$0]) } ?? self.targets(of: recovery)
         guard let location = targets.current.first else {
             throw StartFailure(
@@ -75,6 +80,7 @@ package struct RestoreCluster {
         } catch let error as SystemFailure {
             throw StartFailure(.snapshotRead, "\(error)")
         } catch { throw StartFailure(error) }
+        removeDownloads()
         print(AdminReply.result(result).line)
     }
 
@@ -160,7 +166,8 @@ package struct RestoreCluster {
 
     func restore<Source: RestoreSource & ~Copyable>(
         _ reader: inout Source,
-        with recovery: RecoveryFile
+        with recovery: RecoveryFile,
+        fileSources: FileSources? = nil
     ) throws -> JSONValue {
         let directory = configuration.data.directory
         let note = RestoreMarker.path(in: directory)
@@ -180,38 +187,27 @@ package struct RestoreCluster {
         }
         if options.dryRun { return try dryRun(&reader, until: end) }
         let known = root.withLock { $0 }
-        if known == nil { try NodeFiles.claimDirectory(directory) }
-        if access(note, F_OK) == 0 {
-            try clear(directory)
-        } else if try RecoveredDirectory.hasData(in: directory) {
-            throw StartFailure(
-                .restoreData,
-                """
-                Cannot restore into \(directory), because it already contains server data. \
-                Nothing was changed. To start the server with the existing data, run \
-                `warbler setup`. To delete that data permanently, run `warbler setup --uninstall \
-                --purge`.
-                """
-            )
-        }
+        try claimDirectory()
         try TextFile.write("This directory contains an incomplete restore.\n", to: note)
         let written: RestoredLogs
         let spool: AuditSpool
         do {
             let key = try known ?? NodeFiles.rootKey(configuration)
             root.withLock { $0 = key }
-            let restored = RestoredDirectory(
+            var restored = RestoredDirectory(
                 configuration: configuration,
                 mode: mode,
                 root: key,
                 changes: try makeChanges(),
                 stolenSigners: recovery.stolen
             )
+            restored.fileSources = fileSources
             written = try restored.fill(from: &reader, until: end)
             spool = AuditSpool(try restored.seal())
         } catch {
-            // Leave the directory empty again.
             try clear(directory)
+            // Only a restore from a backup target reuses the files of an earlier attempt.
+            if reader.isSnapshotFile { try removeTree(directory + "/media") }
             try removeFile(note)
             throw error
         }
@@ -299,10 +295,12 @@ package struct RestoreCluster {
         ]
     }
 
-    private func clear(_ directory: String) throws {
+    /// Deletes an incomplete restore, except for the downloaded objects and uploaded files.
+    func clear(_ directory: String) throws {
         let keys = directory + "/keys"
         try KeyRingFile(directory: keys).destroy()
         try ClusterKeyRingFile(directory: keys).destroy()
         try RecoveredDirectory.removeData(in: directory)
+        try removeTree(FileSources.path(in: directory))
     }
 }

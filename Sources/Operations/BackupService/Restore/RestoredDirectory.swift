@@ -24,6 +24,9 @@ struct RestoredDirectory {
     var changes = RestoredChanges(drawnBy: Entropy.bytes)
     /// The backup signers of the server keys that a thief has.
     var stolenSigners: Set<BackupSigner.PublicKey> = []
+    /// The targets from which the running node downloads the uploaded files, or nil to copy the
+    /// files now.
+    var fileSources: FileSources?
 
     /// Writes the data of `reader` up to `end`.
     ///
@@ -99,16 +102,11 @@ struct RestoredDirectory {
             )
             progress(Int(fraction * 100), left)
         }
-        writer.fileDamage =
-            try media.copy(from: reader) { percent in
-                guard WallTime.now > lastProgress.adding(milliseconds: 1_000) else { return }
-                lastProgress = WallTime.now
-                let left =
-                    Double(lastProgress.milliseconds(since: begun)) / 1_000 * Double(100 - percent)
-                    / Double(percent + 1)
-                progress(percent, Int(left))
-            }
+        if fileSources == nil { writer.fileDamage = try media.copy(from: reader) }
         let watermarks = try writer.finish()
+        if reader.fileCount > 0 {
+            try fileSources?.write(in: directory, with: writer.serverKeys.backupKeys())
+        }
         identity.level = max(identity.level, writer.level)
         try identity.write(in: directory)
         try files.log.flush(wait: true)

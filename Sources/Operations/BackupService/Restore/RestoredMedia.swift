@@ -34,10 +34,9 @@ struct RestoredMedia: ~Copyable {
     /// Copies the files that are stored separately from the log, and returns the number of missing
     /// and corrupt ones.
     mutating func copy<Source: RestoreSource & ~Copyable>(
-        from source: borrowing Source,
-        _ progress: (_ percent: Int) -> Void
+        from source: borrowing Source
     ) throws -> FileDamage {
-        var damage = try source.copyMedia(to: openDirectory(), progress)
+        var damage = try source.copyMedia(to: openDirectory())
         damage.corrupt += corruptCount
         return damage
     }

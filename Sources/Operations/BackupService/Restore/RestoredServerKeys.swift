@@ -12,11 +12,24 @@ struct RestoredServerKeys {
     /// Whether the source trusts a generation that a thief has.
     private(set) var areStolen = false
     private var lastGeneration: UInt32 = 0
+    /// The secret of the newest generation.
+    private var newestSecret: SecretKey?
+
+    /// Returns backup keys that encrypt credentials for the restored node.
+    func backupKeys() throws -> BackupKeys {
+        guard let secret = newestSecret else {
+            throw ArchiveError.corrupt("the server keys are missing")
+        }
+        return try BackupKeys([.init(number: lastGeneration, secret: secret, isCompromised: false)])
+    }
 
     /// Processes the next key, in the order of the IDs.
     mutating func record(_ key: SnapshotKey) throws {
         guard let live = key.live else { return }
         if live.kind.isServerKeyGeneration { lastGeneration = max(lastGeneration, live.epoch) }
+        if key.id == ServerSecret.tokenMAC.rawValue || live.kind.isServerKeyGeneration {
+            newestSecret = live.secret
+        }
         // A thief who has any trusted generation also has the oldest one.
         if key.id == ServerSecret.tokenMAC.rawValue || live.kind == .serverAfterCompromise {
             areStolen = stolenSigners.contains(try BackupSigner(live.secret).publicKey)
@@ -24,8 +37,9 @@ struct RestoredServerKeys {
     }
 
     /// Returns a new generation that marks all others as compromised.
-    func replacement(id: UInt64) -> SnapshotKey {
+    mutating func replacement(id: UInt64) -> SnapshotKey {
         let secret = SecretKey(drawnBy: Entropy.bytes)
+        newestSecret = secret
         return SnapshotKey(
             id: id,
             live: .init(kind: .serverAfterCompromise, epoch: lastGeneration + 1, secret: secret)

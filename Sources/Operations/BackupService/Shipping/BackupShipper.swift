@@ -81,7 +81,6 @@ package final class BackupShipper: @unchecked Sendable {
     /// Removes the files of interrupted shipments, and returns the job that starts new ones. The job
     /// fails while a target to which this node ships is stalled.
     package func start() -> [Job] {
-        Spool.removeLeftovers(in: source.spool)
         let job = Job(
             "backup",
             every: .seconds(Self.pauseSeconds),

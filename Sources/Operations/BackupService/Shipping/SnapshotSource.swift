@@ -4,6 +4,7 @@ package import ClusterService
 import Encryption
 package import Homeserver
 import KeyValue
+import Media
 import MessageLog
 package import MultiRaft
 package import NodeStorage
@@ -18,10 +19,13 @@ package import RocksKeyValue
 package struct SnapshotSource: Sendable {
     package let node: RocksNode
     let directory: String
+    /// The download of uploaded files after a restore, which exists only on a serving node.
+    package var fileRestorer: FileRestorer?
     /// The blob replicator, which exists only on a serving node.
     package var replicator: BlobReplicator?
+
     /// Returns whether uploaded files are still being fetched from the source of a restore.
-    package var isRestoringFiles: @Sendable () -> Bool = { false }
+    package func isRestoringFiles() -> Bool { replicator?.library.isRestoring == true }
 
     package init(node: RocksNode, directory: String, replicator: BlobReplicator? = nil) {
         self.node = node

@@ -27,6 +27,8 @@ import Synchronization
 /// `@unchecked Sendable`: mutable state is either behind a lock or accessed only on the queue.
 package final class BlobReplicator: @unchecked Sendable {
     private static let fetchBatchSize = 1_000
+    /// A size that no upload reaches. It keeps a forged size from causing an overflow.
+    private static let fileBytesMax: UInt64 = 1 << 40
     private static let retrySeconds = 30
     /// The interval between sweeps, each of which covers part of the directory.
     private static let sweepSeconds = 1_800
@@ -44,6 +46,8 @@ package final class BlobReplicator: @unchecked Sendable {
 
     /// A referenced file of which this node has no intact copy.
     private struct MissingBlob: Sendable {
+        /// The size on disk. It is 0 if only the replacement of a corrupt copy is missing.
+        var bytes = 0
         /// Whether a corrupt local copy exists.
         var isCorrupt = false
         /// Whether no other node has the file either, so that waiting for it is pointless.
@@ -101,8 +105,11 @@ package final class BlobReplicator: @unchecked Sendable {
         )
     }
 
-    /// The number of files that no node has.
-    package var lost: Int { missingBlobs.withLock { $0.values.count(where: \.isUnrecoverable) } }
+    /// The number of files that no node has. No file is lost while a backup may still supply it.
+    package var lost: Int {
+        library.isRestoring
+            ? 0 : missingBlobs.withLock { $0.values.count(where: \.isUnrecoverable) }
+    }
 
     /// The statistics for `warbler status`. Missing files are referenced and still being fetched.
     package var statistics: StatusResponse.Media {
@@ -113,11 +120,14 @@ package final class BlobReplicator: @unchecked Sendable {
         )
     }
 
-    private var missing: Int { missingBlobs.withLock { $0.values.count { !$0.isUnrecoverable } } }
+    private var missing: Int {
+        let isRestoring = library.isRestoring
+        return missingBlobs.withLock { $0.values.count { isRestoring || !$0.isUnrecoverable } }
+    }
 
     /// Returns whether no node has an intact copy of a file.
     package func isLost(_ blob: Digest) -> Bool {
-        missingBlobs.withLock { $0[blob]?.isUnrecoverable == true }
+        !library.isRestoring && missingBlobs.withLock { $0[blob]?.isUnrecoverable == true }
     }
 
     /// Counts the files referenced before this call, and those still missing. Passes nil to `done`
@@ -212,6 +222,40 @@ package final class BlobReplicator: @unchecked Sendable {
         queue.async { [self] in process(partition) }
     }
 
+    // MARK: Files from a backup
+
+    /// The number and the total size of the referenced files that this node lacks.
+    package var missingTotals: (count: Int, bytes: Int) {
+        missingBlobs.withLock { ($0.count, $0.values.reduce(0) { $0 &+ $1.bytes }) }
+    }
+
+    /// Returns the files that were referenced before this call and that this node lacks.
+    package func missingFiles() throws -> [Digest] {
+        try processCommitted()
+        return missingBlobs.withLock { Array($0.keys) }
+    }
+
+    /// Calls `copy` with the size of a file, unless this node has the file or does not need it.
+    ///
+    /// - Parameter copy: Stores the file in the media directory, and returns whether it did.
+    package func supply(_ blob: Digest, _ copy: (_ bytes: Int) throws -> Bool) throws {
+        guard !directory.has(blob) else { return }
+        if missingBlobs.withLock({ $0[blob] == nil }) { try processCommitted() }
+        guard let bytes = missingBlobs.withLock({ $0[blob]?.bytes }) else { return }
+        guard disk.level == .enough else { throw BlobError.full }
+        guard try copy(bytes) else { return }
+        exchange.removeIfForgotten(blob)
+        note(.here, blob)
+    }
+
+    private func processCommitted() throws {
+        guard !isStopped.load(ordering: .relaxed) else { throw CancellationError() }
+        try blocking { [node] in try await node.readBarrier(node.map.shared) }
+        guard queue.sync(execute: processAll) else {
+            throw BlobError(.system, "cannot read the list of uploaded files")
+        }
+    }
+
     // MARK: Replication
 
     /// Reports whether this node has all files that its reachable peers can supply,
@@ -225,10 +269,14 @@ package final class BlobReplicator: @unchecked Sendable {
         queue.sync {
             for partition in unread { process(partition) }
             let peers = Set(others().filter(\.isUp).map(\.node))
+            // The only voter may be restarting while it restores files from a backup.
+            let seesMajority = node.isMajority(peers.union([node.number]), of: .control)
             let isComplete =
                 isCurrent && unread.isEmpty
                 && missingBlobs.withLock { missingBlobs in
-                    missingBlobs.values.allSatisfy { peers.isSubset(of: $0.lackingNodes) }
+                    missingBlobs.values.allSatisfy {
+                        seesMajority && peers.isSubset(of: $0.lackingNodes)
+                    }
                 }
             if isComplete != hasFiles { node.updateHasFiles(isComplete) }
             hasFiles = isComplete
@@ -269,13 +317,14 @@ package final class BlobReplicator: @unchecked Sendable {
     }
 
     private func process(_ note: BlobChange) {
-        guard note.size != nil else {
+        guard let size = note.size else {
             missingBlobs.withLock { _ = $0.removeValue(forKey: note.blob) }
             library.thumbnails.forget(note.blob)
             return exchange.forget(note.blob)
         }
         guard !directory.has(note.blob) else { return }
-        missingBlobs.withLock { $0[note.blob] = MissingBlob() }
+        let bytes = BlobDirectory.fileSize(of: Int(min(size, Self.fileBytesMax)))
+        missingBlobs.withLock { $0[note.blob] = MissingBlob(bytes: bytes) }
         fetch(note.blob)
     }
 

@@ -32,8 +32,9 @@ package enum RecoveredDirectory {
         }
     }
 
+    /// Deletes all server data except the uploaded files.
     package static func removeData(in directory: String) throws {
-        for name in names + sealedNames + ["media", SearchIndexService.directoryName] {
+        for name in names + sealedNames + [SearchIndexService.directoryName] {
             try remove("\(directory)/\(name)")
         }
     }

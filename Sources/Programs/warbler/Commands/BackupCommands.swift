@@ -26,7 +26,7 @@ struct BackupCommands: ParsableCommand {
         subcommands: [
             BackupStart.self, BackupStatus.self, BackupVerify.self, BackupDrillCommand.self,
             BackupHistory.self, BackupReport.self, BackupKeep.self, BackupReissue.self,
-            BackupResume.self, BackupStop.self,
+            BackupResume.self, BackupFetchFiles.self, BackupStop.self,
         ]
     )
 }
@@ -184,12 +184,7 @@ struct BackupVerify: ParsableCommand {
                     + "data does not need them: \(damaged.prefix(10).joined(separator: " "))"
             )
         }
-        var shown = 0
-        let (count, files) = try reader.verifyFiles { percent in
-            guard isatty(STDERR_FILENO) == 1, percent >= shown + 10 else { return }
-            shown = percent
-            Terminal.note("Verifying uploaded files: \(percent)%\n")
-        }
+        let (count, files) = try reader.verifyFiles(showsProgress: isatty(STDERR_FILENO) == 1)
         // The manifest counts the files that were still waiting to be copied.
         if files.corrupt > 0 || files.missing > reader.newest.files.waiting {
             problems.append(

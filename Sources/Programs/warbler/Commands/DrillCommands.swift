@@ -120,6 +120,12 @@ struct BackupDrillCommand: ParsableCommand {
         let began = WallTime.now
         Terminal.note("Restoring the backup into a temporary directory in \(parent)\n")
         let restored = try server.restore(with: recoveryFile, from: location)
+        if let count = restored["corrupt_files"]?.integer, count > 0 {
+            throw DrillServer.DrillError(
+                message:
+                    "\(count) uploaded files are corrupt; run `warbler backup verify` for details"
+            )
+        }
         Terminal.note("Starting a temporary server from the restored data\n")
         let decrypted = try server.startAndCall(\.messagesSample).messagesDecrypted
         let taken = WallTime.now.milliseconds(since: began)
@@ -133,6 +139,7 @@ struct BackupDrillCommand: ParsableCommand {
             "restored_until": restored["timestamp"] ?? .null,
             "duration_seconds": .integer(Int64((taken + 999) / 1_000)),
             "entries": restored["entries"] ?? 0, "messages_decrypted": .integer(decrypted),
+            "missing_files": restored["missing_files"] ?? 0,
         ]
     }
 }

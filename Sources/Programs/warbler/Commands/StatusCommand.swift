@@ -60,6 +60,7 @@ struct StatusSummary {
             ("Partitions", [status.cluster.map(partitions)]),
             ("Placement", [status.cluster?.placement.map(placement)]),
             ("Disk", [node.map(disk)]),
+            ("Restoring files", [status.backup?.status?.restoringFiles.map(restoring)]),
             ("Backup", status.backup.map(backups) ?? []),
             ("Restore drill", (status.backup?.status?.drills ?? []).map(drill)),
             ("LDAP", [node?.ldap]),
@@ -90,6 +91,9 @@ struct StatusSummary {
         }
         for fault in status.failedSnapshots ?? [] {
             problems.append("Raft snapshot of partition \(fault.partition) failed [\(fault.code)]")
+        }
+        if status.backup?.status?.restoringFiles?.error != nil {
+            problems.append("cannot restore uploaded files")
         }
         let lostFiles = status.node?.media.lost ?? 0
         if lostFiles > 0 { problems.append("\(counted(lostFiles, "media file")) lost") }
@@ -143,6 +147,14 @@ struct StatusSummary {
         return "\(Report.size(log + state + media)) used (log \(Report.size(log)), "
             + "state store \(Report.size(state)), media \(Report.size(media))), "
             + "\(Report.size(node.disk.freeBytes)) free"
+    }
+
+    private func restoring(_ files: RestoringFiles) -> String {
+        let left =
+            "\(counted(files.remainingFiles, "file")) (\(Report.size(files.remainingBytes))) remaining"
+        if let error = files.error { return "\(left); \(error)" }
+        guard let seconds = files.remainingSeconds else { return left }
+        return "\(left), about \(Report.duration(milliseconds: seconds * 1_000))"
     }
 
     private func backups(_ backup: StatusResponse.Backup) -> [String] {

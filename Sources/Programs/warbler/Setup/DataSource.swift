@@ -134,6 +134,10 @@ struct DataSource: ParsableArguments {
                 ? nil
                 : "Restored these destroyed keys, so their data is readable again: "
                     + keys.joined(separator: " "),
+            result["background_files"]?.integer.flatMap {
+                $0 > 0
+                    ? "\($0) uploaded files follow in the background. See `warbler status`." : nil
+            },
             result["restored_files"]?.integer.flatMap {
                 $0 > 0 ? "Restored \($0) files that had been purged." : nil
             },

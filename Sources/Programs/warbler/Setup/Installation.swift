@@ -166,7 +166,9 @@ enum DataDirectoryContent {
         let isServer =
             names.contains("identity")
             || names.contains("lock") && !names.isDisjoint(with: ["keys", "restoring"])
-        let isEmpty = names.isSubset(of: ["lock", "lost+found", "admin.sock"])
+        // A failed restore keeps its downloads for the next attempt.
+        let downloads = names.contains("lock") ? ["restoring-objects", "media"] : []
+        let isEmpty = names.isSubset(of: ["lock", "lost+found", "admin.sock"] + downloads)
         self = isServer ? .server : isEmpty ? .nothing : .foreign
     }
 }

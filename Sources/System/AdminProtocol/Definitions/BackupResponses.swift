@@ -7,6 +7,7 @@
 package struct BackupStatusResponse: Codable, Sendable {
     package let healthy: Bool
     package let restoredUntil: Int64?
+    package var restoringFiles: RestoringFiles?
     package let nextStep: String?
     package let windowDays: Int64
     package var scheduledWindow: ScheduledBackupWindow?

@@ -324,6 +324,9 @@ package struct CommandCatalogue: Sendable {
     package let backupStart = AdminCommand<BackupStartRequest, BackupStartResponse>(
         "backup.start", .exportData, .write(Text("Start backups")), effect: .disclosesContent(),
         about: [.backupTarget("target")])
+    package let backupFetchFiles = AdminCommand<FetchFilesRequest, FetchFilesResponse>(
+        "backup.fetch-files", .exportData, .write(Text("Change the source of restored files")),
+        effect: .nonDestructive)
     package let backupNoteDrill = AdminCommand<DrillResultRequest, DrillResponse>(
         "backup.note-drill", .exportData, .write(Text("Run restore drill")),
         effect: .nonDestructive, about: [.backupTarget("target")])
