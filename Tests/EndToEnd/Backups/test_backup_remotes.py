@@ -1,8 +1,6 @@
 """Tests of backups through rclone to a real S3 server and a real SFTP server."""
 
-import getpass
 import os
-import pwd
 import re
 import shutil
 import signal
@@ -18,8 +16,9 @@ from harness.lazy import LazyModule
 from harness.matrix import Client
 from harness.messages import read_messages
 from harness.node import binary, free_port
-from harness.prerequisites import needs_root, program, unpacked_command, unpacked_file
+from harness.prerequisites import needs_root, program
 from harness.rclone import configure_remote, wait_for_port
+from harness.remotes import start_sftp
 
 boto3 = LazyModule("boto3")
 
@@ -110,43 +109,10 @@ def test_backup_to_authenticated_s3_restores_the_server(context):
         store.wait()
 
 
-@pytest.fixture
-def sftp(context):
-    """Starts an SFTP server that accepts the key `keys/user`, and yields the other settings of its remote."""
-    program("rclone")
-    # sshd requires the account "sshd", which only an installation creates. nss_wrapper supplies it.
-    passwd, account = context.scratch / "passwd", pwd.getpwuid(os.getuid())
-    passwd.write_text(f"{':'.join(map(str, account))}\nsshd:x:65534:65534::/run/sshd:/usr/sbin/nologin\n")
-    sshd = unpacked_command(
-        "usr/sbin/sshd", "openssh-server", NSS_WRAPPER_PASSWD=passwd, NSS_WRAPPER_GROUP="/etc/group",
-        LD_PRELOAD=unpacked_file("usr/lib/*/libnss_wrapper.so", "libnss-wrapper"),
-    )  # fmt: skip
-    keys = context.scratch / "keys"
-    keys.mkdir(mode=0o700)
-    for name in ("host", "user"):
-        subprocess.run(
-            [program("ssh-keygen", "openssh-client"), "-q", "-t", "ed25519", "-N", "", "-f", keys / name], check=True
-        )
-    port = free_port()
-    (keys / "sshd").write_text(
-        f"ListenAddress 127.0.0.1:{port}\nHostKey {keys}/host\nAuthorizedKeysFile {keys}/user.pub\n"
-        "StrictModes no\nUsePAM no\nPasswordAuthentication no\nPermitRootLogin yes\nPidFile none\n"
-        "Subsystem sftp internal-sftp\n"
-    )
-    if os.geteuid() == 0:
-        os.makedirs("/run/sshd", exist_ok=True)
-    server = subprocess.Popen([*sshd, "-D", "-e", "-f", str(keys / "sshd")], stderr=subprocess.DEVNULL)
-    try:
-        wait_for_port(server, port, "sshd")
-        yield {"type": "sftp", "host": "127.0.0.1", "port": port, "user": getpass.getuser()}
-    finally:
-        server.kill()
-        server.wait()
-
-
 @pytest.mark.timeout(120)
-def test_backup_over_sftp_restores_the_server(context, sftp):
-    configure_remote(context, **sftp, key_pem=(context.scratch / "keys/user").read_text().replace("\n", "\\n"))
+def test_backup_over_sftp_restores_the_server(context):
+    remote = start_sftp(context, "away", delay=0)
+    remote.configure(key_file=None, key_pem=remote.settings["key_file"].read_text().replace("\n", "\\n"))
     directory = context.scratch / "far" / "away"
 
     def corrupt_object():
@@ -157,12 +123,12 @@ def test_backup_over_sftp_restores_the_server(context, sftp):
 
 
 @pytest.mark.timeout(180)
-def test_restore_by_root_uses_the_files_of_root_and_gives_rclone_no_capability(context, sftp, monkeypatch):
+def test_restore_by_root_uses_the_files_of_root_and_gives_rclone_no_capability(context, monkeypatch):
     if os.geteuid() != 0:
         raise needs_root("restore for another user")
     context.scratch.chmod(0o755)
     key, spy, capabilities = (context.scratch / name for name in ("recovery", "rclone", "capabilities"))
-    configure_remote(context, **sftp, key_file=context.scratch / "keys/user")
+    start_sftp(context, "away", delay=0)
     node = context.node(settings=FEW).start()
     node.cli("backup", "start", f"away:{context.scratch}/target", "--recovery-file", str(key))
     wait_for_backup(node)
@@ -184,7 +150,7 @@ def test_restore_by_root_uses_the_files_of_root_and_gives_rclone_no_capability(c
         return restore(new, key)
 
     for mode in (0o600, 0o644):
-        (context.scratch / "rclone.conf").chmod(mode)
+        os.chmod(os.environ["RCLONE_CONFIG"], mode)
         assert (result := restore_for_service_account(f"new-{mode:o}")).returncode == 0, result.stderr
     assert set(capabilities.read_text().split()) == {"CapEff:", "0" * 16}
 
@@ -193,11 +159,13 @@ def test_restore_by_root_uses_the_files_of_root_and_gives_rclone_no_capability(c
     temporary.mkdir()
     shutil.chown(temporary, "nobody")
     monkeypatch.setenv("TMPDIR", str(temporary))
-    (context.scratch / "rclone.conf").chmod(0o600)
-    spy.write_text('#!/bin/sh\ngrep -q "PRIVATE KEY" "$RCLONE_CONFIG_TARGET_KEY_FILE" && kill -KILL $PPID\n')
+    os.chmod(os.environ["RCLONE_CONFIG"], 0o600)
+    trap = 'grep -qs "PRIVATE KEY" "$RCLONE_CONFIG_TARGET_KEY_FILE" && kill -KILL $PPID && exit'
+    spy.write_text(spy.read_text().replace("exec ", f"{trap}\nexec "))
     assert restore_for_service_account("killed").returncode == -signal.SIGKILL
-    leftovers = [path.read_bytes() for path in temporary.rglob("*") if path.is_file()]
-    assert leftovers and not any(b"PRIVATE KEY" in content for content in leftovers)
+    leftovers = [path for root in (temporary, context.scratch / "killed") for path in root.rglob("*") if path.is_file()]
+    assert "certificate.pem" in [path.name for path in leftovers]
+    assert not any(b"PRIVATE KEY" in path.read_bytes() for path in leftovers)
 
     # The service account could name any file of root as the key file.
     shutil.chown(key, "nobody")
