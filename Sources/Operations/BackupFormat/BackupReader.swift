@@ -42,6 +42,8 @@ package struct BackupReader: RestoreSource {
     package private(set) var readError: String?
     /// The IDs of the keys that have been destroyed by now. They are loaded only when needed.
     private var destroyed: Set<UInt64> = []
+    /// The contents of `erased-keys`, which can be newer than the manifest.
+    private var erased = RangeSet<UInt64>()
     /// The destroyed keys that are to be restored.
     private var revived: [UInt64: SnapshotKey] = [:]
     package private(set) var revivedIDs: Set<UInt64> = []
@@ -128,6 +130,10 @@ package struct BackupReader: RestoreSource {
             destroyed = found
         }
         if let keysTime { try undoErasures(after: keysTime) }
+        // The deletion of the newest manifests must not undo an erasure, unless that is requested.
+        if (keysTime ?? .distantFuture) > last.writtenAt {
+            erased = try target.erasedKeys(of: last, signedBy: credentials.signer) ?? RangeSet()
+        }
     }
 
     private init(
@@ -203,6 +209,7 @@ package struct BackupReader: RestoreSource {
             damagedBases
         )
         reader.salvagedKeys = salvagedKeys
+        reader.erased = erased
         return reader
     }
 
@@ -365,8 +372,11 @@ package struct BackupReader: RestoreSource {
         switch item {
         case .end, .manifest, .blob: return nil
         case .raftSnapshot, .raftSnapshotChunk: return item
-        case .keys(let keys):
-            guard isSuperseded || !revived.isEmpty || !destroyed.isEmpty else { return item }
+        case .keys(let written):
+            let keys = written.map {
+                erased.contains($0.id) ? SnapshotKey(id: $0.id, live: nil) : $0
+            }
+            guard isSuperseded || !revived.isEmpty || !destroyed.isEmpty else { return .keys(keys) }
             return .keys(
                 keys.filter { $0.id < manifest.nextKeyID }.map { key in
                     if destroyed.contains(key.id) { return SnapshotKey(id: key.id, live: nil) }

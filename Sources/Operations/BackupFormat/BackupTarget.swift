@@ -176,11 +176,15 @@ package struct BackupTarget: Sendable {
         return try BackupManifest(bytes, signedBy: signer)
     }
 
-    package func write(_ manifest: BackupManifest, signedBy signer: BackupSigner) throws {
+    package func write(
+        _ manifest: BackupManifest,
+        signedBy signer: BackupSigner,
+        withCopy: Bool = true
+    ) throws {
         let bytes = try manifest.signed(by: signer)
         try storage.write(bytes, as: Self.name(of: manifest))
         // Without the copy, damage to one file would lose the newest data.
-        try storage.write(bytes, as: Self.manifestCopy)
+        if withCopy { try storage.write(bytes, as: Self.manifestCopy) }
     }
 
     /// Returns the names of the manifests that can be deleted.

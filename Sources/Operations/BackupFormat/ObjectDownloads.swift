@@ -103,7 +103,7 @@ extension BackupTarget.Kind {
 
 extension BackupTarget {
     /// Whether the target is accessed through rclone.
-    package var isRemote: Bool { storage is RemoteStorage }
+    package var isRemote: Bool { storage is RemoteStorage || storage is EarlierBucket }
 
     /// Returns this target with a cache of the objects that a `BackupReader` downloads.
     ///

@@ -1,6 +1,6 @@
 package import Encryption
 import Platform
-import Primitives
+package import Primitives
 
 /// The file that an administrator keeps for restores. It contains the recovery key and the public
 /// key that verifies backups.
@@ -13,6 +13,8 @@ package struct RecoveryFile: Sendable {
     package var stolen: Set<BackupSigner.PublicKey> = []
     /// The hashes of the manifests and objects that earlier signers wrote.
     package var pins: Set<Digest> = []
+    /// The time as of which `open` shows a target, or nil for the present. The file does not store it.
+    package var asOf: WallTime?
     /// The locations of the backups.
     package private(set) var targets: [String] = []
     /// The text form of each remote's settings, by the name in its `remote` lines.
@@ -133,6 +135,11 @@ package struct RecoveryFile: Sendable {
     ///
     /// - Parameter spoolParent: The directory for files in transit, or nil for the temporary one.
     package func open(_ target: String, spoolParent: String? = nil) throws -> BackupTarget {
+        let current = try openCurrent(target, spoolParent: spoolParent)
+        return try asOf.map(current.asOf) ?? current
+    }
+
+    private func openCurrent(_ target: String, spoolParent: String?) throws -> BackupTarget {
         guard let (name, path) = Self.remote(of: target) else {
             return BackupTarget(DirectoryStorage(try resolvingOwnLinks(target), isPatient: true))
         }
@@ -179,6 +186,14 @@ package struct RecoveryFile: Sendable {
     package func access(to target: String) throws -> String {
         if chosenAccess.withLock({ $0[ByteString(target)] }) == nil { _ = try open(target) }
         return chosenAccess.withLock { $0[ByteString(target)] } ?? ""
+    }
+
+    /// Returns whether a remote in this file has the same credentials as the given settings.
+    package func hasCredentials(of section: String) throws -> Bool {
+        let given = try RemoteSettings(section: section)
+        return remotes.values.contains {
+            (try? RemoteSettings(section: $0))?.sharesCredentials(with: given) == true
+        }
     }
 
     /// A syntax error. The description follows the name of the file and never quotes its contents.

@@ -1,5 +1,7 @@
 package import ArgumentParser
 package import Homeserver
+import Platform
+package import Primitives
 
 /// The options that select what `warblerd --restore` and `warbler setup --restore` restore.
 package struct RestoreOptions: ParsableArguments, Sendable {
@@ -55,6 +57,33 @@ package struct RestoreOptions: ParsableArguments, Sendable {
     )
     package var discard: [LaterChange.Selector] = []
 
+    /// The time as of which the target is read. Everything that followed it is untrusted.
+    @Option(
+        help: ArgumentHelp(
+            """
+            With --restore: recover from an attack. Read a versioned S3 bucket as it was at this \
+            time, and replace the server keys, which signs out all users.
+            """,
+            valueName: "time"
+        ),
+        transform: { try RestoreOptions.pastTime($0) }
+    )
+    package var asOf: WallTime?
+
+    /// The untrusted changes that the restore applies.
+    @Option(
+        help: ArgumentHelp(
+            """
+            With --restore and --as-of: apply the untrusted later changes of this kind, or only \
+            those that affect one subject, such as erasure:@bob:example.org. You can repeat the \
+            option. --dry-run lists the changes.
+            """,
+            valueName: "kind[:subject]"
+        ),
+        transform: { try RestoreOptions.confirmation($0) }
+    )
+    package var confirm: [LaterChange.Selector] = []
+
     /// Whether to only read the source and report the later changes.
     @Flag(
         help: """
@@ -78,9 +107,29 @@ package struct RestoreOptions: ParsableArguments, Sendable {
         return selector
     }
 
+    private static func confirmation(_ text: String) throws -> LaterChange.Selector {
+        let kinds = UntrustedChanges.confirmableKinds
+        guard let selector = LaterChange.Selector(text), kinds.contains(selector.kind) else {
+            let names = kinds.map(\.rawValue).joined(separator: ", ")
+            throw ValidationError("Specify KIND or KIND:SUBJECT with one of these kinds: \(names).")
+        }
+        return selector
+    }
+
+    /// Parses the value of `--as-of`. An attacker could still change the view of a future time.
+    package static func pastTime(_ text: String) throws -> WallTime {
+        guard let time = parseUTC(text), time > .zero, time <= .now else {
+            throw ValidationError(
+                "Specify an RFC 3339 time in the past, such as \(utc(WallTime.now))."
+            )
+        }
+        return time
+    }
+
     /// Throws a usage error if the options contradict each other.
     package func validate() throws {
         if !discard.isEmpty, to == nil { throw ValidationError("--discard requires --to.") }
+        if !confirm.isEmpty, asOf == nil { throw ValidationError("--confirm requires --as-of.") }
     }
 
     /// Creates options for the argument parser to fill. Other code calls `parse`.
@@ -94,6 +143,8 @@ package struct RestoreOptions: ParsableArguments, Sendable {
         if acceptLoss { words.append("--accept-loss") }
         if waitForFiles { words.append("--wait-for-files") }
         for selector in discard { words += ["--discard", selector.description] }
+        if let asOf { words += ["--as-of", utc(asOf)] }
+        for selector in confirm { words += ["--confirm", selector.description] }
         if dryRun { words.append("--dry-run") }
         return words
     }

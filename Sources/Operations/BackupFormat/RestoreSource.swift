@@ -42,6 +42,8 @@ package protocol RestoreSource: ~Copyable {
     func laterHistory() throws -> BackupReader?
     /// Returns the pending audit entries that cannot be derived from the source's log entries.
     func pendingAuditEntries() throws -> PendingAuditEntries
+    /// Adds the changes that followed the time as of which the source is read.
+    func collect(_ changes: inout UntrustedChanges)
     /// Returns the next item, or nil at the end. Throws if data is missing, corrupt or out of
     /// sequence.
     mutating func next() throws -> SnapshotItem?
@@ -64,6 +66,7 @@ extension RestoreSource where Self: ~Copyable {
     package var isReadingLaterHistory: Bool { false }
     package var readError: String? { nil }
     package var auditError: String? { nil }
+    package func collect(_ changes: inout UntrustedChanges) {}
     package func laterHistory() throws -> BackupReader? { nil }
     package func pendingAuditEntries() throws -> PendingAuditEntries { PendingAuditEntries() }
     package var fileCount: Int { 0 }

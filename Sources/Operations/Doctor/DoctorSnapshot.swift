@@ -110,6 +110,8 @@ package struct DoctorSnapshot: Sendable {
         /// An absolute path without symbolic links, or an rclone remote.
         let target: String
         package var isStalled = false
+        /// The reason why a node may be able to destroy the backup, or nil if it cannot.
+        package var missingProtection: String? = "it has not been tested"
         /// Whether the server's own restore drill has completed at least once.
         package var hasBeenDrilled = false
         /// Whether the last restore drill failed or the next one is overdue.

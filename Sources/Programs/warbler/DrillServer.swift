@@ -66,10 +66,15 @@ final class DrillServer {
     private var messages: String { directory + "/messages" }
 
     /// Restores the whole backup and returns the result that `warblerd` reports.
-    func restore(with recoveryFile: String, from location: String?) throws -> JSONValue {
+    func restore(
+        with recoveryFile: String,
+        from location: String?,
+        asOf: WallTime?
+    ) throws -> JSONValue {
         try configure(serverName: "drill", partitions: nil)
         var arguments = ["--restore", fullPath(recoveryFile), "--wait-for-files"]
         if let location { arguments += ["--from", location] }
+        if let asOf { arguments += ["--as-of", utc(asOf)] }
         let output = directory + "/answer"
         let status = wait(for: try start(arguments, output: output))
         let response = String(decoding: try readSmallFile(output) ?? [], as: UTF8.self)

@@ -91,6 +91,19 @@ struct RecoveryOption: ParsableArguments {
     }
 }
 
+/// The `--as-of` option of the commands that test a backup.
+struct AsOfOption: ParsableArguments {
+    @Option(
+        name: .customLong("as-of"),
+        help: ArgumentHelp(
+            "Read a versioned S3 bucket as it was at this time. This needs the recovery file.",
+            valueName: "time"
+        ),
+        transform: { try RestoreOptions.pastTime($0) }
+    )
+    var time: WallTime?
+}
+
 extension SignerResponse {
     var current: BackupSigner.PublicKey? { Self.key(signer) }
     var stolen: Set<BackupSigner.PublicKey> { Set((stolenSigners ?? []).compactMap(Self.key)) }

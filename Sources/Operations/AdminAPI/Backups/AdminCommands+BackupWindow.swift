@@ -53,6 +53,10 @@ extension AdminCommands {
         if view.snapshotsPaused {
             removal.delayedUntil = "the upgrade is finalized or rolled back"
         }
+        if (try? backupPlans().isEmpty) != true {
+            removal.oldVersions =
+                "if the storage keeps any, an erasure is final only when they expire"
+        }
         return removal
     }
 

@@ -136,6 +136,7 @@ extension AdminCommands {
                     backup.isStalled = true
                 }
             }
+            backup.missingProtection = shipper.protection.problem(of: target)
             backup.hasBeenDrilled = drills.last != nil
             backup.hasDrillProblem = !drills.errorMessage.isEmpty
             backup.recoveryKeyTestedAt = drills.withRecoveryKey.flatMap {

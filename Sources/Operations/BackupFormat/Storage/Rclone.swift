@@ -46,6 +46,7 @@ package final class Rclone: Sendable {
     enum Work {
         case request
         case listing
+        case versionListing
         case upload(bytes: Int)
         case download(to: String, bytesMax: Int)
 
@@ -53,6 +54,7 @@ package final class Rclone: Sendable {
         fileprivate var millisecondsMax: Int {
             switch self {
             case .request, .listing: Int(StorageTimes.listingMilliseconds)
+            case .versionListing: Int(StorageTimes.versionListingMilliseconds)
             case .upload(let bytes), .download(_, let bytes):
                 Work.request.millisecondsMax + min(bytes, 1 << 32) / Rclone.bytesPerMillisecondMin
             }
@@ -182,6 +184,7 @@ package final class Rclone: Sendable {
                 throw sizeError(bytesMax)
             }
             if case .listing = work { return }
+            if case .versionListing = work { return }
             guard MonotonicTime.now.milliseconds(since: checked) >= Self.progressCheckMilliseconds
             else { return }
             checked = .now

@@ -68,6 +68,13 @@ package struct RemoteSettings: Sendable {
     /// The lowest feature level whose nodes can use these settings.
     package var featureLevel: FeatureLevel { remotes.count > 1 ? .integrations : .first }
 
+    /// Returns whether the settings are the same, or use the same S3 access key.
+    func sharesCredentials(with other: RemoteSettings) -> Bool {
+        let keys = Set(remotes.compactMap { $0["access_key_id"] })
+        return remotes == other.remotes
+            || !keys.isDisjoint(with: other.remotes.compactMap { $0["access_key_id"] })
+    }
+
     private func hasOnlyTypes(_ types: String...) -> Bool {
         remotes.allSatisfy { types.contains($0["type"] ?? "") }
     }

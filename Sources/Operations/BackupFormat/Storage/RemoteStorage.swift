@@ -27,6 +27,8 @@ struct RemoteStorage: BackupStorage {
     var root: String
     /// The retries after transient errors, or nil to fail at once.
     var retries: StorageRetries?
+    /// The kind of command that lists a directory of `root`.
+    var listing = Rclone.Work.listing
 
     init(_ rclone: Rclone) {
         self.rclone = rclone
@@ -100,7 +102,7 @@ struct RemoteStorage: BackupStorage {
             "fs": .string(root), "remote": .string(directory),
             "opt": ["noModTime": true, "noMimeType": true, "filesOnly": true],
         ]
-        guard let list = try call("operations/list", arguments, .listing)?["list"] else {
+        guard let list = try call("operations/list", arguments, listing)?["list"] else {
             return []
         }
         return list.elements.compactMap { item -> (name: String, bytes: Int)? in

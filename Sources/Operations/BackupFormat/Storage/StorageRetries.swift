@@ -8,6 +8,8 @@ enum StorageTimes {
     static let stallMilliseconds: UInt64 = 30_000
     /// The time for listing a directory, whose progress is not visible.
     static let listingMilliseconds: UInt64 = 600_000
+    /// The same for a listing that passes all old versions, of which a bucket can have millions.
+    static let versionListingMilliseconds: UInt64 = 3_600_000
     /// The time for which a command waits for a store that has stopped responding.
     static let patienceMilliseconds: UInt64 = 600_000
     /// The time for which a command waits for the first response. Another target may still exist.

@@ -72,7 +72,7 @@ struct LaterChangeReport {
     }
 
     /// Removes what could control a terminal, because an attacker may have chosen the name.
-    private static func printable(_ name: ByteString) -> String {
+    static func printable(_ name: ByteString) -> String {
         let bytes: [UInt8] = name.raw.utf8.prefix(255).map {
             (0x21...0x7E).contains($0) ? $0 : 0x3F
         }

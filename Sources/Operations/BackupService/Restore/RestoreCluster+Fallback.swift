@@ -163,7 +163,18 @@ extension RestoreCluster {
         with recovery: RecoveryFile,
         _ sources: FileSources?
     ) throws -> JSONValue {
+        let newer = options.asOf == nil ? try reader.newerFiles() : []
         let result = try restore(&reader, with: recovery, fileSources: sources)
+        if !newer.isEmpty {
+            writeError(
+                """
+                Warning: \(name) has signed files that are newer than its newest manifest: \
+                \(newer.joined(separator: " ")). This is normal if the server is running, or \
+                stopped at \(utc(reader.newest.writtenAt)). Otherwise, later manifests were deleted, \
+                and later messages and revocations are missing. See Specs/HowTo/ProtectBackups.md.
+                """
+            )
+        }
         let loss = reader.loss.isEmpty ? [] : reader.loss.paragraphs
         for line in loss { writeError("Warning: \(line)") }
         return .object(

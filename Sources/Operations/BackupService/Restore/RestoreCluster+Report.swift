@@ -12,7 +12,8 @@ extension RestoreCluster {
     /// Returns the calculation of the later changes that the options select.
     func makeChanges() throws -> RestoredChanges {
         var changes = RestoredChanges(drawnBy: Entropy.bytes)
-        changes.isPointInTime = restorePoint != nil
+        changes.isPointInTime = restorePoint != nil || options.asOf != nil
+        changes.confirmations = options.asOf == nil ? nil : options.confirm
         changes.keysTime = try keysOf.map(Self.time)
         changes.discards = options.discard
         return changes
@@ -46,7 +47,10 @@ extension RestoreCluster {
 extension RestoredLogs {
     /// Prints the later changes, and throws if the administrator has selected some that do not exist.
     func reportLaterChanges() throws {
-        if isPointInTime { writeError(LaterChangeReport(changes.summary).text) }
+        // After an attack, the later changes are normally all untrusted and have their own list.
+        if isPointInTime, changes.confirmations == nil || !changes.summary.groups.isEmpty {
+            writeError(LaterChangeReport(changes.summary).text)
+        }
         guard let unused = changes.unusedDiscards.first else { return }
         throw StartFailure(
             .restoreTime,

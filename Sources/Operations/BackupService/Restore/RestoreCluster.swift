@@ -51,7 +51,25 @@ package struct RestoreCluster {
     // MARK: Restore
 
     package func run() throws {
-        let recovery = try readKey()
+        var recovery = try readKey()
+        recovery.asOf = options.asOf
+        do { try run(with: recovery) } catch let failure as StartFailure {
+            let names = location.map { [$0] } ?? recovery.targets
+            // A forged manifest can also claim another recovery key or format version.
+            guard [.snapshotRead, .snapshotKey, .backupVersion].contains(failure.code),
+                options.asOf == nil, names.contains(where: { RecoveryFile.remote(of: $0) != nil })
+            else { throw failure }
+            throw StartFailure(
+                failure.code,
+                """
+                \(failure.message) (If the backup was deleted or overwritten in an S3 bucket with \
+                versioning, add --as-of with an earlier time. See Specs/HowTo/ProtectBackups.md.)
+                """
+            )
+        }
+    }
+
+    private func run(with recovery: RecoveryFile) throws {
         try prepareDownloads(for: recovery)
         let targets = try location.map { Targets(current: [$0]) } ?? self.targets(of: recovery)
         guard let location = targets.current.first else {
@@ -112,6 +130,9 @@ package struct RestoreCluster {
         }
         if isRemote || status.st_mode & S_IFMT == S_IFDIR {
             return try restore(from: targets, with: recovery)
+        }
+        guard options.asOf == nil else {
+            throw ArchiveError.unrecognized(BackupTarget.asOfRequirement)
         }
         guard keysOf == nil else {
             throw StartFailure(
@@ -213,11 +234,15 @@ package struct RestoreCluster {
         }
         let time = JSONValue.string(utc(end))
         let discarded = options.discard.map(\.description).joined(separator: " ")
+        let confirmed = options.confirm.map(\.description).joined(separator: " ")
+        let asOf: JSONValue? = options.asOf.map { JSONValue.string(utc($0)) }
         let request = AdminRequest(
             command: "backup.restore",
             arguments: [
                 "to": time, "accept_loss": .bool(acceptsLoss),
                 "discard": discarded.isEmpty ? .null : .string(discarded),
+                "as_of": asOf ?? JSONValue.null,
+                "confirm": confirmed.isEmpty ? .null : .string(confirmed),
             ]
         )
         try spool.add(offline: request)
@@ -234,7 +259,15 @@ package struct RestoreCluster {
                 """
             )
         }
-        if written.serverKeys.areStolen {
+        if options.asOf != nil {
+            writeError(
+                """
+                The restore has replaced the server keys, so all users must sign in again. Back up \
+                to an empty target, with new storage credentials and a new recovery file. Then \
+                replace the passwords and other secrets: see Specs/HowTo/RespondToStolenNode.md.
+                """
+            )
+        } else if written.serverKeys.areStolen {
             writeError(
                 """
                 Warning: the server keys in this source were stolen, so the restore has replaced \

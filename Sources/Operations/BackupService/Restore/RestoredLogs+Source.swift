@@ -1,4 +1,5 @@
 import BackupFormat
+import Homeserver
 import Primitives
 
 /// The reading of a restore source.
@@ -59,5 +60,8 @@ extension RestoredLogs {
         audit.problem = later == nil ? reader.auditError : later?.auditError
         laterFacts = reader.laterPurges
         try reportLaterChanges()
+        guard let confirmations = changes.confirmations else { return }
+        serverKeys.areStolen = true
+        try applyUntrustedChanges(of: reader, confirming: confirmations)
     }
 }

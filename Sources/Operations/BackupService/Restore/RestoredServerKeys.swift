@@ -10,7 +10,7 @@ import MultiRaft
 struct RestoredServerKeys {
     var stolenSigners: Set<BackupSigner.PublicKey> = []
     /// Whether the source trusts a generation that a thief has.
-    private(set) var areStolen = false
+    var areStolen = false
     private var lastGeneration: UInt32 = 0
     /// The secret of the newest generation.
     private var newestSecret: SecretKey?

@@ -57,6 +57,8 @@ package final class BackupShipper: @unchecked Sendable {
     package let ages = LogEntryAgeTracker()
     /// The last confirmed state of each target, whichever node ships.
     package let confirmed = ConfirmedBackups()
+    /// Whether the targets are protected from this node.
+    package let protection = TargetProtection()
     private let work = DispatchGroup()
 
     /// Creates the service.
@@ -88,6 +90,7 @@ package final class BackupShipper: @unchecked Sendable {
             executor: .queue(queue),
             work: { [self] run in
                 try pass()
+                try protection.refresh(source)
                 if errors.withLock({ !$0.isEmpty }) { run.failWithoutLogging() }
             },
             logFailure: logFailedPass

@@ -97,6 +97,7 @@ final class TargetShipper: @unchecked Sendable {
     var needsManifest = false
     /// The time at which the last manifest was written.
     private var manifestWrittenAt = MonotonicTime.zero
+    private var manifests = ManifestWriter()
     /// The time at which `expiryTime` was last advanced in a stored manifest.
     private var expiredAt: MonotonicTime?
     private let cleaner: TargetCleaner
@@ -415,7 +416,7 @@ final class TargetShipper: @unchecked Sendable {
         next.writerSummary.clocks = try source.clocks(of: next.ends, in: shipment.cut)
         try checkIdentity(of: target)
         try checkNotStopped()
-        try target.write(next, signedBy: keys.signer)
+        try manifests.write(next, to: target, signedBy: keys.signer)
         (isBranching, needsManifest, manifestWrittenAt) = (false, false, MonotonicTime.now)
         (expiredAt, snapshotsAtManifest) = (started, shipment.snapshots)
         stored = next

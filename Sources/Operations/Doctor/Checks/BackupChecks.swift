@@ -37,6 +37,20 @@ extension DoctorCheck {
             return targets.listed(as: "Every target is on the same file system as the data")
         },
         DoctorCheck(
+            "backup-protection",
+            .warning,
+            "A backup is protected from a compromised node",
+            fix: """
+                Follow Specs/HowTo/ProtectBackups.md. If snapshots on the storage server protect a \
+                target, add `--ignore backup-protection`.
+                """
+        ) { snapshot in
+            let targets = try snapshot.targets()
+            guard targets.allSatisfy({ $0.missingProtection != nil }) else { return nil }
+            return targets.map { "\($0.target) (\($0.missingProtection ?? ""))" }
+                .listed(as: "Cannot confirm that any target is protected")
+        },
+        DoctorCheck(
             "backup-drill",
             .critical,
             "The last restore drills passed",

@@ -7,16 +7,18 @@ import Primitives
 /// Creates audit events from admin requests, and identifies the arguments that are personal data.
 extension AuditEvent {
     /// The audited arguments of actions that are not admin commands.
-    private static let otherArguments = ["backup.restore": ["to", "accept_loss", "discard"]]
+    private static let otherArguments = [
+        "backup.restore": ["to", "accept_loss", "discard", "as_of", "confirm"]
+    ]
     /// The maximum length of a recorded argument.
     private static let argumentByteLimit = 16 << 10
     /// The arguments that are recorded completely, and the maximum length of each.
     private static let listByteLimits = [
         "networks": 1 << 20, "addresses": argumentByteLimit, "loss_ids": argumentByteLimit,
-        "reach": 1 << 20, "discard": 1 << 20,
+        "reach": 1 << 20, "discard": 1 << 20, "confirm": 1 << 20,
     ]
     /// The arguments that contain personal data, which is stored encrypted.
-    private static let personalArguments = ["subject", "address", "networks", "discard"]
+    private static let personalArguments = ["subject", "address", "networks", "discard", "confirm"]
 
     /// Creates the audit event for a `warbler` CLI command.
     package init(_ request: AdminRequest, on server: String, role: String) {

@@ -157,10 +157,12 @@ struct BackupVerify: ParsableCommand {
     )
     var target: String?
     @OptionGroup var recovery: RecoveryOption
+    @OptionGroup var asOf: AsOfOption
     @Flag(help: "Print the result as JSON.") var json = false
 
     func run() throws {
-        let key = try recovery.readExisting()
+        var key = try recovery.readExisting()
+        key.asOf = asOf.time
         guard let location = target ?? key.targets.first else {
             throw Outcome.fail(
                 "The recovery file lists no backup target. Specify the target as an "

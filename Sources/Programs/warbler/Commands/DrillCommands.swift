@@ -24,7 +24,8 @@ struct BackupDrillCommand: ParsableCommand {
             tests the recovery key, because the cluster does not store the key.
 
             A drill does not change user data. The result appears in `warbler backup status` and \
-            `warbler backup report`. The command exits with a non-zero status if the drill fails.
+            `warbler backup report`, except with --as-of, which does not test the current backup. \
+            The command exits with a non-zero status if the drill fails.
             """
     )
 
@@ -54,7 +55,14 @@ struct BackupDrillCommand: ParsableCommand {
     )
     var parent = "/var/tmp"
 
+    @OptionGroup var asOf: AsOfOption
     @OptionGroup var node: NodeOptions
+
+    func validate() throws {
+        if asOf.time != nil, recoveryFile == nil {
+            throw ValidationError("--as-of requires --recovery-file.")
+        }
+    }
 
     private var location: String? {
         target.map { RecoveryFile.remote(of: $0) == nil ? fullPath($0) : $0 }
@@ -100,12 +108,12 @@ struct BackupDrillCommand: ParsableCommand {
             // Record the failure in the cluster, so that all administrators see it in the backup
             // status.
             result.error = reason
-            _ = try? node.call(\.backupNoteDrill, result)
+            if asOf.time == nil { _ = try? node.call(\.backupNoteDrill, result) }
             throw Outcome.fail("The restore drill failed: \(reason)", Outcome.checkFailed)
         }
         // The result has already been printed, so it is available even if the server is not
         // running.
-        _ = try node.call(\.backupNoteDrill, result)
+        if asOf.time == nil { _ = try node.call(\.backupNoteDrill, result) }
     }
 
     private static func message(_ error: any Error) -> String {
@@ -119,7 +127,7 @@ struct BackupDrillCommand: ParsableCommand {
     ) throws -> JSONValue {
         let began = WallTime.now
         Terminal.note("Restoring the backup into a temporary directory in \(parent)\n")
-        let restored = try server.restore(with: recoveryFile, from: location)
+        let restored = try server.restore(with: recoveryFile, from: location, asOf: asOf.time)
         if let count = restored["corrupt_files"]?.integer, count > 0 {
             throw DrillServer.DrillError(
                 message:

@@ -48,13 +48,12 @@ struct BackupRestart {
     }
 
     private func askForNewTarget(replacing file: RecoveryFile) throws -> String? {
-        let old = file.targets.compactMap { try? file.access(to: $0) }
         while let target = ask("New, empty backup target (press Enter to add it later):") {
             let remote = RecoveryFile.remote(of: target)
             let access = try remote.flatMap { try RemoteSettings.section(of: $0.name) }
             if file.targets.contains(target) {
                 Terminal.printError("The attacker could write to this target. Choose another one.")
-            } else if let access, old.contains(access) {
+            } else if let access, try file.hasCredentials(of: access) {
                 Terminal.printError("This remote has the old credentials. Replace them first.")
             } else {
                 return target

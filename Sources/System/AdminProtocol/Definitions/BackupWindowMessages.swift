@@ -56,6 +56,8 @@ package struct ContentRemoval: Codable, Sendable {
     package let fromTargetsWithinSeconds: Int64
     /// The event before which the times do not begin, if Raft snapshots are paused.
     package var delayedUntil: String?
+    /// A note on the copies that the times do not cover. It is nil without a backup target.
+    package var oldVersions: String?
 
     package init(fromNodesWithinSeconds: Int64, fromTargetsWithinSeconds: Int64) {
         self.fromNodesWithinSeconds = fromNodesWithinSeconds

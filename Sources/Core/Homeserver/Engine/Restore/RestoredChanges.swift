@@ -21,6 +21,9 @@ package struct RestoredChanges {
     package var isPointInTime = false
     /// The later changes that the administrator discards.
     package var discards: [LaterChange.Selector] = []
+    /// The untrusted changes that the administrator confirms, or nil unless the restore follows an
+    /// attack.
+    package var confirmations: [LaterChange.Selector]?
 
     private let draw: @Sendable (Int) -> [UInt8]
     private var sessions: [PartitionID: RestoredSessions] = [:]
@@ -58,8 +61,9 @@ package struct RestoredChanges {
 
     /// Processes a key of the source. The kind and the secret of a destroyed key are nil.
     package mutating func recordKey(_ id: UInt64, kind: WrappedKind?, secret: SecretKey?) {
-        guard isPointInTime else { return }
-        if secret == nil { destroyedKeys.insert(id) } else { keys[id] = secret }
+        if secret == nil { destroyedKeys.insert(id) }
+        guard isPointInTime, let secret else { return }
+        keys[id] = secret
         if kind?.isServerKeyGeneration == true { generations.insert(id) }
     }
 
@@ -275,6 +279,19 @@ package struct RestoredChanges {
             .keepModeration, .followRoom, .media, .outbox:
             break
         }
+    }
+
+    /// Applies the restore rule of an untrusted fact that the administrator has confirmed.
+    mutating func keep(confirmed fact: Fact, of partition: PartitionID) {
+        sessions[partition]?.auditedAccount = nil
+        keep(fact, of: partition)
+    }
+
+    /// Adds an approved erasure of a user or a room, which the restored server carries out.
+    mutating func startErasure(of subject: ByteString, at time: WallTime) {
+        var row = ApprovalRow(subject: subject, requester: nil, requestedAt: time)
+        row.isApproved = true
+        keep(.approvalSet(ApprovalSet(id: hexadecimal(draw(6)), row: row)), of: .control)
     }
 
     // MARK: Results

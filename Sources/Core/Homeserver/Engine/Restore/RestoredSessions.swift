@@ -278,11 +278,12 @@ struct RestoredSessions {
     /// Returns the later deactivations that stay in effect, as the ID of each user's key.
     func erasedAccounts(destroyedKeys: Set<UInt64>, pending: Set<ByteString>) -> [UserID: UInt64] {
         var erased: [UserID: UInt64] = [:]
-        for (user, isErased) in deactivations {
-            guard let keyID = accounts[user]?.keyID,
-                isErased || destroyedKeys.contains(keyID) || pending.contains(ByteString(user))
-            else { continue }
-            erased[user] = keyID
+        for (user, account) in accounts where !account.isDeactivated {
+            let isErased = deactivations[user].map { $0 || pending.contains(ByteString(user)) }
+            // The source can lack the entries of an erasure whose keys it has destroyed.
+            if isErased == true || destroyedKeys.contains(account.keyID) {
+                erased[user] = account.keyID
+            }
         }
         return erased
     }
@@ -324,5 +325,5 @@ struct RestoredSessions {
 
 extension AccountLocks {
     /// The locks that only the creation of an account sets.
-    fileprivate var permanent: AccountLocks { intersection([.integration, .bridged]) }
+    var permanent: AccountLocks { intersection([.integration, .bridged]) }
 }

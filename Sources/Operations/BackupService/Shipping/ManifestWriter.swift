@@ -1,0 +1,26 @@
+import BackupFormat
+import Platform
+import Primitives
+
+/// A writer of manifests that updates `manifest-copy` only hourly in a versioned bucket.
+///
+/// The file would otherwise get 43,200 versions per day, and MinIO rewrites all versions of a small
+/// file on every write.
+struct ManifestWriter {
+    private static let copyMilliseconds: UInt64 = 3_600_000
+
+    private var isVersioned = false
+    private var nextCopy = MonotonicTime.zero
+
+    mutating func write(
+        _ manifest: BackupManifest,
+        to target: BackupTarget,
+        signedBy signer: BackupSigner
+    ) throws {
+        let isDue = nextCopy <= .now
+        try target.write(manifest, signedBy: signer, withCopy: isDue || !isVersioned)
+        guard isDue else { return }
+        isVersioned = target.keepsVersions
+        nextCopy = MonotonicTime.now.adding(milliseconds: Self.copyMilliseconds)
+    }
+}
