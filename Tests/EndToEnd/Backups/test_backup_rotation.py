@@ -1,70 +1,20 @@
 """Tests of backups across routine rotations of the server keys, and against the thief of a node."""
 
-import hashlib
 import shutil
 import subprocess
 import time
 
 import pytest
 
-from harness import content_encryption, file_encryption
+from harness.backup_thief import BackupThief
 from harness.backups import FAST_RETRY, backup_status, restore, wait_for_backup
 from harness.cluster import Cluster
 from harness.defaults import FEW
 from harness.eventually import eventually
-from harness.lazy import LazyModule
 from harness.matrix import Client
 from harness.messages import read_messages
 from harness.node import binary
 from harness.wire import Transport
-
-eddsa = LazyModule("Crypto.Signature.eddsa")
-
-#: The offset of the field in an object's header that lets the nodes decrypt it (Formats/Snapshot.md).
-SERVER_ACCESS = 18 + 1_120
-#: The ID of the key that is the secret of the first server key generation.
-FIRST_SECRET = 3
-
-
-class Thief:
-    """An attacker who has a stopped node's disk and root key, and who can write to the backup target."""
-
-    def __init__(self, node):
-        keys = content_encryption.unwrap_all(file_encryption.open_all(node), content_encryption.wrap_keys(node))
-        (secret,) = keys[FIRST_SECRET]
-        self.records = file_encryption.hkdf(secret, b"", b"warbler/backup-records/1", 32)
-        key = eddsa.import_private_key(file_encryption.hkdf(secret, b"", b"warbler/backup-signature/1", 32))
-        self.public = key.public_key().export_key(format="raw").hex()
-        self.signer = eddsa.new(key, "rfc8032")
-
-    def can_read(self, path):
-        data = path.read_bytes()
-        sealed = data[SERVER_ACCESS + 1 :][:60]
-        try:
-            return bool(file_encryption.open_gcm(self.records, sealed[:12], sealed[12:], data[:18]))
-        except ValueError:
-            return False
-
-    def sign_manifest(self, path):
-        body = path.read_bytes()[:-64]
-        path.write_bytes(body + self.signer.sign(body))
-
-    def forge_object(self, path, manifest):
-        """Replaces an object that has the stolen signature with a different one that is valid too."""
-        data = bytearray(path.read_bytes())
-
-        def digest(writer):
-            at = SERVER_ACCESS + 1 + data[SERVER_ACCESS]
-            value = hashlib.sha256(data[:at] + f"{path.parent.name}/{path.name} {writer}".encode()).digest()
-            while at < len(data) - 64:
-                end = at + 4 + int.from_bytes(data[at : at + 4], "big") % 2**31
-                value, at = hashlib.sha256(value + data[at:end]).digest(), end
-            return value
-
-        candidates = (int.from_bytes(manifest[at : at + 8], "big") for at in range(len(manifest)))
-        writer = next(one for one in candidates if self.signer.sign(digest(one)) == data[-64:])
-        data[SERVER_ACCESS + 1] ^= 1
-        path.write_bytes(data[:-64] + self.signer.sign(digest(writer)))
 
 
 def _verify(key, target):
@@ -173,7 +123,7 @@ def test_thief_can_neither_read_nor_forge_later_backups(context):
     moment = time.strftime("%Y-%m-%d %H:%M:%S", time.gmtime())
     a.cli("backup", "stop", str(stopped))
     c.kill()
-    thief = Thief(c)
+    thief = BackupThief(c)
     (first_base,) = target.glob("base/*")
     assert thief.can_read(first_base) and f"signer {thief.public}" in key.read_text()
 

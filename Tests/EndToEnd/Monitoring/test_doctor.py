@@ -136,6 +136,8 @@ class Installation(Cluster):
         """Waits until a node reports exactly these findings, and returns the report."""
         # A correct server with one node lacks only redundancy.
         words = ["--ignore", "cluster-redundancy"] if len(self.nodes) == 1 else []
+        # The protection of a directory cannot be confirmed. test_backup_ransomware.py tests this check.
+        words += ["--ignore", "backup-protection"]
         return eventually(
             lambda: run_doctor(node or self.node, *words), f"the findings are {findings or 'none'}", interval=0.5,
             until=lambda report: check_ids(report) == findings and (findings or report["status"] == "ok"),
@@ -443,7 +445,8 @@ def test_every_check_is_seeded_and_documented(context):
     report = run_doctor(context.node())
     titles = {one["id"]: one["title"] for section in SECTIONS for one in report[section]}
     assert titles == {check: title for check, (_, title) in DOCUMENTED.items()}
-    assert sorted([*NODE_SEEDS, *CLUSTER_SEEDS, "upgrade-finalized", "file-authentication", "integration-delivery"]) == sorted(titles)
+    elsewhere = ["upgrade-finalized", "file-authentication", "integration-delivery", "backup-protection"]
+    assert sorted([*NODE_SEEDS, *CLUSTER_SEEDS, *elsewhere]) == sorted(titles)
 
 
 @pytest.mark.ci
@@ -467,7 +470,7 @@ def test_doctor_finds_each_misconfiguration_of_a_node(context):
 def test_doctor_passes_a_correct_cluster_and_finds_each_replication_problem(context):
     site = Installation(context, 3)
     for node in site.nodes.values():
-        assert check_ids(site.expect(set(), node), "passed") == set(DOCUMENTED)
+        assert check_ids(site.expect(set(), node), "passed") == set(DOCUMENTED) - {"backup-protection"}
     owner = site.owners[0]
     assert parse_report(owner.cli("doctor", "--json", "--bundle", "bundle.json")) == run_doctor(site.node)
     assert len(json.loads((owner.home / "bundle.json").read_text())["cluster"]["nodes"]) == 3

@@ -87,10 +87,10 @@ class Minio(Remote):
 
     bucket, prefix = "backups", "chat"
 
-    def mc(self, *words):
+    def mc(self, *words, **options):
         """Runs MinIO's client as the administrator and returns its output. The server's alias is `minio`."""
         environment = {**os.environ, "MC_HOST_minio": f"http://{USER}:{PASSWORD}@127.0.0.1:{self.port}"}
-        return _run(_MINIO / "mc", "--config-dir", self.context.scratch / "mc", *words, env=environment)
+        return _run(_MINIO / "mc", "--config-dir", self.context.scratch / "mc", *words, env=environment, **options)
 
     def client(self, user=USER, password=PASSWORD):
         """Returns a boto3 client that bypasses the proxy."""
