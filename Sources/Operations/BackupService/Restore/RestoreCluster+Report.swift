@@ -19,6 +19,12 @@ extension RestoreCluster {
         return changes
     }
 
+    /// Returns the selectors without names, because the audit spool cannot store personal data.
+    static func auditArgument(_ selectors: [LaterChange.Selector]) -> JSONValue {
+        let words = selectors.map { $0.kind.rawValue + ($0.actor == nil ? "" : ":(concealed)") }
+        return words.isEmpty ? .null : .string(words.joined(separator: " "))
+    }
+
     /// Reads the source as a restore does, but writes nothing.
     func dryRun<Source: RestoreSource & ~Copyable>(
         _ reader: inout Source,

@@ -233,16 +233,14 @@ package struct RestoreCluster {
             throw error
         }
         let time = JSONValue.string(utc(end))
-        let discarded = options.discard.map(\.description).joined(separator: " ")
-        let confirmed = options.confirm.map(\.description).joined(separator: " ")
         let asOf: JSONValue? = options.asOf.map { JSONValue.string(utc($0)) }
         let request = AdminRequest(
             command: "backup.restore",
             arguments: [
                 "to": time, "accept_loss": .bool(acceptsLoss),
-                "discard": discarded.isEmpty ? .null : .string(discarded),
+                "discard": Self.auditArgument(options.discard),
                 "as_of": asOf ?? JSONValue.null,
-                "confirm": confirmed.isEmpty ? .null : .string(confirmed),
+                "confirm": Self.auditArgument(options.confirm),
             ]
         )
         try spool.add(offline: request)
