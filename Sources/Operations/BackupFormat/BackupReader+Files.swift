@@ -71,7 +71,10 @@ extension BackupReader {
         }
         var damage = FileDamage()
         for (file, isIntact) in zip(needed, results) where !isIntact {
-            if listing[file.key] == nil { damage.missing += 1 } else { damage.corrupt += 1 }
+            // SFTP and WebDAV show the beginning of a file whose upload has not finished.
+            let mayBePending = target.isRemote && damage.missing < newest.files.waiting
+            let isMissing = listing[file.key].map { $0 < file.value && mayBePending } ?? true
+            if isMissing { damage.missing += 1 } else { damage.corrupt += 1 }
             damage.example = BackupTarget.name(of: file.key)
         }
         return damage

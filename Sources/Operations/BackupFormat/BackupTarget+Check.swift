@@ -53,14 +53,17 @@ extension BackupTarget {
         var damaged = names.contains { $0 >= own } ? [] : [own]
         for name in names + [Self.manifestCopy] {
             do {
-                let isEarlier = name < own && name != Self.manifestCopy
-                let found = try manifest(
-                    named: name,
-                    signedBy: isEarlier ? earlier ?? signer : signer
-                )
-                // An older manifest may have been pruned since it was listed.
-                let isMissing = found == nil && (name == Self.manifestCopy || name == own)
-                if isMissing { damaged.append(name) }
+                let isCopy = name == Self.manifestCopy
+                guard let bytes = try storage.read(name) else {
+                    // An older manifest may have been pruned since it was listed.
+                    if isCopy || name == own { damaged.append(name) }
+                    continue
+                }
+                // SFTP and WebDAV truncate the copy before they replace its contents.
+                if isCopy, isRemote, bytes.isEmpty { continue }
+                try BackupManifest.checkVersion(of: bytes)
+                let isEarlier = name < own && !isCopy
+                _ = try BackupManifest(bytes, signedBy: isEarlier ? earlier ?? signer : signer)
             } catch is ArchiveError { damaged.append(name) }
         }
         return damaged

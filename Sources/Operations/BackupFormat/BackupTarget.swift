@@ -153,8 +153,12 @@ package struct BackupTarget: Sendable {
     }
 
     /// Returns the paths of the files whose names are those of manifests, oldest first.
-    func manifestNames() throws -> [String] {
-        try storage.files(in: Kind.manifests.rawValue).compactMap { name, _ in
+    ///
+    /// - Parameter withUnfinished: Whether to include the empty files of a remote. SFTP and WebDAV
+    ///   show such a file during an upload, and keep it if the writer crashes.
+    func manifestNames(withUnfinished: Bool = false) throws -> [String] {
+        try storage.files(in: Kind.manifests.rawValue).compactMap { name, bytes in
+            guard bytes > 0 || !isRemote || withUnfinished else { return nil }
             let numbers = name.split(separator: "-").compactMap { UInt64($0) }
             guard numbers.count == 2, numbers.map(Self.padded).joined(separator: "-") == name
             else { return nil }
@@ -194,9 +198,8 @@ package struct BackupTarget: Sendable {
         let term = BackupManifest.firstTerm(of: onlyOwnEra ? newest.era : 0)
         // Planted files with later names must not displace the real manifests.
         let (first, last) = ("\(Kind.manifests)/\(Self.padded(term))", Self.name(of: newest))
-        return try manifestNames().filter { first <= $0 && $0 <= last }.dropLast(
-            Self.retainedManifests
-        )
+        return try manifestNames(withUnfinished: true).filter { first <= $0 && $0 <= last }
+            .dropLast(Self.retainedManifests)
     }
 
     /// A file whose name is that of an object.

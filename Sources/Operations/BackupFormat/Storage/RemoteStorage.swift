@@ -71,6 +71,16 @@ struct RemoteStorage: BackupStorage {
     }
 
     func open(_ name: String, bytesMax: Int) throws -> FileStream {
+        // A file that SFTP or WebDAV is replacing changes its size twice.
+        for _ in 0..<2 {
+            do { return try download(name, bytesMax: bytesMax) } catch let error as StorageError
+                where retries == nil && error.message.contains("sizes differ")
+            { continue }
+        }
+        return try download(name, bytesMax: bytesMax)
+    }
+
+    private func download(_ name: String, bytesMax: Int) throws -> FileStream {
         let path = spoolPath()
         defer { try? removeFile(path) }
         let arguments: JSONValue = [
