@@ -276,3 +276,35 @@ def test_nothing_is_deleted_from_the_source_until_the_download_has_ended(context
         new.cli("backup", "fetch-files", "--cancel")
         eventually(lambda: [path for path in earlier if path.exists()], "expiry resumes", 120, until=lambda left: not left)
     assert new.metric("warbler_media_lost_files") == 1
+
+
+@pytest.mark.timeout(300)
+def test_files_are_not_lost_if_a_gateway_responds_with_not_found_during_an_outage(context):
+    remote, empty = (start_webdav(context, name) for name in ("one", "empty"))
+    old, proxy = Original(context, [remote], 150), remote.proxy
+    new = old.restored(context.node("new", settings=SETTINGS))
+    proxy.delay = 1
+    new.start()
+    eventually(lambda: _stored(new), "the first files arrive", 60)
+    proxy.server_port = empty.port
+    proxy.break_connections()
+    proxy.reset_counts()
+    eventually(lambda: len(proxy.requests) > 40, "the node receives the responses", 120)
+    proxy.server_port, proxy.delay = remote.port, 0
+    proxy.break_connections()
+    wait_for_files(new, 120)
+    assert old.absent(new) == []
+
+
+@pytest.mark.timeout(300)
+def test_files_that_always_fail_do_not_block_the_others(context):
+    source, fallback = (start_webdav(context, name) for name in ("one", "two"))
+    old = Original(context, [source, fallback], 155)
+    failing = list(old.files)[5:]
+    for place in failing:
+        path = old.in_target(source, place)
+        path.write_bytes(bytes(path.stat().st_size))
+    new = old.restored(context.node("new", settings=SETTINGS))
+    with fallback.proxy.outage():
+        new.start()
+        eventually(lambda: old.absent(new) == failing, "the intact files arrive", 120)

@@ -30,6 +30,8 @@ package final class FileRestorer: Sendable {
         let opened = Shared<[Result<BackupTarget, any Error>]?>(nil)
         /// The files that are missing or corrupt in all sources.
         let absent = Shared<Set<Digest>>([])
+        /// The time of the last failed download of each file.
+        let failed = Shared<[Digest: MonotonicTime]>([:])
         let error = Shared<String?>(nil)
         /// The start of the current pass, and the number of files that it has completed.
         let pass = Shared((start: MonotonicTime.now, count: 0))
@@ -160,7 +162,11 @@ package final class FileRestorer: Sendable {
 
     /// Tries each missing file once. If none is left to try, it deletes the credentials.
     private func downloadAll(_ current: Session, _ run: JobRun) throws {
-        let files = try replicator.missingFiles()
+        // A series of files that always fail must not end every pass at the same place.
+        let failed = current.failed.withLock { $0 }
+        let files = try replicator.missingFiles().sorted {
+            (failed[$0] ?? .zero) < (failed[$1] ?? .zero)
+        }
         current.pass.withLock { $0 = (.now, 0) }
         let failures = Shared<(last: (any Error)?, consecutive: Int)>((nil, 0))
         try ParallelTransfers.map(files) { [self] (blob: Digest) -> Void in
@@ -170,6 +176,7 @@ package final class FileRestorer: Sendable {
                 current.pass.withLock { $0.count += 1 }
                 failures.withLock { $0.consecutive = 0 }
             } catch {
+                current.failed.withLock { $0[blob] = MonotonicTime.now }
                 // One unreadable file must not delay the others, but an outage ends the pass.
                 let count = failures.withLock { failures in
                     failures = (error, failures.consecutive + 1)
@@ -179,11 +186,7 @@ package final class FileRestorer: Sendable {
             }
         }
         if let error = failures.withLock({ $0.last }) { throw error }
-        // The files are tried again if a source has disappeared during the pass.
-        let absent = current.absent.withLock { exchange(&$0, with: []) }
-        if !absent.isEmpty {
-            for target in targets(of: current) { try target.get().requireBackup() }
-        }
+        let absent = current.absent.withLock { $0 }
         try session.withLock { session in
             Result { if session === current { session = try store(nil) } }
         }.get()
@@ -198,20 +201,30 @@ package final class FileRestorer: Sendable {
     private func download(_ blob: Digest, _ current: Session) throws {
         guard !current.absent.withLock({ $0.contains(blob) }) else { return }
         try replicator.supply(blob) { bytes in
-            var failure: (any Error)?
-            for target in targets(of: current) {
-                do {
-                    guard try target.get().copy(blob, bytes: bytes, to: source.media) else {
-                        continue
-                    }
-                    current.error.withLock { $0 = nil }
-                    return true
-                } catch { failure = failure ?? error }
-            }
-            if let failure { throw failure }
+            if try copy(blob, bytes: bytes, current) { return true }
+            // A gateway or an unmounted disk reports all files as missing during an outage, and that
+            // outage may have just ended.
+            for target in targets(of: current) { try target.get().requireBackup() }
+            if try copy(blob, bytes: bytes, current) { return true }
             current.absent.withLock { _ = $0.insert(blob) }
             return false
         }
+    }
+
+    /// Copies a file from the first source that has it. Returns false if no source has it.
+    private func copy(_ blob: Digest, bytes: Int, _ current: Session) throws -> Bool {
+        var failure: (any Error)?
+        for target in targets(of: current) {
+            do {
+                guard try target.get().copy(blob, bytes: bytes, to: source.media) else {
+                    continue
+                }
+                current.error.withLock { $0 = nil }
+                return true
+            } catch { failure = failure ?? error }
+        }
+        if let failure { throw failure }
+        return false
     }
 
     /// Downloads a file ahead of the others. The newest request is the first to start, because the
