@@ -273,6 +273,7 @@ def test_nothing_is_deleted_from_the_source_until_the_download_has_ended(context
 
             eventually(is_past_the_window, "the backup passes the window", 120, interval=1)
         assert all(path.exists() for path in earlier)
+        assert "files are restored" in backup_status(new)["content_removal"]["delayed_until"]
         new.cli("backup", "fetch-files", "--cancel")
         eventually(lambda: [path for path in earlier if path.exists()], "expiry resumes", 120, until=lambda left: not left)
     assert new.metric("warbler_media_lost_files") == 1

@@ -52,6 +52,8 @@ extension AdminCommands {
         )
         if view.snapshotsPaused {
             removal.delayedUntil = "the upgrade is finalized or rolled back"
+        } else if source.isRestoringFiles() {
+            removal.delayedUntil = "all uploaded files are restored"
         }
         if (try? backupPlans().isEmpty) != true {
             removal.oldVersions =

@@ -54,7 +54,7 @@ package struct ScheduledBackupWindow: Codable, Sendable {
 package struct ContentRemoval: Codable, Sendable {
     package let fromNodesWithinSeconds: Int64
     package let fromTargetsWithinSeconds: Int64
-    /// The event before which the times do not begin, if Raft snapshots are paused.
+    /// The event before which the times do not begin, if the removal is paused.
     package var delayedUntil: String?
     /// A note on the copies that the times do not cover. It is nil without a backup target.
     package var oldVersions: String?
