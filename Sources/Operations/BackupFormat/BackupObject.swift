@@ -147,13 +147,7 @@ extension BackupTarget {
         for name in damaged {
             try check(id: id)
             try storage.put(name) { (draft: consuming FileDraft) in
-                var file = try storage.open(intact, bytesMax: object.bytesMax)
-                while case let chunk = try file.read(min(file.count - file.position, 1 << 20)),
-                    !chunk.isEmpty
-                {
-                    try draft.append(chunk)
-                }
-                try draft.publish()
+                try storage.copy(intact, bytesMax: object.bytesMax, to: draft)
             }
         }
         return damaged

@@ -1,6 +1,5 @@
 package import Blobs
 import Encryption
-import Glibc
 import Platform
 import Primitives
 
@@ -63,9 +62,9 @@ extension BackupReader {
                 }
                 progress.shownAt = now
                 let left = Int(now.milliseconds(since: start)) * (needed.count - done) / done
-                let line =
-                    "\(activity): \(done) of \(needed.count), about \(left / 1_000) s remaining\n"
-                _ = write(STDERR_FILENO, line, line.utf8.count)
+                printNotice(
+                    "\(activity): \(done) of \(needed.count), about \(left / 1_000) s remaining"
+                )
             }
             return isIntact
         }

@@ -24,8 +24,6 @@ final class ObjectDownloads: Sendable {
         var error: (any Error)?
     }
 
-    private static let chunkBytes = 1 << 20
-
     private let storage: any BackupStorage
     private let cache: Cache?
     private let started = Shared<[BackupObject: Download]>([:])
@@ -77,21 +75,14 @@ final class ObjectDownloads: Sendable {
             return try storage.open(object.name, bytesMax: object.bytesMax)
         }
         do {
-            if fileSize(path) == 0 { try save(object, at: path) }
+            if fileSize(path) == 0 {
+                try storage.copy(object.name, bytesMax: object.bytesMax, to: FileDraft(path))
+            }
             return try FileStream(path)
         } catch is SystemFailure {
             // The reader would report a failure of the cache as damage in the target.
             return try storage.open(object.name, bytesMax: object.bytesMax)
         }
-    }
-
-    private func save(_ object: BackupObject, at path: String) throws {
-        var file = try storage.open(object.name, bytesMax: object.bytesMax)
-        var draft = try FileDraft(path)
-        while case let chunk = try file.read(min(file.count - file.position, Self.chunkBytes)),
-            !chunk.isEmpty
-        { try draft.append(chunk) }
-        try draft.publish()
     }
 }
 

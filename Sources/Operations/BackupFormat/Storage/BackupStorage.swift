@@ -57,6 +57,15 @@ extension BackupStorage {
         return files.sorted { $0.name < $1.name }.map { ($0, min(max($1, 0), Self.listedBytesMax)) }
     }
 
+    /// Copies a large file into a draft and publishes it. Throws the same errors as `open`.
+    func copy(_ name: String, bytesMax: Int, to draft: consuming FileDraft) throws {
+        var file = try open(name, bytesMax: bytesMax)
+        while case let chunk = try file.read(min(file.count - file.position, 1 << 20)),
+            !chunk.isEmpty
+        { try draft.append(chunk) }
+        try draft.publish()
+    }
+
     /// Stores a small file.
     package func write(_ bytes: [UInt8], as name: String) throws {
         try put(name) { (draft: consuming FileDraft) in
