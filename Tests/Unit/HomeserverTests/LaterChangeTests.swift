@@ -179,6 +179,14 @@ struct LaterChangeTests {
         #expect(earlier.report == ["reactivation @boss:t 1 undone"])
     }
 
+    @Test("A discarded reactivation does not delete the password")
+    func discardedReactivation() {
+        var history = History(discarding: ["deactivation", "reactivation"])
+        history.add(deactivation, signOut)
+        history.add(reactivation, password(2, version: 1), unlock)
+        #expect(history.facts == [password(1, version: 2)])
+    }
+
     @Test("The audit entry shows which of two accounts with the same name was changed")
     func reusedName() {
         var history = History()

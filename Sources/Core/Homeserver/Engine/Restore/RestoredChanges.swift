@@ -205,9 +205,11 @@ package struct RestoredChanges {
         guard let main = effects.first(where: { $0.change.kind == kind }) else { return }
         let isChosen = isDiscarded(main.change)
         let result = isChosen ? .discarded : outcome(of: main.change, main.fact, in: partition)
+        // Credentials that another kind of change has revoked stay revoked. A reactivation only
+        // records that the deactivation has deleted them.
+        let keepsCredentials = kind != .credentials && kind != .reactivation
         for (fact, change) in effects {
-            // Credentials that another kind of change has revoked stay revoked.
-            if !isChosen || change.kind == .credentials && kind != .credentials {
+            if !isChosen || change.kind == .credentials && keepsCredentials {
                 keep(fact, of: partition)
             } else if let subject = change.subject {
                 sessions[partition]?.discard(fact, of: UserID(trusted: subject.raw))
