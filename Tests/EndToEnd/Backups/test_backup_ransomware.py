@@ -1,11 +1,14 @@
 """Tests of Specs/HowTo/ProtectBackups.md against an attacker who has everything that a node holds."""
 
+import io
 import json
 import re
 import shlex
 import shutil
+import tarfile
 import time
 from concurrent.futures import ThreadPoolExecutor
+from contextlib import nullcontext, suppress
 from functools import partial
 from pathlib import Path
 
@@ -26,13 +29,17 @@ from harness.cluster import Cluster
 from harness.defaults import FEW
 from harness.doctor import check_ids, finding_of, run_doctor
 from harness.eventually import eventually
+from harness.haproxy import HAProxy
 from harness.installed import Machine
 from harness.matrix import Client, Refused
 from harness.messages import read_messages
+from harness.node import free_port
+from harness.rclone import wait_for_port
 from harness.remotes import PASSWORD, create_remote, start_minio
 from harness.wire import Transport
 
-PAGE = (Path(__file__).resolve().parents[3] / "Specs/HowTo/ProtectBackups.md").read_text()
+HOW_TO = Path(__file__).resolve().parents[3] / "Specs/HowTo"
+PAGE = (HOW_TO / "ProtectBackups.md").read_text()
 
 
 def _follow(remote, *starts):
@@ -52,9 +59,66 @@ def _restrict(remote):
     remote.configure(access_key_id="warbler")
 
 
+def _filter_requests(remote):
+    """Puts the documented HAProxy between MinIO and the nodes."""
+    (section,) = re.findall(r"```haproxy\n(.*?)```", (HOW_TO / "FilterMinIORequests.md").read_text(), re.DOTALL)
+    remote.proxy.server_port = port = free_port()
+    section = re.sub("bind .*", f"bind 127.0.0.1:{port}", section.replace(":9000", f":{remote.port}"))
+    proxy = remote.context.cleanup.enter_context(HAProxy(remote.context.scratch, section))
+    wait_for_port(proxy.process, port, "HAProxy")
+
+
+def _abuse_extensions(remote, key):
+    """Attacks a file through the nodes' endpoint, and returns the names of the attacks that changed its past."""
+    s3, bucket = remote.client("warbler", port=remote.proxy.server_port), {"Bucket": remote.bucket}
+
+    def history():
+        found = s3.list_object_versions(**bucket, Prefix=key, Delimiter="/")
+        versions = found.get("Versions", []) + found.get("DeleteMarkers", [])
+        return sorted((one["LastModified"], one["VersionId"], one.get("ETag")) for one in versions)
+
+    version, archive, member = history()[0][1], io.BytesIO(), tarfile.TarInfo(key)
+    member.pax_headers = {"minio.versionId": version}
+    with tarfile.open(fileobj=archive, mode="w") as tar:
+        tar.addfile(member)
+    put, delete = partial(s3.put_object, Key=key, Body=b"pay"), partial(s3.delete_object, Key=key)
+    past = {"X-Minio-Source-Mtime": "2020-01-01T00:00:00Z"}
+    attacks = {
+        "replace": (put, f"?versionId={version}", {}),
+        "extract": (partial(put, Body=archive.getvalue()), "", {"X-Amz-Meta-Snowball-Auto-Extract": "true"}),
+        "backdate": (put, "", past),
+        "backdate-deletion": (delete, "", past),
+        "hide": (partial(put, Key=str(Path(key).parent)), "", {}),
+    }
+    succeeded = []
+    for name, (send, query, headers) in attacks.items():
+
+        def add_query(request, query=query, **_):
+            request.url += query
+            # The request must not fail merely because boto3 sends more headers than rclone.
+            for header in ("Expect", "x-amz-checksum-crc32", "x-amz-sdk-checksum-algorithm"):
+                del request.headers[header]
+
+        # MinIO obeys unsigned headers, and their removal leaves the signature valid.
+        def add_headers(request, headers=headers, **_):
+            request.headers.update(headers)
+
+        before, hooks = history(), [("before-sign.s3", add_query), ("before-send.s3", add_headers)]
+        for hook in hooks:
+            s3.meta.events.register(*hook)
+        with nullcontext() if headers else suppress(s3.exceptions.ClientError):
+            send(**bucket)
+        for hook in hooks:
+            s3.meta.events.unregister(*hook)
+        if history()[: len(before)] != before:
+            succeeded.append(name)
+    return succeeded
+
+
 def _destroy(remote, thief):
     """Tries every way to destroy the backup, and returns a function that plants a newer valid manifest."""
-    s3, forcing, replacing = (remote.client("warbler") for _ in range(3))
+    # These clients bypass the request filter, to test the policy.
+    s3, forcing = (remote.client("warbler") for _ in range(2))
     bucket = {"Bucket": remote.bucket}
     pages = s3.get_paginator("list_object_versions").paginate(**bucket)
     versions = [{"Key": one["Key"], "VersionId": one["VersionId"]} for page in pages for one in page["Versions"]]
@@ -64,18 +128,14 @@ def _destroy(remote, thief):
     def force(request, **_):
         request.headers["X-Minio-Force-Delete"] = "true"
 
-    def replace(request, **_):
-        request.url += f"?versionId={first['VersionId']}"
-
+    assert not _abuse_extensions(remote, first["Key"])
     forcing.meta.events.register("before-sign.s3", force)
-    replacing.meta.events.register("before-sign.s3", replace)
     rule = {"Status": "Enabled", "Filter": {"Prefix": ""}, "NoncurrentVersionExpiration": {"NoncurrentDays": 1}}
     for attempt in [
         partial(s3.put_bucket_versioning, VersioningConfiguration={"Status": "Suspended"}),
         partial(s3.put_bucket_lifecycle_configuration, LifecycleConfiguration={"Rules": [rule]}),
         partial(s3.put_bucket_policy, Policy="{}"),
         partial(forcing.delete_object, Key=remote.prefix),
-        partial(replacing.put_object, Key=first["Key"], Body=b"pay"),
         forcing.delete_bucket,
         *(partial(s3.delete_object, **one) for one in versions),
     ]:
@@ -115,6 +175,7 @@ def test_following_the_page_restores_everything_from_before_the_attack(context, 
     remote.mc("rb", "minio/backups")
     _follow(remote, "mb", "ilm rule import", *["retention set"] * is_locked)
     _restrict(remote)
+    _filter_requests(remote)
     (rule,) = remote.client().get_bucket_lifecycle_configuration(Bucket=remote.bucket)["Rules"]
     assert rule["NoncurrentVersionExpiration"] == {"NoncurrentDays": 14}
     assert rule["Expiration"] == {"ExpiredObjectDeleteMarker": True}
@@ -196,6 +257,25 @@ def test_following_the_page_restores_everything_from_before_the_attack(context, 
     assert f"stolen {thief.public}" in Path(f"{key}.new").read_text()
     wait_for_backup(machine)
     assert [one["target"] for one in backup_status(machine)["targets"]] == answers[1:]
+
+
+@pytest.mark.timeout(300)
+def test_minio_is_protected_only_behind_the_request_filter(context):
+    remote = start_minio(context, delay=0, bucket_options=["--with-lock"])
+    _restrict(remote)
+    node, option = context.node(settings=FEW).start(), ["--recovery-file", str(context.scratch / "recovery")]
+    for key in ("open/log/1", "filtered/log/1"):
+        remote.client().put_object(Bucket=remote.bucket, Key=key, Body=b"genuine")
+    assert _abuse_extensions(remote, "open/log/1") == ["replace", "extract", "backdate", "backdate-deletion", "hide"]
+    node.cli("backup", "start", remote.target, *option)
+    eventually(lambda: "can backdate" in finding_of(run_doctor(node), "backup-protection")["evidence"], "doctor warns")
+    node.cli("backup", "stop", remote.target)
+
+    _filter_requests(remote)
+    assert not _abuse_extensions(remote, "filtered/log/1")
+    node.cli("backup", "start", "s3:backups/next", *option)
+    wait_for_backup(node)
+    eventually(lambda: "backup-protection" in check_ids(run_doctor(node), "passed"), "doctor confirms")
 
 
 @pytest.mark.timeout(300)

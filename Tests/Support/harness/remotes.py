@@ -92,10 +92,10 @@ class Minio(Remote):
         environment = {**os.environ, "MC_HOST_minio": f"http://{USER}:{PASSWORD}@127.0.0.1:{self.port}"}
         return _run(_MINIO / "mc", "--config-dir", self.context.scratch / "mc", *words, env=environment, **options)
 
-    def client(self, user=USER, password=PASSWORD):
+    def client(self, user=USER, password=PASSWORD, port=None):
         """Returns a boto3 client that bypasses the proxy."""
         return boto3.client(
-            "s3", endpoint_url=f"http://127.0.0.1:{self.port}", region_name="us-east-1",
+            "s3", endpoint_url=f"http://127.0.0.1:{port or self.port}", region_name="us-east-1",
             aws_access_key_id=user, aws_secret_access_key=password,
         )  # fmt: skip
 

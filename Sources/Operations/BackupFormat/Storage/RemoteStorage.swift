@@ -29,6 +29,8 @@ struct RemoteStorage: BackupStorage {
     var retries: StorageRetries?
     /// The kind of command that lists a directory of `root`.
     var listing = Rclone.Work.listing
+    /// Additional HTTP headers for `put` and `remove`. rclone fixes them when it first opens `root`.
+    var headers: [JSONValue] = []
 
     init(_ rclone: Rclone) {
         self.rclone = rclone
@@ -60,6 +62,7 @@ struct RemoteStorage: BackupStorage {
         let arguments: JSONValue = [
             "srcFs": .string(rclone.spool.path), "srcRemote": .string(Files.name(of: path)),
             "dstFs": .string(root), "dstRemote": .string(name), "_group": Rclone.transferGroup,
+            "_config": ["Headers": .array(headers)],
         ]
         guard try call("operations/copyfile", arguments, .upload(bytes: fileSize(path))) != nil
         else {
@@ -99,6 +102,7 @@ struct RemoteStorage: BackupStorage {
     func remove(_ name: String) throws {
         let arguments: JSONValue = [
             "fs": .string(root), "remote": .string(name), "_group": Rclone.transferGroup,
+            "_config": ["Headers": .array(headers)],
         ]
         _ = try call("operations/deletefile", arguments, .request)
     }

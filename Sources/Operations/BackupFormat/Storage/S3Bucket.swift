@@ -23,13 +23,13 @@ extension BackupTarget {
     /// Whether the storage confirms that it keeps every overwritten file. This sends a request.
     package var keepsVersions: Bool { (try? S3Bucket(storage)?.versioning()) == .enabled }
 
-    /// Writes a test file and tries to destroy it.
+    /// Writes a test file and tries to backdate and destroy it.
     ///
     /// - Returns: The reason why the target is not protected, or nil if the storage has refused.
     package func missingProtection() throws -> String? {
         guard let bucket = S3Bucket(storage) else { return "it is not an S3 bucket" }
         guard try bucket.versioning() == .enabled else { return "versioning is off" }
-        return try bucket.canDestroyVersions() ? "the credentials can delete old versions" : nil
+        return try bucket.attackTestFile()
     }
 }
 
@@ -111,21 +111,26 @@ struct S3Bucket: Sendable {
         }
     }
 
-    fileprivate func canDestroyVersions() throws -> Bool {
+    /// Returns a description of the first attack that succeeds, or nil.
+    fileprivate func attackTestFile() throws -> String? {
         let directory = "protection-test/" + hexadecimal(Entropy.bytes(8))
         let file = directory + "/file"
-        try storage.write(Array("Warbler tries to delete this.\n".utf8), as: file)
-        // With this header, MinIO deletes all versions whatever the policy says, unless the bucket
-        // has Object Lock. rclone fixes the headers when it first opens a root, so this one is unique.
-        let header: JSONValue = ["Key": "X-Minio-Force-Delete", "Value": "true"]
-        let forced: JSONValue = [
-            "fs": .string(opened(with: "versions=false").root), "remote": .string(prefix + file),
-            "_config": ["Headers": .array([header])],
+        let past = WallTime(milliseconds: 1_000_000_000_000)
+        // MinIO obeys these headers whatever the policy says. No other request uses this root.
+        var hostile = opened(with: "versions=false")
+        hostile.headers = [
+            ["Key": "X-Minio-Source-Mtime", "Value": .string(utc(past))],
+            ["Key": "X-Minio-Force-Delete", "Value": "true"],
         ]
-        _ = try isRefused { _ = try storage.call("operations/deletefile", forced, .request) }
+        try hostile.write(Array("Warbler tries to delete this.\n".utf8), as: prefix + file)
+        _ = try isRefused { try hostile.remove(prefix + file) }
         try storage.remove(file)
-        guard let kept = try versions(in: directory, after: .zero).first else { return true }
-        return try !isRefused { try allVersions.remove(kept.path) }
+        guard let kept = try versions(in: directory, after: .zero).first,
+            try isRefused({ try allVersions.remove(kept.path) })
+        else { return "the credentials can delete old versions" }
+        // A MinIO server that receives these headers also extracts archives over old versions.
+        let recent = try versions(in: directory, after: past.adding(milliseconds: 86_400_000))
+        return recent.isEmpty ? "the credentials can backdate and replace versions" : nil
     }
 
     /// Returns whether a policy or Object Lock prevents a deletion. Other failures prove nothing.
