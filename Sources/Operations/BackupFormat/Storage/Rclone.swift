@@ -285,6 +285,8 @@ package final class Rclone: Sendable {
             "--log-level", "CRITICAL", "--ignore-checksum",
             // An object that is encrypted again has the same size but different content.
             "--ignore-times",
+            // By default, rclone sends a request per object, for a time that the uploader chose.
+            "--use-server-modtime",
             // A size that the remote claims must not reserve space on the local disk.
             "--multi-thread-streams", "0", "--local-no-preallocate",
         ]

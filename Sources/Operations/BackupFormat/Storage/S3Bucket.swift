@@ -100,8 +100,7 @@ struct S3Bucket: Sendable {
         let arguments: JSONValue = [
             "fs": .string(allVersions.root), "remote": .string(prefix + directory),
             "opt": ["noModTime": true, "noMimeType": true, "filesOnly": true],
-            // By default, rclone uses a time that the uploader has chosen.
-            "_config": ["UseServerModTime": true], "_filter": ["MaxAge": .string("\(seconds)s")],
+            "_filter": ["MaxAge": .string("\(seconds)s")],
         ]
         guard let list = try storage.call("operations/list", arguments, .versionListing)?["list"]
         else { return [] }
