@@ -157,10 +157,11 @@ package final class Rclone: Sendable {
         case .missing: return nil
         case .corrupt: throw ArchiveError.corrupt(message)
         case .refused:
-            throw StorageError(
-                message: message
-                    + "; if the credentials have changed, enter them with `rclone config`"
-            )
+            let remedy =
+                message.contains("x509:")
+                ? "the storage needs a valid certificate that the operating system trusts"
+                : "if the credentials have changed, enter them with `rclone config`"
+            throw StorageError(message: "\(message); \(remedy)")
         case .permanent: throw StorageError(message: message)
         case .transient: throw StorageError(message: message, isTransient: true)
         }

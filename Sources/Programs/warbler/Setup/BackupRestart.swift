@@ -44,7 +44,9 @@ struct BackupRestart {
         if !installation.isDefault {
             command += " --config " + shellQuoted(installation.configurationFile)
         }
-        Terminal.show("To complete the restore, run:\n\n  warbler backup \(command)")
+        Terminal.show(
+            "No backup was started. To complete the restore, run:\n\n  warbler backup \(command)"
+        )
     }
 
     private func askForNewTarget(replacing file: RecoveryFile) throws -> String? {

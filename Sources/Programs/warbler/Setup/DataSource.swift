@@ -136,10 +136,11 @@ struct DataSource: ParsableArguments {
                     + keys.joined(separator: " "),
             result["background_files"]?.integer.flatMap {
                 $0 > 0
-                    ? "\($0) uploaded files follow in the background. See `warbler status`." : nil
+                    ? "The server downloads \(counted($0, "file")) in the background. See `warbler status`."
+                    : nil
             },
             result["restored_files"]?.integer.flatMap {
-                $0 > 0 ? "Restored \($0) files that had been purged." : nil
+                $0 > 0 ? "Restored \(counted($0, "file")) that had been purged." : nil
             },
         ]
         return lines.compactMap { $0 }.joined(separator: "\n")
