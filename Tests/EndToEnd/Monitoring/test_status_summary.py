@@ -79,6 +79,7 @@ def test_status_reports_a_failed_node_and_a_lost_quorum(context):
     wait_for("not ready: no quorum", "1 of 3 nodes up, quorum lost")
 
 
+@pytest.mark.timeout(180)
 def test_hung_backup_targets_do_not_hide_the_state_of_another_target(context):
     node = context.node(settings=SETTINGS).start()
     serve_webdav(context, context.scratch / "responsive")
@@ -93,5 +94,10 @@ def test_hung_backup_targets_do_not_hide_the_state_of_another_target(context):
     server.send_signal(signal.SIGSTOP)
     # The second call finds the checks of the first call still running.
     for _ in range(2):
-        errors = [row["error"] for row in node.status()["backup"]["targets"]]
-        assert all(errors[:2]) and errors[2] is None, errors
+        rows = node.status()["backup"]["targets"]
+        assert [row.get("unconfirmed") for row in rows] == [True, True, None] and rows[2]["error"] is None, rows
+    errors = eventually(
+        lambda: [row["error"] for row in node.status()["backup"]["targets"]], "the hung targets have an error", 60,
+        until=lambda errors: all(errors[:2]),
+    )  # fmt: skip
+    assert errors[2] is None, errors

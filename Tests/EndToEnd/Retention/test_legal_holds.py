@@ -159,7 +159,7 @@ def _restored(context, old, moment):
     return new.start()
 
 
-def test_restore_keeps_holds_and_deactivations_from_an_interruption_of_the_backup(context):
+def test_restore_keeps_holds_and_locks_deactivated_accounts_after_an_interruption_of_the_backup(context):
     old, start = _backed_up_node(context, snapshot_interval_seconds=1)
     anna = Client.register(old.port, "anna")
     Client.register(old.port, "bert")
@@ -174,7 +174,8 @@ def test_restore_keeps_holds_and_deactivations_from_an_interruption_of_the_backu
     old.cli(*start)
     new = _restored(context, old, moment)
     assert [hold["room_id"] for hold in cli_json(new, "hold", "list")["holds"]] == [room]
-    assert cli_json(new, "user", "show", "bert")["deactivated"]
+    bert = cli_json(new, "user", "show", "bert")
+    assert bert["locked"] and not bert["deactivated"], bert
     Client.login(new.port, "anna")
 
 
