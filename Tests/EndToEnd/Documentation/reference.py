@@ -104,6 +104,7 @@ def _argument(argument):
 #: The subcommands that send an admin command with a different name.
 _ADMIN_COMMANDS = {
     **{f"access.{edit}": "access.change" for edit in ("allow", "deny", "remove", "clear")},
+    "backup.resume": "backup.start",
     "media.release": "media.quarantine",
 }
 
