@@ -4,9 +4,10 @@ import json
 
 import pytest
 
-from harness import agents, webhooks
+from harness import agents, media, webhooks
 from harness.appservices import add_service, as_user, registration, write_registration
 from harness.assistant import Assistant
+from harness.backups import restore, wait_for_backup
 from harness.browser import Browser
 from harness.cluster import Cluster
 from harness.directories import directory_contents
@@ -14,8 +15,10 @@ from harness.doctor import check_ids, run_doctor
 from harness.history import page_to_start
 from harness.language_model import ScriptedModel
 from harness.matrix import Client
+from harness.messages import read_messages
 from harness.node import Release, free_port
 from harness.oauth import App
+from harness.remotes import start_minio
 from harness.traffic import Traffic
 from harness.upgrades import wait_for_upgrade
 
@@ -141,3 +144,29 @@ def test_integrations_are_refused_until_the_upgrade_from_the_previous_release_is
     c.launch()
     assert c.wait_exit() == 78 and "E-NODE-VERSION" in c.log_tail(), c.log_tail()
     assert directory_contents(c.data) == before
+
+
+@pytest.mark.timeout(240)
+def test_both_releases_continue_and_restore_the_remote_backup_of_the_other(context):
+    settings, key = {"partitions": {"count": 2}}, context.scratch / "recovery"
+    remote = start_minio(context, delay=0)
+    node = context.node(settings=settings, release=Release.PREVIOUS).start()
+    anna = Client.register(node.port, "anna")
+    room = anna.create_room()
+    node.cli("backup", "start", remote.target, "--recovery-file", str(key))
+    wait_for_backup(node)
+    for number, (writer, reader) in enumerate([(Release.CURRENT, Release.PREVIOUS), (Release.PREVIOUS, Release.CURRENT)]):
+        anna = anna.clone(node.restart_as(writer).port)
+        anna.send(room, f"t{number}", f"written by {VERSIONS[writer]}")
+        content = media.content(10_000, number)
+        uri = media.upload(anna, content)
+        wait_for_backup(node)
+        # The stored credentials and the recovery file now come from this release too.
+        node.cli("backup", "start", remote.target, "--recovery-file", str(key))
+        wait_for_backup(node)
+        restored = context.node(f"restored{number}", settings=settings, release=reader)
+        done = restore(restored, key)
+        assert done.returncode == 0, done.stderr
+        with anna.clone(restored.start().port) as client:
+            assert read_messages(client, room) == read_messages(anna, room)
+            assert media.download(client, uri) == content
