@@ -63,7 +63,9 @@ struct FileRestorerTests {
                 // A second instance finds the sources, as after a restart.
                 let restorer = FileRestorer(source, replicator, test.logger)
                 let jobs = [restorer.job]
-                #expect(try await !jobs.succeeds("restore-files"))
+                await #expect(throws: ArchiveError.self) {
+                    try await jobs.succeeds("restore-files")
+                }
                 #expect(restorer.status?.remainingFiles == 1)
                 #expect(restorer.status?.error != nil)
                 #expect(replicator.lost == 0)
