@@ -23,6 +23,8 @@ package final class BackupDrills: Sendable {
     /// The factor by which a state store can exceed its final size while it is written.
     private static let spaceFactor: UInt64 = 2
     private static let stopSeconds = 10
+    /// The time for which a requested drill waits for a scheduled one.
+    private static let queueSeconds = 60
     private static let catchUpSeconds: UInt64 = 60
     /// The delay before retrying a drill that could not start or whose result could not be
     /// recorded.
@@ -80,7 +82,7 @@ package final class BackupDrills: Sendable {
             }
             // Lower the priority of this thread only, so that user requests come first.
             setpriority(__priority_which_t(PRIO_PROCESS.rawValue), 0, 10)
-            _ = try? run(due.target, due.plan) { _ in }
+            _ = try? perform(due.target, due.plan) { _ in }
         }
         thread.start()
         thread.detach()
@@ -120,6 +122,16 @@ package final class BackupDrills: Sendable {
 
     /// Restores the backup at a target and records the result.
     package func run(
+        _ target: String,
+        _ plan: BackupPlan,
+        _ progress: (JSONValue) -> Void
+    ) throws -> BackupDrill {
+        // The first scheduled drill begins just when an administrator tests a new target.
+        _ = work.wait(timeout: .now() + .seconds(Self.queueSeconds))
+        return try perform(target, plan, progress)
+    }
+
+    private func perform(
         _ target: String,
         _ plan: BackupPlan,
         _ progress: (JSONValue) -> Void
@@ -219,13 +231,23 @@ package final class BackupDrills: Sendable {
         drill.restorePoint = reader.manifest.clock.wallTime
         let ends = reader.newest.ends
         try awaitCatchUp(partitions, to: ends)
+        func nextItem() throws -> SnapshotItem? {
+            do { return try reader.next() } catch let damage as DamagedObject {
+                guard let (current, isTrusted) = try keys.newestManifest(in: place), isTrusted,
+                    !current.objects.contains(damage.object)
+                else { throw damage }
+                throw CutFailure(
+                    description: "A part of the backup expired during the drill. Run it again."
+                )
+            }
+        }
         var sample = MessageSample()
         let result = try RebuildCheck(files).run(
             partitions,
             backupEnds: ends,
             backup: { rows in
                 var lastProgress = WallTime.now
-                while let item = try reader.next() {
+                while let item = try nextItem() {
                     try checkNotStopped()
                     switch item {
                     case .raftSnapshot(let snapshot): try rows.begin(snapshot)
