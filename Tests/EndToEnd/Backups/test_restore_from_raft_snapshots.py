@@ -153,7 +153,8 @@ def test_fifty_random_moments_across_several_snapshots_restore_exactly(context):
 
     for number, (moment, observed, devices) in enumerate(rng.sample(moments, 50)):
         new = context.node(f"new{number}", settings=_settings(4))
-        done = restore(new, key, moment=moment)
+        # Later redactions are kept by default. None follows the last moment.
+        done = restore(new, key, moment=moment, options=["--discard", "redaction"] if moment != moments[-1][0] else [])
         assert done.returncode == 0 and "retention resume" in done.stderr, done.stderr
         new.start()
         with anna.clone(new.port) as client:
