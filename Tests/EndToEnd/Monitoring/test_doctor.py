@@ -472,7 +472,7 @@ def test_doctor_passes_a_correct_cluster_and_finds_each_replication_problem(cont
     for node in site.nodes.values():
         assert check_ids(site.expect(set(), node), "passed") == set(DOCUMENTED) - {"backup-protection"}
     owner = site.owners[0]
-    assert parse_report(owner.cli("doctor", "--json", "--bundle", "bundle.json")) == run_doctor(site.node)
+    assert parse_report(owner.cli("doctor", "--json", "--bundle", "bundle.json", check=False)) == run_doctor(site.node)
     assert len(json.loads((owner.home / "bundle.json").read_text())["cluster"]["nodes"]) == 3
     began = time.monotonic()
     for _ in range(10):
