@@ -21,7 +21,8 @@ package final class BlobExchange: @unchecked Sendable {
     package enum FetchResult: Hashable, Sendable {
         case here
         /// The blob was not fetched. The listed nodes lack it or have a corrupt copy.
-        case missing(at: Set<NodeID>)
+        /// `isInBackup` is true if one of them has yet to download it from a backup.
+        case missing(at: Set<NodeID>, isInBackup: Bool = false)
     }
 
     private static let chunkBytes = 256 << 10
@@ -69,6 +70,8 @@ package final class BlobExchange: @unchecked Sendable {
         var offeredBy: Set<NodeID> = []
         /// Nodes that do not have it.
         var missingAt: Set<NodeID> = []
+        var isInBackup = false
+        var isUrgent = false
     }
 
     /// The backup that supplies blobs after a restore, until all have arrived.
@@ -174,7 +177,7 @@ package final class BlobExchange: @unchecked Sendable {
         let blob = message.blob
         if case .chunkRequest(let offset, let count) = message.content {
             reading.async { [self] in
-                respond(blob, Int(clamping: offset), Int(clamping: count), node)
+                respond(message, Int(clamping: offset), Int(clamping: count), node)
             }
             return queue.async { [self] in offers[blob]?.lastProgressAt = now }
         }
@@ -187,6 +190,12 @@ package final class BlobExchange: @unchecked Sendable {
             case .stored:
                 offers[blob]?.holders.insert(node)
                 settle(blob)
+            case .inBackup:
+                guard let fetch = fetches[blob], fetch.sources.first == node else { return }
+                requests[blob]?.missingAt.insert(node)
+                requests[blob]?.isInBackup = true
+                guard requests[blob]?.isUrgent == true else { return tryNext(blob, fetch) }
+                send(BlobMessage(blob, .backupRequest), node)
             case .chunk(let offset, let total, let bytes):
                 take(bytes, of: blob, at: Int(clamping: offset), total: Int(clamping: total), node)
             case .missing:
@@ -219,12 +228,15 @@ package final class BlobExchange: @unchecked Sendable {
         directory.remove(blob)
     }
 
-    /// Responds to a request for a chunk. While a backup may still supply the blob, the other node
-    /// receives no response, because it would count a missing blob as lost.
-    private func respond(_ blob: Digest, _ offset: Int, _ count: Int, _ node: NodeID) {
+    /// Responds to a request for a chunk. A blob that a backup may still supply is not reported as
+    /// missing, because the other node would count it as lost.
+    private func respond(_ request: BlobMessage, _ offset: Int, _ count: Int, _ node: NodeID) {
+        let (blob, isUrgent) = (request.blob, request.content == .backupRequest)
+        let count = isUrgent ? Self.chunkBytes : count
         guard let backup = backup.withLock({ $0 }), !directory.has(blob) else {
             return sendChunk(blob, offset, count, node)
         }
+        guard isUrgent else { return send(BlobMessage(blob, .inBackup), node) }
         backup(blob) { [self] isSettled in
             if isSettled { reading.async { [self] in sendChunk(blob, offset, count, node) } }
         }
@@ -251,6 +263,7 @@ package final class BlobExchange: @unchecked Sendable {
         let isNew = requests[blob] == nil
         var request = requests[blob] ?? FetchRequest()
         request.sources += sources.filter { !request.sources.contains($0) }
+        if isUrgent { request.isUrgent = true }
         note(&request)
         requests[blob] = request
         if let fetch = fetches[blob] {
@@ -341,7 +354,8 @@ package final class BlobExchange: @unchecked Sendable {
     private func end(_ blob: Digest, isHere: Bool) {
         fetches[blob] = nil
         guard let request = requests.removeValue(forKey: blob) else { return }
-        for done in request.waiting { done(isHere ? .here : .missing(at: request.missingAt)) }
+        let missing = FetchResult.missing(at: request.missingAt, isInBackup: request.isInBackup)
+        for done in request.waiting { done(isHere ? .here : missing) }
         if isHere { for node in request.offeredBy { send(BlobMessage(blob, .stored), node) } }
         beginFetches()
     }

@@ -147,7 +147,7 @@ def test_restore_of_5000_files_survives_outages_and_kills_without_downloading_ag
 
 
 @pytest.mark.timeout(600)
-def test_nodes_that_join_before_the_files_have_arrived_serve_them_and_lose_none(context):
+def test_nodes_that_join_before_the_files_have_arrived_vote_and_outlive_the_restored_node(context):
     remote = start_webdav(context)
     old = Original(context, [remote], 600)
     context.transport = Transport.TLS
@@ -158,27 +158,36 @@ def test_nodes_that_join_before_the_files_have_arrived_serve_them_and_lose_none(
         others = [cluster.add("b"), cluster.add("c")]
         for node in cluster.running():
             eventually(lambda node=node: node.metric("warbler_media_missing_files") == 600, "the files are awaited")
+        cluster.wait_until(lambda seen: seen["failure_tolerance"] == 1, seconds=120)
         name = json.loads(first.cli("status", "--json").stdout)["cluster"]["node"]
         refused = first.cli("cluster", "remove", name, "--yes", check=False)
-        # The other nodes cannot vote without the files.
-        assert refused.returncode and "would have no quorum" in refused.stderr, refused
+        assert refused.returncode and "files" in refused.stderr, refused
         export = ["snapshot", "export", str(context.scratch / "snapshot"), "--recovery-file", str(old.key)]
-        assert "still restoring" in first.cli(*export, check=False).stderr
+        for node in cluster.running():
+            assert "still restoring" in node.cli(*export, check=False).stderr
         purged, _ = old.files.popitem()
         first.cli("media", "purge", f"mxc://{purged}", "--yes")
         first.kill()
         first.start()
         _wait_for_error(first)
         assert [node.metric("warbler_media_lost_files") for node in cluster.running()] == [0, 0, 0]
-        assert cluster.status()["failure_tolerance"] == 0
         remote.proxy.delay = 1
     eventually(lambda: _stored(first), "the download continues")
     old.check(others[0], old.absent(first)[-2:-1])
     assert len(_stored(first)) < 400, "the requested file did not come first"
+
+    with old.alice.clone(first.port) as alice:
+        alice.send(old.room, "new", "after the restore")
+        old.files[media.upload(alice, b"a new file")] = b"a new file"
+    first.kill()
     remote.proxy.delay = 0.1
-    wait_for_files(first)
-    cluster.wait_until(lambda seen: seen["failure_tolerance"] == 1, seconds=120)
-    assert [old.absent(node) for node in cluster.running()] == [[purged]] * 3
+    with old.alice.clone(others[1].port) as alice:
+        alice.send(old.room, "failover", "without the restored node")
+        assert "after the restore" in json.dumps(alice.sync())
+    others[0].cli("backup", "fetch-files", remote.target, "--recovery-file", str(old.key))
+    for node in others:
+        eventually(lambda node=node: old.absent(node) == [purged], "all files arrive", 120)
+    old.check(others[1], list(old.files)[-10:])
 
 
 @pytest.mark.timeout(300)

@@ -89,7 +89,7 @@ struct BlobExchangeTests {
         func miss(_ blob: Digest, at node: UInt32) async -> Set<NodeID>? {
             await withCheckedContinuation { continuation in
                 self[node].fetch(blob, isUrgent: false) { fetched in
-                    guard case .missing(let nodes) = fetched else {
+                    guard case .missing(let nodes, _) = fetched else {
                         return continuation.resume(returning: nil)
                     }
                     continuation.resume(returning: nodes)

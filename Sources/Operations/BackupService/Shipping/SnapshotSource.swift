@@ -25,7 +25,7 @@ package struct SnapshotSource: Sendable {
     package var replicator: BlobReplicator?
 
     /// Returns whether uploaded files are still being fetched from the source of a restore.
-    package func isRestoringFiles() -> Bool { replicator?.library.isRestoring == true }
+    package func isRestoringFiles() -> Bool { replicator?.isRestoring == true }
 
     package init(node: RocksNode, directory: String, replicator: BlobReplicator? = nil) {
         self.node = node

@@ -1,4 +1,5 @@
 import BackupFormat
+import ClusterService
 import Configuration
 import Dispatch
 import Encryption
@@ -333,7 +334,9 @@ final class TargetShipper: @unchecked Sendable {
 
     /// Returns whether a restore may still need the target's files, so that nothing may be deleted.
     private func isRestoreSource(_ manifest: BackupManifest) -> Bool {
-        !manifest.branches.isEmpty && source.isRestoringFiles()
+        // While the restored node is down, the other nodes know only that files are missing.
+        !manifest.branches.isEmpty
+            && (source.isRestoringFiles() || source.replicator?.isMissingFiles == true)
     }
 
     private func access(to target: BackupTarget) -> TargetAccess {

@@ -52,6 +52,8 @@ package final class BlobReplicator: @unchecked Sendable {
         var isCorrupt = false
         /// Whether no other node has the file either, so that waiting for it is pointless.
         var isUnrecoverable = false
+        /// Whether another node had yet to download the file from a backup at the last attempt.
+        var isInBackup = false
         var isFetching = false
         /// The nodes that lacked the file at the last attempt to fetch it.
         var lackingNodes: Set<NodeID> = []
@@ -69,6 +71,7 @@ package final class BlobReplicator: @unchecked Sendable {
     /// The partitions whose last blob changes could not be read.
     private var unread: Set<PartitionID> = []
     private var hasFiles = false
+    private var missingAtLastRetry = 0
     private var round: UInt8 = 0
     private let keepDays: UInt64
     private let usage: DiskUsage
@@ -119,6 +122,9 @@ package final class BlobReplicator: @unchecked Sendable {
             lost: Int64(lost)
         )
     }
+
+    /// Whether this node lacks a file that is not known to be lost.
+    package var isMissingFiles: Bool { missing > 0 }
 
     private var missing: Int {
         let isRestoring = library.isRestoring
@@ -197,8 +203,8 @@ package final class BlobReplicator: @unchecked Sendable {
                 after: retry,
                 executor: .queue(queue),
                 stopTimeout: nil
-            ) { [self] _ in
-                fetchAgain()
+            ) { [self] run in
+                fetchAgain(run)
                 try updateUsage()
             },
             Job(
@@ -223,6 +229,11 @@ package final class BlobReplicator: @unchecked Sendable {
     }
 
     // MARK: Files from a backup
+
+    /// Whether this node waits for files from a backup, directly or through another node.
+    package var isRestoring: Bool {
+        library.isRestoring || missingBlobs.withLock { $0.values.contains(where: \.isInBackup) }
+    }
 
     /// The number and the total size of the referenced files that this node lacks.
     package var missingTotals: (count: Int, bytes: Int) {
@@ -258,8 +269,9 @@ package final class BlobReplicator: @unchecked Sendable {
 
     // MARK: Replication
 
-    /// Reports whether this node has all files that its reachable peers can supply,
-    /// which is a condition for becoming a voter.
+    /// Reports whether this node has all files that its reachable peers can supply, which is a
+    /// condition for becoming a voter. Files that are only in a backup do not count, because new
+    /// messages would otherwise have no majority for the duration of the download.
     private func reportFiles(_ run: JobRun) {
         guard !isStopped.load(ordering: .relaxed) else { return }
         let isCurrent = node.map.shared.allSatisfy {
@@ -343,11 +355,12 @@ package final class BlobReplicator: @unchecked Sendable {
     private func note(_ fetched: BlobExchange.FetchResult, _ blob: Digest) {
         switch fetched {
         case .here: missingBlobs.withLock { _ = $0.removeValue(forKey: blob) }
-        case .missing(let nodes):
+        case .missing(let nodes, let isInBackup):
             // A node that is down may still have the file.
-            let isUnrecoverable = others().allSatisfy { nodes.contains($0.node) }
+            let isUnrecoverable = !isInBackup && others().allSatisfy { nodes.contains($0.node) }
             missingBlobs.withLock { missingBlobs in
                 missingBlobs[blob]?.isUnrecoverable = isUnrecoverable
+                missingBlobs[blob]?.isInBackup = isInBackup
                 missingBlobs[blob]?.isFetching = false
                 missingBlobs[blob]?.lackingNodes = nodes
             }
@@ -355,9 +368,12 @@ package final class BlobReplicator: @unchecked Sendable {
     }
 
     /// Retries missing files in random order. Lost files come last so that they do not delay the
-    /// others.
-    private func fetchAgain() {
-        let all = missingBlobs.withLock { Array($0) }.shuffled()
+    /// others. While files arrive, the next batch follows within a second.
+    private func fetchAgain(_ run: JobRun) {
+        let missing = missingBlobs.withLock { Array($0) }
+        if missing.count < missingAtLastRetry { run.runAgain(after: .seconds(1)) }
+        missingAtLastRetry = missing.count
+        let all = missing.filter { !$0.value.isFetching }.shuffled()
         let awaited = all.filter { !$0.value.isUnrecoverable } + all.filter(\.value.isUnrecoverable)
         for (blob, _) in awaited.prefix(Self.fetchBatchSize) { fetch(blob) }
     }
