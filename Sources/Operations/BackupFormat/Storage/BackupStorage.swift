@@ -33,6 +33,8 @@ package struct StorageError: Error, CustomStringConvertible {
     package let message: String
     /// Whether the same operation may succeed later.
     var isTransient = false
+    /// Whether the file changed during its transfer.
+    var fileChanged = false
     package var description: String { message }
 }
 

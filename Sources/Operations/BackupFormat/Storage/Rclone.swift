@@ -163,6 +163,7 @@ package final class Rclone: Sendable {
                 : "if the credentials have changed, enter them with `rclone config`"
             throw StorageError(message: "\(message); \(remedy)")
         case .permanent: throw StorageError(message: message)
+        case .changed: throw StorageError(message: message, isTransient: true, fileChanged: true)
         case .transient: throw StorageError(message: message, isTransient: true)
         }
     }

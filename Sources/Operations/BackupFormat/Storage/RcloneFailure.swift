@@ -8,6 +8,8 @@ package enum RcloneFailure: Sendable {
     case refused
     /// Another error that a retry cannot resolve.
     case permanent
+    /// The size of the file changed during the transfer.
+    case changed
     /// Any other error, such as a broken connection or an overloaded server.
     case transient
 
@@ -28,6 +30,7 @@ package enum RcloneFailure: Sendable {
             .permanent,
             ["no space left", "didn't find", "config item", "is a file not", "in glacier"]
         ),
+        (.changed, ["sizes differ"]),
     ]
 
     /// Classifies the HTTP status and the error text of a response from rclone.

@@ -77,7 +77,7 @@ struct RemoteStorage: BackupStorage {
         // A file that SFTP or WebDAV is replacing changes its size twice.
         for _ in 0..<2 {
             do { return try download(name, bytesMax: bytesMax) } catch let error as StorageError
-                where retries == nil && error.message.contains("sizes differ")
+                where retries == nil && error.fileChanged
             { continue }
         }
         return try download(name, bytesMax: bytesMax)
