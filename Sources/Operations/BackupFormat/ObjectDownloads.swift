@@ -94,7 +94,7 @@ extension BackupTarget.Kind {
 
 extension BackupTarget {
     /// Whether the target is accessed through rclone.
-    package var isRemote: Bool { storage is RemoteStorage || storage is EarlierBucket }
+    package var isRemote: Bool { storage.isRemote }
 
     /// Returns this target with a cache of the objects that a `BackupReader` downloads.
     ///

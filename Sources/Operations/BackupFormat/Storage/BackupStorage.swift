@@ -7,6 +7,8 @@ import Primitives
 /// Every operation blocks until it is complete, and throws `StorageError` if the store stops
 /// responding. Several threads may use a store at once, but only one may write each name.
 package protocol BackupStorage: Sendable {
+    /// Whether the store is accessed through rclone.
+    var isRemote: Bool { get }
     /// Creates the directories, if the store requires them.
     func prepare(_ directories: [String]) throws
     /// Returns the contents of a small file, or nil if it does not exist.

@@ -6,6 +6,7 @@ package import Platform
 /// A file server controls the links in a mounted directory, but they resolve on this machine. No
 /// symbolic link is therefore followed, neither in the directory nor in its path.
 package struct DirectoryStorage: BackupStorage {
+    package let isRemote = false
     package let path: String
     private let timeLimit: FileTimeLimit
 

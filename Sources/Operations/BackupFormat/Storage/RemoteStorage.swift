@@ -22,6 +22,7 @@ extension BackupTarget {
 struct RemoteStorage: BackupStorage {
     private static let spooledCount = Atomic(0)
 
+    let isRemote = true
     let rclone: Rclone
     /// The directory of the target, in rclone's notation.
     var root: String

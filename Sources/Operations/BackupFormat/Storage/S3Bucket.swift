@@ -147,6 +147,7 @@ struct S3Bucket: Sendable {
 struct EarlierBucket: BackupStorage {
     private static let readOnly = StorageError(message: "an earlier state of a target is read-only")
 
+    let isRemote = true
     let bucket: S3Bucket
     let time: WallTime
     /// The listing of the manifests, which is slow because it passes all deleted ones.
