@@ -26,7 +26,8 @@ extension BackupReader {
         // prevent everything else from being restored.
         try checkFiles("Restoring uploaded files") { [target, otherTargets] blob, bytes, isListed in
             if (try? directory.file(blob).digest()) == blob { return true }
-            return try isListed && target.copy(blob, bytes: bytes, to: directory)
+            return try isListed
+                && target.confirmingAbsence { try target.copy(blob, bytes: bytes, to: directory) }
                 || otherTargets.contains {
                     (try? $0.copy(blob, bytes: bytes, to: directory)) == true
                 }
@@ -49,10 +50,15 @@ extension BackupReader {
         _ activity: String?,
         _ read: @escaping @Sendable (_ blob: Digest, _ bytes: Int, _ isListed: Bool) throws -> Bool
     ) throws -> FileDamage {
-        let (listing, needed) = (try target.media(), Array(files.needed))
+        let needed = Array(files.needed)
+        var listing: [Digest: Int] = [:]
+        _ = try target.confirmingAbsence {
+            listing = try target.media()
+            return needed.isEmpty || !listing.isEmpty
+        }
         let start = WallTime.now
         let progress = Shared((count: 0, shownAt: start))
-        let results = try ParallelTransfers.map(needed) { file -> Bool in
+        let results = try ParallelTransfers.map(needed) { [listing] file -> Bool in
             let isIntact = try read(file.key, file.value, listing[file.key] != nil)
             progress.withLock { progress in
                 progress.count += 1

@@ -55,6 +55,18 @@ extension BackupTarget {
         throw ArchiveError.unreachable("the target contains no backup")
     }
 
+    /// Returns whether `find` finds something in the target, and confirms a negative result.
+    ///
+    /// A gateway or an unmounted disk reports all files as missing during an outage, and that outage
+    /// may have just ended.
+    ///
+    /// - Throws: `ArchiveError.unreachable` if the whole backup appears to be missing.
+    package func confirmingAbsence(_ find: () throws -> Bool) throws -> Bool {
+        if try find() { return true }
+        try requireBackup()
+        return try find()
+    }
+
     /// Returns the uploaded files in the target, with their sizes in bytes.
     package func media() throws -> [Digest: Int] {
         var found: [Digest: Int] = [:]

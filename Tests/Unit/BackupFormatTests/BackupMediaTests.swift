@@ -39,6 +39,13 @@ struct BackupMediaTests {
         #expect(try !target.isIntact(names[1], bytes: stored))
         let other = try BlobDirectory(path + "/other")
         #expect(try !target.copy(names[1], bytes: stored, to: other))
+        // A target without a manifest may be in an outage.
+        #expect(throws: ArchiveError.self) { try target.confirmingAbsence { false } }
+        try target.storage.write([1], as: BackupTarget.manifestCopy)
+        var results = [false, true, false, false]
+        let afterOutage = try target.confirmingAbsence { results.removeFirst() }
+        let afterLoss = try target.confirmingAbsence { results.removeFirst() }
+        #expect(afterOutage && !afterLoss)
         #expect(!other.has(names[1]))
     }
 
