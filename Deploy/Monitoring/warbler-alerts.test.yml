@@ -417,6 +417,22 @@ tests:
               runbook: Specs/Reference/Runbook.md#warblerbackupnotrunning
       - {alertname: WarblerBackupNotRunning, eval_time: 39m}
 
+  - name: WarblerBackupFilesLagging fires and resolves
+    interval: 1m
+    input_series:
+      - series: warbler_backup_file_lag_seconds{job="warbler", instance="a:9008", target="/backup"}
+        values: 3600x9 3601x19 0x9
+    alert_rule_test:
+      - {alertname: WarblerBackupFilesLagging, eval_time: 9m}
+      - alertname: WarblerBackupFilesLagging
+        eval_time: 29m
+        exp_alerts:
+          - exp_labels: {severity: warning, job: warbler, target: /backup}
+            exp_annotations:
+              summary: The backup in /backup lacks uploaded files.
+              runbook: Specs/Reference/Runbook.md#warblerbackupfileslagging
+      - {alertname: WarblerBackupFilesLagging, eval_time: 39m}
+
   - name: WarblerBackupDamaged fires and resolves
     interval: 1m
     input_series:

@@ -181,6 +181,14 @@ groups:
           summary: The backup to {{ $labels.target }} has stalled.
           runbook: Specs/Reference/Runbook.md#warblerbackupstalled
 
+      - alert: WarblerBackupFilesLagging
+        expr: max by (job, target) (warbler_backup_file_lag_seconds) > 3600
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: The backup in {{ $labels.target }} lacks uploaded files.
+          runbook: Specs/Reference/Runbook.md#warblerbackupfileslagging
+
       - alert: WarblerBackupNotRunning
         expr: |
           max by (job) (warbler_backup_targets) > 0
