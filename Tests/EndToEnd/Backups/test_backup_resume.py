@@ -76,7 +76,8 @@ def test_drills_and_trial_restores_write_nothing_until_the_printed_command_runs(
 def test_restore_at_a_terminal_takes_the_target_over_only_after_yes(context):
     original, key, *_ = _backed_up(context, context.scratch / "target")
     trial, real = Machine(context, "trial"), Machine(context, "real")
-    assert "warbler backup resume" in trial.restore_at_terminal(key, "[yes/no]", [""])
+    output = trial.restore_at_terminal(key, "[yes/no]", [""])
+    assert "warbler backup resume" in output and "After an attack, do not resume" in output
     assert not backup_status(trial)["targets"] and backup_status(original)["healthy"]
     real.restore_at_terminal(key, "[yes/no]", ["yes"])
     wait_for_backup(real)

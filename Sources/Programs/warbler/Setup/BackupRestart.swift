@@ -35,6 +35,9 @@ struct BackupRestart {
                 "Resuming the backups takes these targets over from the original server, so never "
                     + "do it after a trial restore:" + file.targets.map { "\n  " + $0 }.joined()
             )
+            Terminal.show(
+                "After an attack, do not resume. Replace the keys and back up to a new target."
+            )
             if ask("Is the result correct, and should the backups resume now? [yes/no]") == "yes" {
                 let options = ["--recovery-file", recoveryFile, "--socket", socket]
                 return try BackupResume.parse(options).run()
