@@ -202,10 +202,6 @@ package final class FileRestorer: Sendable {
         guard !current.absent.withLock({ $0.contains(blob) }) else { return }
         try replicator.supply(blob) { bytes in
             if try copy(blob, bytes: bytes, current) { return true }
-            // A gateway or an unmounted disk reports all files as missing during an outage, and that
-            // outage may have just ended.
-            for target in targets(of: current) { try target.get().requireBackup() }
-            if try copy(blob, bytes: bytes, current) { return true }
             current.absent.withLock { _ = $0.insert(blob) }
             return false
         }
@@ -216,9 +212,11 @@ package final class FileRestorer: Sendable {
         var failure: (any Error)?
         for target in targets(of: current) {
             do {
-                guard try target.get().copy(blob, bytes: bytes, to: source.media) else {
-                    continue
+                let opened = try target.get()
+                let isCopied = try opened.confirmingAbsence {
+                    try opened.copy(blob, bytes: bytes, to: source.media)
                 }
+                guard isCopied else { continue }
                 current.error.withLock { $0 = nil }
                 return true
             } catch { failure = failure ?? error }
