@@ -5,6 +5,7 @@ package import Primitives
 package struct NodeReport: PeerPayload {
     package static var kind: UInt8 { 29 }
     package static var introduced: FeatureLevel { .first }
+    package var requiredLevel: FeatureLevel { resources == nil ? .first : .integrations }
     package var lane: PeerLane { .requests }
     /// A report is stored under the ID of the node that sent it.
     package func mayComeFrom(_ node: NodeID) -> Bool { true }
@@ -32,6 +33,8 @@ package struct NodeReport: PeerPayload {
     package var usage = NodeUsage(bucket: 0)
     /// The sender's feature levels and its part in an upgrade.
     package var upgrade = UpgradeReport(levels: .first ... .first, recordedLevel: .first)
+    /// The sender's resource usage. Release 0.9.0 cannot read it, so level 1 does not send it.
+    package var resources: NodeResources?
 
     package init(version: String, startedAt: WallTime, sentAt: WallTime) {
         (self.version, self.startedAt, self.sentAt) = (version, startedAt, sentAt)
@@ -53,6 +56,7 @@ package struct NodeReport: PeerPayload {
         }
         usage.encode(into: &writer)
         upgrade.encode(into: &writer)
+        resources?.encode(into: &writer)
     }
 
     package init(from reader: inout ByteReader) throws(DecodeError) {
@@ -78,5 +82,6 @@ package struct NodeReport: PeerPayload {
         }
         usage = try NodeUsage(from: &reader)
         upgrade = try UpgradeReport(from: &reader)
+        if !reader.isAtEnd { resources = try NodeResources(from: &reader) }
     }
 }

@@ -240,6 +240,12 @@ struct PeerMessageTests {
                 + "0000000a0000000b" + "010000000c" + "00" + "01030203" + "02" + "0000000d"
         ),
         (
+            service(reportWithResources),
+            "1d01" + "03312e32" + "01ac02" + "05060207" + "fffffffffffffffe" + "010000000200000009"
+                + "0000000a0000000b010000000c0001030203020000000d"
+                + "01000000000000000e01000000000000000f0001fffffffffffffffd"
+        ),
+        (
             service(usageHistory),
             "1e01" + String(repeating: "00", count: 20) + "00000001000000020000000300000004"
                 + "00050006" + String(repeating: "00", count: 20 * 286)
@@ -301,6 +307,14 @@ struct PeerMessageTests {
         report.upgrade.requestedLevel = FeatureLevel(3)
         (report.upgrade.allowsAutoFinalization, report.upgrade.snapshotsPaused) = (false, true)
         report.upgrade.healthySeconds = 13
+        return report
+    }
+
+    private static var reportWithResources: NodeReport {
+        var (report, resources) = (nodeReport, NodeResources())
+        (resources.cpuPermille, resources.residentBytes) = (14, 15)
+        resources.storageGrowthBytesPerDay = -3
+        report.resources = resources
         return report
     }
 
@@ -408,6 +422,8 @@ struct PeerMessageTests {
     func levels() {
         let kinds = Self.types.values.filter { $0.introduced == .first }.map { $0.kind }
         #expect(Set(kinds) == FirstRelease.peerMessages)
+        #expect(Self.nodeReport.requiredLevel == .first)
+        #expect(Self.reportWithResources.requiredLevel == .integrations)
     }
 
     @Test("Unknown kinds, unknown versions, trailing bytes and oversized messages are rejected")

@@ -6,6 +6,7 @@ import Homeserver
 package import KeyFiles
 package import Logging
 package import MatrixModel
+import MultiRaft
 package import NodeStorage
 package import Observability
 import Partitions
@@ -109,6 +110,7 @@ package final class NodeReports: Sendable {
             }
             report.upgrade.requestedLevel = sent
             receive(report, from: commands.node.number())
+            if report.requiredLevel > view.node.featureLevel { report.resources = nil }
             links.broadcast(report)
         }
         let save: @Sendable () throws -> Void = { [self] in
