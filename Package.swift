@@ -345,7 +345,7 @@ let package = Package(
         supportProgram(
             "reference-data",
             at: "Support/ReferenceData",
-            ["AdminProtocol", "Observability"]
+            ["AdminProtocol", "Alerting", "Observability"]
         ),
 
         // MARK: Tests

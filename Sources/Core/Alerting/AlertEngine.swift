@@ -7,10 +7,8 @@ package import Primitives
 /// resolves when its condition has been absent for half the base hold time. All nodes measure these
 /// times, but only the notifying node changes the ledger.
 package struct AlertEngine: Sendable {
-    /// The number of base hold times for a problem that is normal for a while.
-    private static let longHoldFactor: UInt64 = 5
-    /// The number of base hold times in two days, which is twice the wait for finalization.
-    private static let upgradeHoldFactor: UInt64 = 2 * 24 * 60
+    /// The number of base hold times for which nodes may be missing after a cold start.
+    private static let coldStartHoldFactor: UInt64 = 5
     /// The interval at which the record of an unchanged alert is renewed, so that it is not pruned.
     private static let renewalMilliseconds: UInt64 = 3_600_000
     /// The interval at which an unchanged ledger is sent again, because messages can be lost.
@@ -137,15 +135,9 @@ package struct AlertEngine: Sendable {
     /// - Parameter isFromStart: Whether the condition began when this node started. The nodes of
     ///   a cluster that starts cold can be minutes apart.
     private func hold(of kind: AlertKind, isFromStart: Bool) -> UInt64 {
-        switch kind {
-        case .nodeDown, .quorumLost: holdMilliseconds * (isFromStart ? Self.longHoldFactor : 1)
-        case .backupMissing, .backupStale: holdMilliseconds * Self.longHoldFactor
-        case .diskFilling, .clockSkew, .certificateExpiring: holdMilliseconds
-        // Integrations are checked once per hold time, and one failed check is not enough.
-        case .integrationFailing: holdMilliseconds * 2
-        case .upgradeUnfinished: holdMilliseconds * Self.upgradeHoldFactor
-        case .drillFailed, .backupWindowShortened, .auditDivergence, .detection, .test: 0
-        }
+        let isColdStart = isFromStart && (kind == .nodeDown || kind == .quorumLost)
+        return holdMilliseconds
+            * (isColdStart ? Self.coldStartHoldFactor : kind.definition.holdMinutes)
     }
 
     /// Updates the evidence of a firing alert, but seldom, because all nodes store every change.

@@ -1,4 +1,4 @@
-package import Homeserver
+import Homeserver
 import MatrixModel
 package import Primitives
 
@@ -15,7 +15,8 @@ package struct AlertNotification: Hashable, Sendable {
     }
 
     private var title: String {
-        record.key.kind.title + (record.key.target.isEmpty ? "" : " (\(record.key.target))")
+        record.key.kind.definition.title
+            + (record.key.target.isEmpty ? "" : " (\(record.key.target))")
     }
 
     /// Returns the message as plain text.
@@ -29,7 +30,7 @@ package struct AlertNotification: Hashable, Sendable {
             } else {
                 [
                     "\(record.severity.uppercased()) on \(server): \(title)", record.evidence,
-                    record.key.kind.remedy, start,
+                    record.key.kind.definition.remedy, start,
                 ]
             }
         return lines.joined(separator: "\n")
@@ -47,7 +48,7 @@ package struct AlertNotification: Hashable, Sendable {
         ]
         let annotations: JSONValue = [
             "summary": .string(title), "description": .string(record.evidence),
-            "remedy": .string(record.key.kind.remedy),
+            "remedy": .string(record.key.kind.definition.remedy),
         ]
         let alert: JSONValue = [
             "status": status, "labels": labels, "annotations": annotations,
@@ -63,60 +64,5 @@ package struct AlertNotification: Hashable, Sendable {
             "commonAnnotations": annotations, "externalURL": "", "alerts": .array([alert]),
         ]
         return body.serialized()
-    }
-}
-
-extension AlertKind {
-    /// The heading of an alert, in English.
-    package var title: String {
-        switch self {
-        case .nodeDown: "Node down"
-        case .quorumLost: "Quorum lost"
-        case .diskFilling: "Disk filling"
-        case .backupMissing: "No backup"
-        case .backupStale: "Backup stale"
-        case .backupWindowShortened: "Backup window shortened"
-        case .drillFailed: "Restore drill failed"
-        case .certificateExpiring: "Certificate expiring"
-        case .clockSkew: "Clock skew"
-        case .auditDivergence: "Audit log divergence"
-        case .upgradeUnfinished: "Upgrade unfinished"
-        case .integrationFailing: "Integration failing"
-        case .detection: "Suspicious activity"
-        case .test: "Test alert"
-        }
-    }
-
-    /// The action that an administrator should take, in English.
-    package var remedy: String {
-        switch self {
-        case .nodeDown:
-            "Start the node or repair its network. If it is permanently lost, run "
-                + "`warbler cluster remove`."
-        case .quorumLost:
-            "Run `warbler cluster status` on a node. Start the nodes that are down, or repair "
-                + "the network."
-        case .diskFilling: "Free or add space on the file system of the data directory."
-        case .backupMissing: "Run `warbler backup start TARGET` on a node."
-        case .backupStale: "Run `warbler backup status`, and repair the target that it reports."
-        case .backupWindowShortened: "If this is not intended, run `warbler backup keep --cancel`."
-        case .drillFailed:
-            "Run `warbler backup status`, correct the problem, and repeat the drill with "
-                + "`warbler backup drill`. If the failed drill used the recovery file, add "
-                + "`--recovery-file FILE`."
-        case .certificateExpiring:
-            "Renew the certificate and replace its files. The node loads them without a restart."
-        case .clockSkew: "Check the time synchronisation (NTP) of the node."
-        case .auditDivergence:
-            "Keep a copy of the node's disk as evidence, and follow the advice of "
-                + "`warbler cluster status`."
-        case .upgradeUnfinished:
-            "Follow the advice of `warbler cluster status` to finish the upgrade, or roll it back."
-        case .integrationFailing:
-            "Run `warbler integration show NAME`, and correct the cause. If events were set aside, "
-                + "run `warbler integration resend NAME` or `warbler integration discard NAME`."
-        case .detection: "Run `warbler detection list` to review the evidence."
-        case .test: "No action is needed. The alert resolves by itself."
-        }
     }
 }

@@ -1,5 +1,5 @@
 package import Homeserver
-import Primitives
+package import Primitives
 
 /// A problem that exists at the moment of an observation.
 package struct AlertCondition: Hashable, Sendable {
@@ -28,13 +28,19 @@ package struct AlertObservation: Sendable {
     /// Creates an observation that has found no problem of the given kinds so far.
     package init(of kinds: Set<AlertKind> = []) { self.kinds = kinds }
 
+    /// Creates an observation of all kinds of one check, which has found no problem so far.
+    package init(from source: AlertDefinition.Source) { kinds = source.kinds }
+
     /// Records a problem.
+    ///
+    /// - Parameter isCritical: The severity, or nil for that of the kind's definition.
     package mutating func add(
         _ kind: AlertKind,
         _ target: String = "",
-        isCritical: Bool,
+        isCritical: Bool? = nil,
         _ evidence: String
     ) {
+        let isCritical = isCritical ?? (kind.definition.severity == .critical)
         conditions[AlertKey(kind, named: target)] = AlertCondition(isCritical: isCritical, evidence)
     }
 
@@ -48,6 +54,13 @@ package struct AlertObservation: Sendable {
         conditions.merge(other.conditions) { $1 }
         kinds.formUnion(other.kinds)
         unknown.formUnion(other.unknown)
+    }
+
+    /// Makes the kinds of higher feature levels unknown. A node of the previous release would reject
+    /// a whole ledger that contains one of them.
+    package mutating func restrict(to level: FeatureLevel) {
+        conditions = conditions.filter { $0.key.kind.requiredLevel <= level }
+        kinds = kinds.filter { $0.requiredLevel <= level }
     }
 
     /// Returns whether the problem of an alert is known to be absent.

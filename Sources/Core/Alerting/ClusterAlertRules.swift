@@ -14,6 +14,8 @@ package struct NodeFacts: Sendable {
     /// The offset from the median clock of the cluster, or nil if it is unknown.
     package var clockOffsetMilliseconds: Int64?
     package var auditDivergence: String?
+    /// The reason why the node cannot serve, such as "its disk is slow".
+    package var degradation: String?
 
     /// Creates the state of a running node that has not reported.
     package init(name: String) { self.name = name }
@@ -31,27 +33,20 @@ extension AlertObservation {
     /// - Parameter hasQuorum: Whether all partitions have a quorum, or nil if that is unknown.
     /// - Parameter firing: The alerts that are firing.
     package init(nodes: [NodeFacts], hasQuorum: Bool?, firing: Set<AlertKey>, now: WallTime) {
-        self.init(of: [
-            .nodeDown, .quorumLost, .diskFilling, .certificateExpiring, .clockSkew,
-            .auditDivergence, .test,
-        ])
+        self.init(from: .cluster)
         let down = nodes.filter { !$0.isUp }.map(\.name)
         if hasQuorum == nil { skip(.quorumLost) }
         if hasQuorum == false {
             let cause =
                 down.isEmpty
                 ? "All nodes are reachable." : "Unreachable nodes: \(down.joined(separator: ", "))."
-            add(
-                .quorumLost,
-                isCritical: true,
-                "Partitions without a quorum reject writes. \(cause)"
-            )
+            add(.quorumLost, "", "Partitions without a quorum reject writes. \(cause)")
         }
         for node in nodes {
             let name = node.name
             guard node.isUp else {
                 let kinds: [AlertKind] = [
-                    .diskFilling, .certificateExpiring, .clockSkew, .auditDivergence,
+                    .diskFilling, .certificateExpiring, .clockSkew, .auditDivergence, .nodeDegraded,
                 ]
                 for kind in kinds { skip(kind, name) }
                 // A node in a minority cannot distinguish its own isolation from the failure of
@@ -59,29 +54,33 @@ extension AlertObservation {
                 if hasQuorum != true, 2 * down.count >= nodes.count {
                     skip(.nodeDown, name)
                 } else {
-                    add(.nodeDown, name, isCritical: true, "Node \(name) is unreachable.")
+                    add(.nodeDown, name, "Node \(name) is unreachable.")
                 }
                 continue
             }
             checkDisk(of: node, isFiring: firing.contains(AlertKey(.diskFilling, named: name)))
             checkCertificate(of: node, now: now)
             checkClock(of: node)
+            // A full disk has its own alert.
+            if let cause = node.degradation, !node.isBelowReserve {
+                add(.nodeDegraded, name, "Node \(name) is degraded: \(cause).")
+            }
             if let finding = node.auditDivergence {
-                add(.auditDivergence, name, isCritical: true, "Verification found that \(finding).")
+                add(.auditDivergence, name, "Verification found that \(finding).")
             }
         }
     }
 
     /// Applies the rule for an upgrade that has been neither finalized nor rolled back.
     package init(upgrade: UpgradeStatus) {
-        self.init(of: [.upgradeUnfinished])
+        self.init(from: .upgrade)
         guard upgrade.state != .idle else { return }
         let state =
             upgrade.state == .mixed
             ? "The nodes run different versions." : "The upgrade has not been finalized."
         let effect =
             upgrade.snapshotsPaused ? " The log is not truncated, so it keeps growing." : ""
-        add(.upgradeUnfinished, isCritical: false, state + effect)
+        add(.upgradeUnfinished, "", state + effect)
     }
 
     private mutating func checkDisk(of node: NodeFacts, isFiring: Bool) {
@@ -121,7 +120,6 @@ extension AlertObservation {
         add(
             .clockSkew,
             node.name,
-            isCritical: false,
             "The clock of node \(node.name) is \(offset.magnitude) ms "
                 + "\(offset > 0 ? "ahead of" : "behind") the other nodes."
         )

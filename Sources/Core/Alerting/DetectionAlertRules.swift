@@ -11,7 +11,7 @@ extension AlertObservation {
     /// - Parameter detections: The open detections, oldest first.
     /// - Parameter firing: The alerts that are firing. They last as long as their detections.
     package init(detections: [(id: String, kind: String)], firing: Set<AlertKey>) {
-        self.init(of: [.detection])
+        self.init(from: .detections)
         for (kind, all) in Dictionary(grouping: detections, by: \.kind) {
             // The newest come first, because a flood evicts the oldest detections, and each eviction
             // would resolve one alert and raise another.
@@ -19,7 +19,7 @@ extension AlertObservation {
             let ordered = keys.filter(firing.contains) + keys.filter { !firing.contains($0) }
             let words = kind.split(separator: "_").joined(separator: " ")
             for key in ordered.prefix(Self.detectionsMax) {
-                add(.detection, key.target.raw, isCritical: false, "Open detection: \(words).")
+                add(.detection, key.target.raw, "Open detection: \(words).")
             }
             guard all.count > Self.detectionsMax else { continue }
             add(.detection, kind, isCritical: true, "\(all.count) open detections: \(words).")

@@ -12,7 +12,7 @@ package import Primitives
 package enum PeerCatalogue {
     package static let services: [any PeerPayload.Type] = [
         AlertGossip.self, AuditDigestReport.self, BackupConfirmation.self, BackupErrors.self,
-        BlobMessage.self,
+        BlobMessage.self, LocalAlerts.self,
         FilesHeld.self, NodeReport.self, PeerActivity.self, SharedSettings.self, UsageHistory.self,
     ]
 }

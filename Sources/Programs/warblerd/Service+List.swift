@@ -274,6 +274,7 @@ extension Service {
         )
         commands.withLock { $0 = made }
         try made.replaceLostServerKeys(logger)
+        watchLocalConditions(core)
         made.attach(to: alerts)
         return made
     }

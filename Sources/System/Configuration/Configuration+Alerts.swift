@@ -3,6 +3,7 @@ extension Configuration {
     /// The channels to which the cluster sends notifications about alerts.
     package struct Alerts: Sendable, Equatable {
         package var webhookURL: Secret?
+        package var heartbeatURL: Secret?
         /// The localparts of the members of the alerts room.
         package var roomMembers: [String] = []
     }
@@ -23,6 +24,16 @@ extension ConfigurationSchema {
                 The HTTP or HTTPS URL that receives a JSON POST request when an alert fires or
                 resolves. It may have a private address. The webhook works without a quorum. With
                 null, no requests are sent.
+                """
+            ),
+            .secret(
+                "alerts.heartbeat_url",
+                \.alerts.heartbeatURL,
+                """
+                The HTTP or HTTPS URL of an outside service that raises an alarm when requests stop.
+                One node sends a GET request every minute while the cluster has a quorum. The URL
+                may have a private address, and the outbound settings apply. With null, no requests
+                are sent.
                 """
             ),
             Setting<Configuration>(

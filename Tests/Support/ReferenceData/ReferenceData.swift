@@ -1,11 +1,12 @@
 import AdminProtocol
+import Alerting
 import Configuration
 import Homeserver
 import MatrixModel
 import Observability
 import Primitives
 
-/// Prints the settings, error codes, metrics, permissions, roles and commands as one JSON object.
+/// Prints the settings, error codes, metrics, alerts, permissions, roles and commands as JSON.
 ///
 /// `Tests/EndToEnd/Documentation/write-reference` renders the reference pages from this output.
 @main
@@ -15,6 +16,8 @@ enum ReferenceData {
             "sections": .array(ConfigurationSchema.sections.flatMap(sections)),
             "errors": .array(ErrorCatalogue.all.map(error)),
             "metrics": .array(MetricName.all.map(metric)),
+            "alerts": .array(AlertKind.allCases.map(alert)),
+            "prometheus_only": .array(PrometheusRule.withoutBuiltInAlert.map(rule)),
             "permissions": .array(AccessAction.allCases.map(permission)),
             "roles": .array(Role.allCases.map(role)),
             "commands": .array(CommandRule.all.values.sorted { $0.name < $1.name }.map(command)),
@@ -61,6 +64,24 @@ enum ReferenceData {
         [
             "name": .string(metric.name), "type": .string(metric.kind.rawValue),
             "labels": strings(metric.labels), "text": .string(metric.help),
+        ]
+    }
+
+    private static func alert(_ kind: AlertKind) -> JSONValue {
+        let alert = kind.definition
+        return [
+            "name": .string(kind.rawValue), "severity": .string(alert.severity.rawValue),
+            "source": .string(alert.source.rawValue), "target": .string(alert.target.rawValue),
+            "minutes": .integer(Int64(alert.holdMinutes)), "condition": .string(alert.condition),
+            "remedy": .string(alert.remedy), "rules": .array(alert.rules.map(rule)),
+        ]
+    }
+
+    private static func rule(_ rule: PrometheusRule) -> JSONValue {
+        [
+            "name": .string(rule.name), "severity": .string(rule.severity.rawValue),
+            "group": .string(rule.group.rawValue), "minutes": .integer(Int64(rule.minutes)),
+            "expression": .string(rule.expression), "summary": .string(rule.summary),
         ]
     }
 

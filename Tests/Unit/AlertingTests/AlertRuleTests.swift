@@ -77,6 +77,31 @@ struct AlertRuleTests {
         #expect(!observe(hasQuorum: nil) { _ in }.isClear(AlertKey(.quorumLost)))
     }
 
+    @Test("A local problem names its node, and a node without a message changes no alert")
+    func localAlerts() {
+        let found = AlertObservation(local: [
+            ("a", LocalAlerts([.splitBrain: "e", .filesLost: "e", .nodeDown: "not local"])),
+            ("b", LocalAlerts([.filesLost: "e"])), ("c", nil),
+        ])
+        #expect(summary(found) == ["files_lost  warning", "split_brain a critical"])
+        #expect(found.isClear(AlertKey(.splitBrain, "b")))
+        #expect(!found.isClear(AlertKey(.splitBrain, "c")))
+        #expect(found.isClear(AlertKey(.splitBrain, "removed")))
+    }
+
+    @Test("A kind that the previous release cannot decode is unknown until the finalization")
+    func featureLevels() {
+        var found = observe { nodes in
+            nodes[1].degradation = "its disk is slow"
+            nodes[2].isUp = false
+        }
+        found.restrict(to: .integrations)
+        #expect(summary(found) == ["node_degraded b warning", "node_down c critical"])
+        found.restrict(to: .first)
+        #expect(summary(found) == ["node_down c critical"])
+        #expect(!found.isClear(AlertKey(.nodeDegraded, "b")))
+    }
+
     @Test("A flood of detections raises eleven alerts and displaces none that is firing")
     func detections() {
         let all = (0..<500).map { (id: "d\($0)", kind: "spam") }

@@ -227,6 +227,7 @@ struct PeerMessageTests {
                 + "000600000000000000020701\(blobHex)09"
         ),
         (service(AlertGossip([7, 8])), "1f01020708"),
+        (service(LocalAlerts([.diskSlow: "e"])), "3201" + "01" + "096469736b5f736c6f77" + "0165"),
         (
             service(activity),
             "2101" + "01000000000700000000000000000000ffff0a01020301"

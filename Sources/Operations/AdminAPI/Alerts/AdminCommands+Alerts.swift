@@ -1,6 +1,7 @@
 import Accounts
 import AdminProtocol
 import Alerting
+import BackupFormat
 import Dispatch
 import GatewayCore
 import Homeserver
@@ -30,7 +31,7 @@ extension AdminCommands {
 
     /// The evidence omits the cause, because a cause can name rooms and hosts.
     private func checkIntegrations() throws -> AlertObservation {
-        var found = AlertObservation(of: [.integrationFailing])
+        var found = AlertObservation(from: .integrations)
         for integration in try waiting({ [gateway] in
             try await IntegrationHealth(gateway).describeIntegrations()
         }) {
@@ -38,15 +39,10 @@ extension AdminCommands {
             if integration.health == .unknown {
                 found.skip(.integrationFailing, name)
             } else if integration.health == .failing {
-                found.add(
-                    .integrationFailing,
-                    name,
-                    isCritical: false,
-                    "The integration \(name) is failing."
-                )
+                found.add(.integrationFailing, name, "The integration \(name) is failing.")
             } else if let count = integration.setAside {
                 let evidence = "Events that \(name) has not accepted were set aside: \(count)."
-                found.add(.integrationFailing, name, isCritical: false, evidence)
+                found.add(.integrationFailing, name, evidence)
             }
         }
         return found
@@ -94,13 +90,11 @@ extension AdminCommands {
 
     /// Applies the rules of `warbler backup status`, and reports failed drills separately.
     private func checkBackups() throws -> AlertObservation {
-        var found = AlertObservation(of: [
-            .backupMissing, .backupStale, .backupWindowShortened, .drillFailed,
-        ])
+        var found = AlertObservation(from: .backups)
         if let next = try scheduledBackupWindow() {
             let time = readableUTC(WallTime(milliseconds: UInt64(next.effectiveAt)))
             let evidence = "From \(time), backups older than \(next.days) days are deleted."
-            found.add(.backupWindowShortened, isCritical: false, evidence)
+            found.add(.backupWindowShortened, "", evidence)
         }
         let plans = try backupPlans()
         if plans.isEmpty {
@@ -113,25 +107,21 @@ extension AdminCommands {
         for ((target, plan), check) in zip(plans, checks) {
             let drill = try drills(of: target, plan).errorMessage
             if !drill.isEmpty {
-                found.add(
-                    .drillFailed,
-                    target,
-                    isCritical: true,
-                    "The backup is unverified. \(drill)"
-                )
+                found.add(.drillFailed, target, "The backup is unverified. \(drill)")
             }
-            let status = row(target, plan, check(), DrillStatus())
+            let state = check()
+            if state.isUnknown { found.skip(.backupDamaged, target) }
+            if let lost = state.newest?.check.lostCount, lost > 0 {
+                let evidence = "Some earlier times cannot be restored. Lost objects: \(lost)."
+                found.add(.backupDamaged, target, evidence)
+            }
+            let status = row(target, plan, state, DrillStatus())
             let isFirst =
                 status.restorableUntil == nil && status.error == nil
                 && WallTime.now
                     < plan.startedAt.adding(milliseconds: Self.firstBackupMillisecondsMax)
             guard !status.healthy, !isFirst else { continue }
-            found.add(
-                .backupStale,
-                target,
-                isCritical: true,
-                "The backup is not current: \(status.staleReason)"
-            )
+            found.add(.backupStale, target, "The backup is not current: \(status.staleReason)")
         }
         return found
     }

@@ -139,10 +139,13 @@ extension ConsoleContext {
         case .detection:
             guard can(\.detectionList) else { return "" }
             return linkButton(t("Review"), url("security"))
-        case .nodeDown, .quorumLost, .diskFilling, .clockSkew, .upgradeUnfinished:
+        case .nodeDown, .quorumLost, .diskFilling, .clockSkew, .upgradeUnfinished, .nodeDegraded,
+            .splitBrain, .diskFullPredicted, .diskSlow, .partitionUnavailable, .replicaDiverged,
+            .replicaRepaired, .raftSnapshotFailed:
             guard can(\.clusterStatus) else { return "" }
             return linkButton(t("View cluster"), url("cluster"))
-        case .backupMissing, .backupStale, .backupWindowShortened, .drillFailed:
+        case .backupMissing, .backupStale, .backupDamaged, .backupWindowShortened, .drillFailed,
+            .filesLost:
             guard can(\.backupStatus) else { return "" }
             return linkButton(t("View backups"), url("backups"))
         case .integrationFailing:
@@ -166,6 +169,16 @@ extension ConsoleContext {
         let name =
             switch AlertKind(rawValue: kind) {
             case .nodeDown: t("Node down")
+            case .nodeDegraded: t("Node degraded")
+            case .splitBrain: t("Split brain")
+            case .diskFullPredicted: t("Disk will be full soon")
+            case .diskSlow: t("Slow disk")
+            case .partitionUnavailable: t("Partition unavailable")
+            case .replicaDiverged: t("Replica diverged")
+            case .replicaRepaired: t("Replica repaired")
+            case .raftSnapshotFailed: t("Raft snapshot failed")
+            case .filesLost: t("Uploaded files lost")
+            case .backupDamaged: t("Backup damaged")
             case .quorumLost: t("Quorum lost")
             case .diskFilling: t("Disk filling up")
             case .backupMissing: t("No backup")

@@ -78,7 +78,7 @@ extension AlertResponse {
             severity: record.severity,
             startedAt: Int64(clamping: record.id.startedAt.milliseconds),
             evidence: record.evidence,
-            remedy: record.key.kind.remedy
+            remedy: record.key.kind.definition.remedy
         )
         resolvedAt = record.resolvedAt.map { Int64(clamping: $0.milliseconds) }
         silencedUntil = end.map { Int64(clamping: $0.milliseconds) }

@@ -18,6 +18,8 @@ struct ClusterSnapshot: Sendable {
     let upgrade: UpgradeStatus
     let silences: AlertSilences
     let time: WallTime
+    let takenAt = MonotonicTime.now
+    let level: FeatureLevel
 
     init(_ view: ClusterView, _ health: Health) throws {
         let cluster = try view.health()
@@ -37,6 +39,7 @@ struct ClusterSnapshot: Sendable {
         upgrade = view.upgradeStatus(of: cluster)
         // Unreadable silences must not suppress all alerts.
         silences = (try? view.node.storedView().reader(.control).alertSilences()) ?? AlertSilences()
+        level = view.node.featureLevel
         time = view.node.agreedMilliseconds(at: .now)
     }
 }
@@ -52,6 +55,9 @@ extension AlertService {
             now: cluster.time
         )
         observation.add(AlertObservation(upgrade: cluster.upgrade))
+        let recent = local.withLock { $0 }.filter { Self.isRecent($0.value.time) }
+        let members = cluster.names.sorted { $0.key < $1.key }
+        observation.add(AlertObservation(local: members.map { ($0.value, recent[$0.key]?.alerts) }))
         for found in checked.withLock({ $0 }).values { observation.add(found) }
         // Only the notifying node needs the detections, because their alerts have no hold time.
         if engine.withLock({ $0.isNotifier }), let reading = started.withLock({ $0?.reading }),
@@ -60,6 +66,7 @@ extension AlertService {
             let detections = open.map { (id: "\($0.row.id)", kind: $0.row.kind.name) }
             observation.add(AlertObservation(detections: detections, firing: firing))
         }
+        observation.restrict(to: cluster.level)
         return observation
     }
 }

@@ -2,7 +2,7 @@ package import Alerting
 package import ClusterService
 package import Configuration
 package import Egress
-import Homeserver
+package import Homeserver
 import KeyFiles
 package import Logging
 import MatrixModel
@@ -44,15 +44,27 @@ package final class AlertService: Sendable {
     let started = Mutex<Started?>(nil)
     /// The last result of each slow check.
     let checked = Mutex<[SlowCheck: AlertObservation]>([:])
+    /// The last local conditions of each node, including this one.
+    let local = Mutex<[NodeID: (alerts: LocalAlerts, time: MonotonicTime)]>([:])
+    private let watched = Mutex<[AlertKind: @Sendable () -> String?]>([:])
     private let webhook: AlertWebhook?
+    private let heartbeat: AlertWebhook?
     private let logger: Logger
     private let saved = Mutex(AlertLedger())
 
     /// Creates the service without starting it.
     ///
-    /// - Throws: `E-CONFIG` if `alerts.webhook_url` is invalid.
+    /// - Throws: `E-CONFIG` if `alerts.webhook_url` or `alerts.heartbeat_url` is invalid.
     package init(_ configuration: Configuration, _ policy: EgressPolicy, _ logger: Logger) throws {
-        let webhook = try configuration.alerts.webhookURL.map { try AlertWebhook($0, policy) }
+        var anyHost = policy
+        // An incomplete allowlist must not suppress alerts. A missing heartbeat is itself noticed.
+        anyHost.allowedHosts = []
+        let webhook = try configuration.alerts.webhookURL.map {
+            try AlertWebhook($0, setting: "alerts.webhook_url", anyHost)
+        }
+        heartbeat = try configuration.alerts.heartbeatURL.map {
+            try AlertWebhook($0, setting: "alerts.heartbeat_url", policy)
+        }
         var channels: Set<AlertChannel> = []
         if webhook != nil { channels.insert(.webhook) }
         if !configuration.alerts.roomMembers.isEmpty { channels.insert(.room) }
@@ -76,6 +88,9 @@ package final class AlertService: Sendable {
             guard let report = try? AlertReport(versioned: gossip.report[...]) else { return }
             engine.withLock { $0.receive(report, from: node, now: .now) }
         }
+        view.links.handle(LocalAlerts.self) { [self] alerts, node in
+            local.withLock { $0[node] = (alerts, MonotonicTime.now) }
+        }
         let seal = view.links.seal
         // This job comes first so that it stops last.
         let ledger = Job(
@@ -94,7 +109,19 @@ package final class AlertService: Sendable {
                 if engine.withLock({ $0.error(of: channel) }) != nil { run.failWithoutLogging() }
             }
         }
-        return [ledger, evaluation] + SlowCheck.allCases.map(job) + deliveries
+        let selfCheck = Job("alert-local", every: .seconds(1)) { [self] _ in checkLocal(view) }
+        var jobs = [ledger, evaluation, selfCheck] + SlowCheck.allCases.map(job) + deliveries
+        if let heartbeat { jobs.append(heartbeatJob(heartbeat)) }
+        return jobs
+    }
+
+    /// Registers a condition that only this node can observe. Call it before `attach`.
+    ///
+    /// - Parameter evidence: Returns a sentence without secrets or personal data while the problem
+    ///   exists, and otherwise nil. It is called every second and must not block.
+    package func watch(_ kind: AlertKind, evidence: @escaping @Sendable () -> String?) {
+        precondition(kind.definition.source == .node, "\(kind) is not a local condition")
+        watched.withLock { $0[kind] = evidence }
     }
 
     /// Enables the room and the alerts about backups, integrations and detections.
@@ -146,11 +173,41 @@ package final class AlertService: Sendable {
         view.links.broadcast(gossip)
     }
 
+    private func checkLocal(_ view: ClusterView) {
+        // An empty message from a node that is still starting would resolve its alerts.
+        guard started.withLock({ $0 != nil }) else { return }
+        let alerts = LocalAlerts(watched.withLock { $0 }.compactMapValues { $0() })
+        local.withLock { $0[view.node.number] = (alerts, MonotonicTime.now) }
+        view.links.broadcast(alerts)
+    }
+
+    /// Returns whether a value that is renewed every second is still valid.
+    static func isRecent(_ time: MonotonicTime) -> Bool {
+        MonotonicTime.now < time.adding(milliseconds: 30_000)
+    }
+
+    /// Whether this node has started, notifies and has a quorum. It is false if the evaluation hangs.
+    private var isNotifierWithQuorum: Bool {
+        guard let snapshot = cluster.withLock({ $0 }), Self.isRecent(snapshot.takenAt) else {
+            return false
+        }
+        return snapshot.hasQuorum == true && engine.withLock { $0.isNotifier }
+            && started.withLock { $0 != nil }
+    }
+
+    /// The heartbeat requires a quorum, so that one surviving node cannot conceal an outage.
+    private func heartbeatJob(_ receiver: AlertWebhook) -> Job {
+        Job(
+            "alert-heartbeat",
+            every: .seconds(configuration.testing.alertHoldSeconds),
+            on: .leader { [self] in isNotifierWithQuorum },
+            work: { _ in try receiver.send(.get) }
+        )
+    }
+
     private func job(for check: SlowCheck) -> Job {
         let isNotifier: @Sendable () -> Bool = { [self] in
-            let isNotifier =
-                engine.withLock { $0.isNotifier } && cluster.withLock { $0?.hasQuorum == true }
-                && started.withLock { $0 != nil }
+            let isNotifier = isNotifierWithQuorum
             if !isNotifier { checked.withLock { $0[check] = nil } }
             return isNotifier
         }
@@ -202,7 +259,8 @@ package final class AlertService: Sendable {
         let server = configuration.server.name
         switch channel {
         case .webhook:
-            try webhook?.post(notification.webhookBody(server: server) { utc($0) })
+            let body = notification.webhookBody(server: server) { utc($0) }
+            try webhook?.send(.post(body, type: "application/json"))
         case .room:
             guard let node = started.withLock({ $0 }) else {
                 throw MatrixError.unavailable("The node is still starting.")

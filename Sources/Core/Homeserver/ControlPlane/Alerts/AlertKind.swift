@@ -1,27 +1,46 @@
 package import Primitives
 
 /// The kinds of built-in alert. The raw values appear in stored data, commands and webhooks.
+/// `AlertCatalogue.swift` defines their properties.
 package enum AlertKind: String, Sendable, CaseIterable {
     case nodeDown = "node_down"
+    case nodeDegraded = "node_degraded"
     case quorumLost = "quorum_lost"
+    case splitBrain = "split_brain"
+    case clockSkew = "clock_skew"
+    case upgradeUnfinished = "upgrade_unfinished"
+    case diskFullPredicted = "disk_full_predicted"
     case diskFilling = "disk_filling"
+    case diskSlow = "disk_slow"
+    case partitionUnavailable = "partition_unavailable"
+    case replicaDiverged = "replica_diverged"
+    case replicaRepaired = "replica_repaired"
+    case raftSnapshotFailed = "raft_snapshot_failed"
+    case filesLost = "files_lost"
     case backupMissing = "backup_missing"
     case backupStale = "backup_stale"
+    case backupDamaged = "backup_damaged"
     case backupWindowShortened = "backup_window_shortened"
     case drillFailed = "drill_failed"
-    case certificateExpiring = "certificate_expiring"
-    case clockSkew = "clock_skew"
-    case auditDivergence = "audit_divergence"
-    case upgradeUnfinished = "upgrade_unfinished"
     case integrationFailing = "integration_failing"
+    case certificateExpiring = "certificate_expiring"
+    case auditDivergence = "audit_divergence"
     /// An open detection of the anomaly detection.
     case detection
     /// An alert that `warbler alert test` has raised.
     case test
 
     /// The lowest feature level at which all nodes can decode the kind.
-    var requiredLevel: FeatureLevel {
-        self == .integrationFailing || self == .backupWindowShortened ? .integrations : .first
+    package var requiredLevel: FeatureLevel {
+        switch self {
+        case .nodeDown, .quorumLost, .clockSkew, .upgradeUnfinished, .diskFilling, .backupMissing,
+            .backupStale, .drillFailed, .certificateExpiring, .auditDivergence, .detection, .test:
+            .first
+        case .nodeDegraded, .splitBrain, .diskFullPredicted, .diskSlow, .partitionUnavailable,
+            .replicaDiverged, .replicaRepaired, .raftSnapshotFailed, .filesLost, .backupDamaged,
+            .integrationFailing, .backupWindowShortened:
+            .integrations
+        }
     }
 
     /// Decodes a kind from its raw value.

@@ -1,0 +1,55 @@
+package import Homeserver
+package import Primitives
+
+/// The problems that a node has found in itself. A node that has started sends them to all peers
+/// every second, because any peer can become the notifying node.
+package struct LocalAlerts: PeerPayload {
+    package static var kind: UInt8 { 50 }
+    package static var introduced: FeatureLevel { .integrations }
+    package var lane: PeerLane { .requests }
+    /// The message is stored under the ID of the node that sent it.
+    package func mayComeFrom(_ node: NodeID) -> Bool { true }
+
+    private static let kindsMax = 64
+
+    /// The evidence by the name of the kind. A receiver ignores the kinds of a newer release.
+    private var evidence: [ByteString: String] = [:]
+
+    /// Creates the message from the evidence of each problem that exists.
+    package init(_ problems: [AlertKind: String]) {
+        for (kind, text) in problems {
+            evidence[ByteString(kind.rawValue)] = shortened(
+                text,
+                bytesMax: AlertRecord.evidenceBytesMax
+            )
+        }
+    }
+
+    fileprivate subscript(kind: AlertKind) -> String? { evidence[ByteString(kind.rawValue)] }
+
+    package func encode(into writer: inout ByteWriter) { writer.texts(evidence) }
+
+    package init(from reader: inout ByteReader) throws(DecodeError) {
+        evidence = try reader.texts(limit: Self.kindsMax)
+        guard evidence.values.allSatisfy({ $0.utf8.count <= AlertRecord.evidenceBytesMax }) else {
+            throw .invalid("a text of an alert is too long")
+        }
+    }
+}
+
+extension AlertObservation {
+    /// Collects the problems that the nodes have found in themselves.
+    ///
+    /// - Parameter local: Every member, with its message or nil if there is no recent one.
+    package init(local: [(node: String, alerts: LocalAlerts?)]) {
+        self.init(from: .node)
+        for kind in AlertDefinition.Source.node.kinds {
+            let isPerNode = kind.definition.target == .node
+            for (node, alerts) in local {
+                let target = isPerNode ? node : ""
+                if alerts == nil { skip(kind, target) }
+                if let evidence = alerts?[kind] { add(kind, target, evidence) }
+            }
+        }
+    }
+}

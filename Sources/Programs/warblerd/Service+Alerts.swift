@@ -1,0 +1,34 @@
+import ClusterService
+import Homeserver
+import Monitoring
+import MultiRaft
+import Partitions
+import Primitives
+
+extension Service {
+    /// Registers the alert conditions that each node checks in itself.
+    func watchLocalConditions(_ core: Core) {
+        alerts.watch(.splitBrain) { core.view.splitBrain.alarm }
+        alerts.watch(.partitionUnavailable) {
+            listing("Partitions that are out of service", core.node.faults.map(\.partition))
+        }
+        alerts.watch(.raftSnapshotFailed) {
+            let failed = core.maintenance.partitions.filter { $0.snapshot.problem != nil }
+            return listing("Partitions whose log cannot be truncated", failed.map(\.partition))
+        }
+        alerts.watch(.filesLost) {
+            let count = core.replicator.lost
+            return count > 0 ? "Uploaded files of which no node has a copy: \(count)." : nil
+        }
+        alerts.watch(.diskSlow) {
+            let milliseconds = (core.node.diskLatencyNanoseconds ?? 0) / 1_000_000
+            return milliseconds > 250 ? "The median log write takes \(milliseconds) ms." : nil
+        }
+    }
+}
+
+/// Returns a sentence that lists partitions, or nil if there are none.
+private func listing(_ heading: String, _ partitions: [PartitionID]) -> String? {
+    let names = partitions.map(\.description).joined(separator: ", ")
+    return names.isEmpty ? nil : "\(heading): \(names)."
+}
