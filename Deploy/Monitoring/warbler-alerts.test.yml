@@ -656,3 +656,51 @@ tests:
               summary: Node a:9008 is discarding log lines.
               runbook: Specs/Reference/Runbook.md#warblerloglinesdropped
       - {alertname: WarblerLogLinesDropped, eval_time: 39m}
+
+  - name: WarblerNodeDegraded fires and resolves
+    interval: 1m
+    input_series:
+      - series: warbler_node_degraded{job="warbler", instance="a:9008", reason="slow_disk"}
+        values: 0x9 1x19 0x9
+    alert_rule_test:
+      - {alertname: WarblerNodeDegraded, eval_time: 9m}
+      - alertname: WarblerNodeDegraded
+        eval_time: 29m
+        exp_alerts:
+          - exp_labels: {severity: warning, job: warbler, instance: "a:9008"}
+            exp_annotations:
+              summary: Node a:9008 is degraded.
+              runbook: Specs/Reference/Runbook.md#warblernodedegraded
+      - {alertname: WarblerNodeDegraded, eval_time: 39m}
+
+  - name: WarblerReplicaDiverged fires and resolves
+    interval: 1m
+    input_series:
+      - series: warbler_diverged_partitions{job="warbler", instance="a:9008"}
+        values: 0x9 1x19 0x9
+    alert_rule_test:
+      - {alertname: WarblerReplicaDiverged, eval_time: 9m}
+      - alertname: WarblerReplicaDiverged
+        eval_time: 29m
+        exp_alerts:
+          - exp_labels: {severity: critical, job: warbler, instance: "a:9008"}
+            exp_annotations:
+              summary: Node a:9008 has a diverged replica.
+              runbook: Specs/Reference/Runbook.md#warblerreplicadiverged
+      - {alertname: WarblerReplicaDiverged, eval_time: 39m}
+
+  - name: WarblerReplicaRepaired fires and resolves
+    interval: 1m
+    input_series:
+      - series: warbler_divergence_repairs_total{job="warbler", instance="a:9008"}
+        values: 0x9 1x69
+    alert_rule_test:
+      - {alertname: WarblerReplicaRepaired, eval_time: 9m}
+      - alertname: WarblerReplicaRepaired
+        eval_time: 29m
+        exp_alerts:
+          - exp_labels: {severity: warning, job: warbler, instance: "a:9008"}
+            exp_annotations:
+              summary: Node a:9008 has replaced a diverged replica.
+              runbook: Specs/Reference/Runbook.md#warblerreplicarepaired
+      - {alertname: WarblerReplicaRepaired, eval_time: 79m}

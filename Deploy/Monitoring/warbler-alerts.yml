@@ -1,4 +1,5 @@
 # Prometheus alert rules for Warbler. Specs/HowTo/Monitor.md explains how to install them.
+# Tests/EndToEnd/Documentation/write-reference generates this file from AlertCatalogue.swift.
 #
 # Use one scrape job per cluster, with a name that starts with "warbler". The rules group the nodes
 # of a cluster by the job label.
@@ -13,16 +14,14 @@ groups:
           summary: Node {{ $labels.instance }} is down.
           runbook: Specs/Reference/Runbook.md#warblernodedown
 
-      - alert: WarblerNodeNotReady
-        expr: warbler_ready == 0
-        for: 5m
+      - alert: WarblerNodeDegraded
+        expr: max by (job, instance) (warbler_node_degraded) == 1
+        for: 1m
         labels: {severity: warning}
         annotations:
-          summary: Node {{ $labels.instance }} is running but not ready.
-          runbook: Specs/Reference/Runbook.md#warblernodenotready
+          summary: Node {{ $labels.instance }} is degraded.
+          runbook: Specs/Reference/Runbook.md#warblernodedegraded
 
-      # A node that is down or starting exports no quorum metric, so the rule requires one node that
-      # reports a quorum. A single node that is cut off from the majority does not trigger it.
       - alert: WarblerQuorumLost
         expr: |
           count by (job) (up{job=~"warbler.*"})
@@ -32,6 +31,29 @@ groups:
         annotations:
           summary: Cluster {{ $labels.job }} has lost its quorum.
           runbook: Specs/Reference/Runbook.md#warblerquorumlost
+
+      - alert: WarblerSplitBrain
+        expr: warbler_split_brain == 1
+        labels: {severity: critical}
+        annotations:
+          summary: Node {{ $labels.instance }} has detected a split brain.
+          runbook: Specs/Reference/Runbook.md#warblersplitbrain
+
+      - alert: WarblerClockSkew
+        expr: abs(warbler_clock_skew_seconds) > 0.5
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: The clock of node {{ $labels.instance }} differs from the other clocks.
+          runbook: Specs/Reference/Runbook.md#warblerclockskew
+
+      - alert: WarblerNodeNotReady
+        expr: warbler_ready == 0
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: Node {{ $labels.instance }} is running but not ready.
+          runbook: Specs/Reference/Runbook.md#warblernodenotready
 
       - alert: WarblerNoFailureTolerance
         expr: |
@@ -77,21 +99,6 @@ groups:
           summary: Cluster {{ $labels.job }} does not meet its survival goal.
           runbook: Specs/Reference/Runbook.md#warblersurvivalgoalnotmet
 
-      - alert: WarblerSplitBrain
-        expr: warbler_split_brain == 1
-        labels: {severity: critical}
-        annotations:
-          summary: Node {{ $labels.instance }} has detected a split brain.
-          runbook: Specs/Reference/Runbook.md#warblersplitbrain
-
-      - alert: WarblerClockSkew
-        expr: abs(warbler_clock_skew_seconds) > 0.5
-        for: 5m
-        labels: {severity: warning}
-        annotations:
-          summary: The clock of node {{ $labels.instance }} differs from the other clocks.
-          runbook: Specs/Reference/Runbook.md#warblerclockskew
-
   - name: warbler-storage
     rules:
       - alert: WarblerDiskFilling
@@ -136,6 +143,21 @@ groups:
           summary: Node {{ $labels.instance }} cannot serve some partitions.
           runbook: Specs/Reference/Runbook.md#warblerpartitionunavailable
 
+      - alert: WarblerReplicaDiverged
+        expr: warbler_diverged_partitions > 0
+        for: 1m
+        labels: {severity: critical}
+        annotations:
+          summary: Node {{ $labels.instance }} has a diverged replica.
+          runbook: Specs/Reference/Runbook.md#warblerreplicadiverged
+
+      - alert: WarblerReplicaRepaired
+        expr: increase(warbler_divergence_repairs_total[1h]) > 0
+        labels: {severity: warning}
+        annotations:
+          summary: Node {{ $labels.instance }} has replaced a diverged replica.
+          runbook: Specs/Reference/Runbook.md#warblerreplicarepaired
+
       - alert: WarblerRaftSnapshotFailed
         expr: warbler_raft_snapshot_failed_partitions > 0
         for: 5m
@@ -144,14 +166,6 @@ groups:
           summary: Node {{ $labels.instance }} cannot take a Raft snapshot.
           runbook: Specs/Reference/Runbook.md#warblerraftsnapshotfailed
 
-      - alert: WarblerMediaFilesMissing
-        expr: warbler_media_missing_files > 0
-        for: 1h
-        labels: {severity: warning}
-        annotations:
-          summary: Node {{ $labels.instance }} lacks some media files.
-          runbook: Specs/Reference/Runbook.md#warblermediafilesmissing
-
       - alert: WarblerMediaFilesLost
         expr: max by (job) (warbler_media_lost_files) > 0
         for: 15m
@@ -159,6 +173,14 @@ groups:
         annotations:
           summary: Cluster {{ $labels.job }} has lost media files.
           runbook: Specs/Reference/Runbook.md#warblermediafileslost
+
+      - alert: WarblerMediaFilesMissing
+        expr: warbler_media_missing_files > 0
+        for: 1h
+        labels: {severity: warning}
+        annotations:
+          summary: Node {{ $labels.instance }} lacks some media files.
+          runbook: Specs/Reference/Runbook.md#warblermediafilesmissing
 
   - name: warbler-backups
     rules:
@@ -170,7 +192,6 @@ groups:
           summary: Cluster {{ $labels.job }} has no backup.
           runbook: Specs/Reference/Runbook.md#warblerbackupmissing
 
-      # Only one node exports these metrics, and that node can change.
       - alert: WarblerBackupStalled
         expr: |
           min by (job, target) (warbler_backup_healthy) == 0
@@ -225,6 +246,14 @@ groups:
 
   - name: warbler-clients
     rules:
+      - alert: WarblerIntegrationFailing
+        expr: sum by (job) (increase(warbler_delivery_failures_total[10m])) > 0
+        for: 20m
+        labels: {severity: warning}
+        annotations:
+          summary: Cluster {{ $labels.job }} cannot deliver events to an integration.
+          runbook: Specs/Reference/Runbook.md#warblerintegrationfailing
+
       - alert: WarblerHighErrorRate
         expr: |
           sum by (job, instance) (rate(warbler_http_requests_total{status=~"5..", route=~"/_matrix/.*"}[5m]))
@@ -251,15 +280,6 @@ groups:
           summary: Node {{ $labels.instance }} is running out of file descriptors.
           runbook: Specs/Reference/Runbook.md#warblerfiledescriptorslow
 
-      # The counter moves to another node after a leader change, so the rule adds up all nodes.
-      - alert: WarblerIntegrationFailing
-        expr: sum by (job) (increase(warbler_delivery_failures_total[10m])) > 0
-        for: 20m
-        labels: {severity: warning}
-        annotations:
-          summary: Cluster {{ $labels.job }} cannot deliver events to an integration.
-          runbook: Specs/Reference/Runbook.md#warblerintegrationfailing
-
   - name: warbler-security
     rules:
       - alert: WarblerCertificateExpiring
@@ -270,6 +290,13 @@ groups:
           summary: The TLS certificate of node {{ $labels.instance }} expires within 14 days.
           runbook: Specs/Reference/Runbook.md#warblercertificateexpiring
 
+      - alert: WarblerAuditLogDiverged
+        expr: warbler_audit_divergent_nodes > 0
+        labels: {severity: critical}
+        annotations:
+          summary: Node {{ $labels.instance }} has found a diverged copy of the audit log.
+          runbook: Specs/Reference/Runbook.md#warblerauditlogdiverged
+
       - alert: WarblerManyLoginFailures
         expr: sum by (job) (rate(warbler_login_failures_total[5m])) > 1
         for: 10m
@@ -277,13 +304,6 @@ groups:
         annotations:
           summary: Cluster {{ $labels.job }} rejects more than one login per second.
           runbook: Specs/Reference/Runbook.md#warblermanyloginfailures
-
-      - alert: WarblerAuditLogDiverged
-        expr: warbler_audit_divergent_nodes > 0
-        labels: {severity: critical}
-        annotations:
-          summary: Node {{ $labels.instance }} has found a diverged copy of the audit log.
-          runbook: Specs/Reference/Runbook.md#warblerauditlogdiverged
 
       - alert: WarblerAuditSyslogFailing
         expr: min by (job) (warbler_audit_syslog_healthy) == 0

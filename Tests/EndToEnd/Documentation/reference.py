@@ -1,4 +1,4 @@
-"""Renders the generated pages of Specs/Reference from the output of the built programs."""
+"""Renders the generated pages of Specs/Reference and the Prometheus rules from the output of the built programs."""
 
 import functools
 import json
@@ -21,7 +21,7 @@ def output(program, *arguments):
 
 @functools.cache
 def data():
-    """Returns the settings, error codes, metrics, permissions, roles and admin commands that the code defines."""
+    """Returns the settings, error codes, metrics, alerts, permissions, roles and admin commands that the code defines."""
     return json.loads(output(binary("reference-data")))
 
 
@@ -241,11 +241,70 @@ def _permissions():
     return _page("Roles and permissions", blocks)
 
 
-#: The function that renders each generated page.
+def _duration(minutes):
+    size, unit = next(one for one in ((1440, "d"), (60, "h"), (1, "m")) if minutes % one[0] == 0)
+    return f"{minutes // size}{unit}"
+
+
+def _alert_rules():
+    rules = [rule for alert in data()["alerts"] for rule in alert["rules"]] + data()["prometheus_only"]
+    text = f"""\
+# Prometheus alert rules for Warbler. Specs/HowTo/Monitor.md explains how to install them.
+# {COMMAND} generates this file from AlertCatalogue.swift.
+#
+# Use one scrape job per cluster, with a name that starts with "warbler". The rules group the nodes
+# of a cluster by the job label.
+groups:
+"""
+    for group in dict.fromkeys(rule["group"] for rule in rules):
+        text += f"  - name: warbler-{group}\n    rules:\n"
+        for rule in (rule for rule in rules if rule["group"] == group):
+            expression = rule["expression"]
+            lines = [
+                f"- alert: {rule['name']}",
+                "  expr: " + ("|\n" + textwrap.indent(expression, "    ") if "\n" in expression else expression),
+                *([f"  for: {_duration(rule['minutes'])}"] if rule["minutes"] else []),
+                f"  labels: {{severity: {rule['severity']}}}",
+                "  annotations:",
+                f"    summary: {rule['summary']}",
+                f"    runbook: Specs/Reference/Runbook.md#{rule['name'].lower()}",
+            ]
+            text += textwrap.indent("\n".join(lines), " " * 6) + "\n\n"
+    return text.removesuffix("\n")
+
+
+def _runbook():
+    """Returns the runbook with a new index. The other sections are written by hand."""
+
+    def links(rules):
+        return [f"[{rule['name']}](#{rule['name'].lower()})" for rule in rules]
+
+    rows = [
+        [
+            f"`{alert['name']}`", alert["target"], alert["severity"], _inline(alert["condition"]),
+            _duration(alert["minutes"]) if alert["minutes"] else "at once",
+            ", ".join(links(alert["rules"])) or _inline(alert["remedy"]),
+        ]
+        for alert in data()["alerts"]
+    ]  # fmt: skip
+    blocks = [
+        "## Index",
+        f"<!-- {COMMAND} generates this section from AlertCatalogue.swift. -->",
+        _table(["Built-in alert", "Target", "Severity", "Condition", "Fires after", "Response"], rows),
+        "Only Prometheus raises these warnings:",
+        "\n".join(f"- {link}" for link in links(data()["prometheus_only"])),
+    ]
+    before, after = re.split(r"(?ms)^## Index\n.*?(?=^## )", (DIRECTORY / "Runbook.md").read_text())
+    return before + "\n\n".join([*blocks, after])
+
+
+#: The function that renders each generated file, by its path from `DIRECTORY`.
 PAGES = {
     "CLI.md": _cli,
     "Configuration.md": _configuration,
     "ErrorCodes.md": _error_codes,
     "Metrics.md": _metrics,
     "Permissions.md": _permissions,
+    "Runbook.md": _runbook,
+    "../../Deploy/Monitoring/warbler-alerts.yml": _alert_rules,
 }

@@ -40,6 +40,13 @@ def test_reference_page_is_up_to_date(name):
     assert (reference.DIRECTORY / name).read_text() == reference.PAGES[name](), f"Run {reference.COMMAND}."
 
 
+def test_every_critical_rule_has_a_built_in_alert_and_every_local_condition_is_watched():
+    assert [rule["name"] for rule in reference.data()["prometheus_only"] if rule["severity"] == "critical"] == []
+    watched = re.findall(r"alerts\.watch\(\.(\w+)", (ROOT / "Sources/Programs/warblerd/Service+Alerts.swift").read_text())
+    local = [alert["name"].replace("_", "") for alert in reference.data()["alerts"] if alert["source"] == "node"]
+    assert sorted(name.lower() for name in watched) == sorted(local)
+
+
 def test_every_link_resolves():
     _assert_none([
         (page, f"{target}#{anchor}") for page in pages.all_pages() for target, anchor in pages.links(page)

@@ -43,7 +43,7 @@ def test_every_alert_rule_has_a_passing_unit_test_and_a_runbook_entry():
 
     runbook = "Specs/Reference/Runbook.md"
     entries = re.findall(r"^### (\w+)\n\n\*\*(\w+)\.\*\*", (REPOSITORY / runbook).read_text(), re.MULTILINE)
-    assert entries == [(rule["alert"], rule["labels"]["severity"].capitalize()) for rule in RULES]
+    assert sorted(entries) == sorted((rule["alert"], rule["labels"]["severity"].capitalize()) for rule in RULES)
     for rule in RULES:
         assert rule["annotations"]["runbook"] == f"{runbook}#{rule['alert'].lower()}"
 
@@ -141,7 +141,7 @@ def test_killed_node_lost_quorum_full_disk_and_stalled_backup_fire_and_resolve(c
     # On a slow machine, a fault lasts long enough for its consequences to fire too.
     degraded = ("WarblerNodeDown", "WarblerNodeNotReady", "WarblerPeerUnreachable", "WarblerNoFailureTolerance")
     check(cluster.stalled_backup(), "WarblerBackupStalled", target=str(cluster.backup_target))
-    check(cluster.full_disk("c"), "WarblerDiskFull", "WarblerDiskSpaceLow", instance=instance)
+    check(cluster.full_disk("c"), "WarblerDiskFull", "WarblerDiskSpaceLow", "WarblerNodeDegraded", instance=instance)
     *_, other, leader = sorted(cluster.nodes, key=lambda name: cluster.nodes[name].metric("warbler_partition_is_leader"))
     changes = cluster.nodes[other].metric("warbler_leader_changes_total")
     check(cluster.killed(leader), "WarblerNodeDown", *degraded, instance=prometheus.instance(cluster.nodes[leader]))

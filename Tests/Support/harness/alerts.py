@@ -10,11 +10,13 @@ SECRET_PATH = "/hooks/a-secret-token"
 
 
 class Webhook:
-    """An HTTP server that records the notifications that it accepts."""
+    """An HTTP server that records the notifications that it accepts, and heartbeats."""
 
     def __init__(self, context):
         #: The bodies of the accepted requests, and of the requests that got another status than 200.
         self.accepted, self.refused = [], []
+        #: The path of each GET request.
+        self.heartbeats = []
         self.status = 200
         #: While this event is clear, requests get no response.
         self.responds = threading.Event()
@@ -22,6 +24,10 @@ class Webhook:
         webhook = self
 
         class Handler(BaseHTTPRequestHandler):
+            def do_GET(self):
+                webhook.heartbeats.append(self.path)
+                self.respond(webhook.status)
+
             def do_POST(self):
                 body = json.loads(self.rfile.read(int(self.headers["Content-Length"])))
                 if not webhook.responds.is_set():
@@ -30,6 +36,9 @@ class Webhook:
                     return
                 status = webhook.status if self.path == SECRET_PATH else 404
                 (webhook.accepted if status == 200 else webhook.refused).append(body)
+                self.respond(status)
+
+            def respond(self, status):
                 self.send_response(status)
                 self.send_header("Content-Length", "0")
                 self.end_headers()
