@@ -106,6 +106,8 @@ package final class CommandClient: Sendable {
         let caller = Self.caller.get()
         try await caller?.beginEffect()
         let submit = recording(operation, by: caller?.user, confinedTo: partition)
+        let trace = RequestTrace.beginSpan(.commit)
+        defer { trace?.endSpan() }
         let result = await withCheckedContinuation { continuation in
             submit { [self] outcome in
                 proceed(after: outcome, retry, submit) { continuation.resume(returning: $0) }
@@ -206,7 +208,11 @@ package final class CommandClient: Sendable {
     package func run(_ template: String, _ body: @escaping @Sendable () async throws -> Void) {
         Self.caller.withValue(nil) {
             _ = Task(executorPreference: executor) { [self] in
-                do { try await AuditScope.recording(nil, body) } catch { report(error, template) }
+                await RequestTrace.current.withValue(nil) {
+                    do { try await AuditScope.recording(nil, body) } catch {
+                        report(error, template)
+                    }
+                }
             }
         }
     }

@@ -156,12 +156,16 @@ package final class Gateway: Sendable {
             return call.refuse(.overloaded, responder)
         }
         inFlight.add(1, ordering: .relaxed)
+        responder.trace.enter(.queue)
         Task(executorPreference: threads) { [self] in
             defer { inFlight.subtract(1, ordering: .relaxed) }
-            do {
-                if let response = try await body() { responder.respond(response) }
-            } catch {
-                call.refuse(matrixError(of: error, call.request.template), responder)
+            responder.trace.enter(.handler)
+            await RequestTrace.current.withValue(responder.trace) {
+                do {
+                    if let response = try await body() { responder.respond(response) }
+                } catch {
+                    call.refuse(matrixError(of: error, call.request.template), responder)
+                }
             }
         }
     }

@@ -63,6 +63,8 @@ package final class MediaLibrary: Sendable {
 
     /// Returns once a locally written file is durable on a majority of the partition's voters.
     package func replicate(_ blob: Digest, for partition: PartitionID) async throws(NotReplicated) {
+        let trace = RequestTrace.beginSpan(.commit)
+        defer { trace?.endSpan() }
         let isReplicated = await withCheckedContinuation { continuation in
             exchange.replicate(blob, until: { [isQuorum] in isQuorum(partition, $0) }) {
                 continuation.resume(returning: $0)
@@ -86,6 +88,8 @@ package final class MediaLibrary: Sendable {
             failure = error
         }
         guard failure.cause == .missing || failure.cause == .corrupt else { throw failure }
+        let trace = RequestTrace.beginSpan(.barrier)
+        defer { trace?.endSpan() }
         let fetched = await withCheckedContinuation { continuation in
             exchange.fetch(blob, isUrgent: true, replacing: failure.cause == .corrupt) {
                 continuation.resume(returning: $0)

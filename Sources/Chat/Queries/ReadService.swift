@@ -3,6 +3,7 @@ package import Homeserver
 import KeyValue
 package import MatrixModel
 package import MultiRaft
+import Platform
 package import Primitives
 package import Projections
 import Sync
@@ -175,6 +176,8 @@ package final class ReadService: Sendable {
             let view = view()
             if view.store.withheld.isDisjoint(with: partitions) { return view }
         }
+        let trace = RequestTrace.beginSpan(.barrier)
+        defer { trace?.endSpan() }
         let error: NodeError? = await withCheckedContinuation { continuation in
             catchUp(partitions, consistency) { continuation.resume(returning: $0) }
         }

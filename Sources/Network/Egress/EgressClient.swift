@@ -107,6 +107,8 @@ package final class EgressClient: Sendable {
         let (results, continuation) = AsyncStream.makeStream(
             of: Result<EgressResponse, EgressFailure>.self
         )
+        let trace = RequestTrace.beginSpan(.external)
+        defer { trace?.endSpan() }
         let running = call(request) { _ = continuation.yield($0) }
         for await result in results { return try result.get() }
         running.cancel()

@@ -30,7 +30,8 @@ package final class HTTPServer: Sendable {
     ///   error.
     /// - Parameter usesPlainRetryResponse: Returns whether a route reports transient failures as a
     ///   plain-text 503 instead of a JSON error.
-    /// - Parameter accessLog: Called on an event loop for every response. It must not block.
+    /// - Parameter accessLog: Called on an event loop for every response, and for a slow request
+    ///   that its client has abandoned. It must not block.
     /// - Throws: If the certificate cannot be used.
     package init(
         listeners: [HTTPListener],

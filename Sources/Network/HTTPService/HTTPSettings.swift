@@ -71,7 +71,8 @@ package struct HTTPSettings: Sendable {
         }
     }
 
-    /// The CORS headers that the Client-Server API requires ("Web Browser Clients").
+    /// The CORS headers that the Client-Server API requires ("Web Browser Clients"), and one that
+    /// lets web clients read the request ID.
     package static let matrixCrossOriginHeaders: [HTTPHeader] = [
         HTTPHeader("Access-Control-Allow-Origin", "*"),
         HTTPHeader("Access-Control-Allow-Methods", "GET, POST, PUT, DELETE, OPTIONS"),
@@ -79,6 +80,7 @@ package struct HTTPSettings: Sendable {
             "Access-Control-Allow-Headers",
             "X-Requested-With, Content-Type, Authorization, Date"
         ),
+        HTTPHeader("Access-Control-Expose-Headers", "X-Request-ID"),
     ]
 }
 

@@ -1,4 +1,5 @@
 import NIOCore
+package import Platform
 
 /// A handle with which a handler sends one response, from any thread.
 ///
@@ -24,6 +25,7 @@ package final class Responder: Sendable {
     /// threads share one wake-up of the event loop.
     package func respond(_ response: HTTPResponse) {
         guard exchange.claim() else { return }
+        trace.enter(.response)
         let isOnLoop = exchange.mailbox.eventLoop.inEventLoop
         let response = response.compressed(for: exchange, isOnLoop: isOnLoop)
         if isOnLoop {
@@ -32,6 +34,9 @@ package final class Responder: Sendable {
             exchange.mailbox.post(.init(exchange: exchange, content: .response(response)))
         }
     }
+
+    /// The ID of the request and the stopwatch for its stages.
+    package var trace: RequestTrace { exchange.trace }
 
     /// Records the authenticated account for the access log.
     package func setAccount(_ account: String) { exchange.setAccount(account) }

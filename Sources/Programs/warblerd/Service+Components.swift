@@ -111,7 +111,10 @@ extension Service {
                 logger.log(
                     .error,
                     "request failed",
-                    [.route: LogValue(template), .reason: LogValue("\(error)")]
+                    [
+                        .route: LogValue(template), .reason: LogValue("\(error)"),
+                        .request: LogValue(RequestTrace.current.get()?.id.description ?? "-"),
+                    ]
                 )
             }
         )

@@ -11,6 +11,7 @@ package enum LogKey: String, Sendable, CaseIterable {
     case method, name, node, partition, pid, port, reason, records, replica, request, role, route
     case source, state, status, target, term, to, version
     case duration = "duration_ms"
+    case stages = "stages_ms"
     case notBefore = "not_before"
     case notAfter = "not_after"
     /// A user ID in clear text. It is logged only if the operator may have to lock the account.

@@ -184,6 +184,26 @@ struct MonitoringJobTests {
         #expect(log.count(of: "method=GET route=- status=404") == 1)
     }
 
+    @Test("Warnings about requests are limited, and the omitted ones are counted once")
+    func requestWarnings() async throws {
+        let log = CapturedLog()
+        let requests = SlowRequestLog(log.logger)
+        var router = Router<HTTPRoute>()
+        let route = HTTPRoute { _, responder in
+            responder.respond(HTTPResponse(status: 503, json: Array("{}".utf8)))
+        }
+        router.add(.get, "/fail", route)
+        try await withHTTPServer(router: router, accessLog: { requests.add($0) }) { _, port in
+            try await TestServer.run { client in
+                _ = try await client.ask("GET", "/missing", port: port)
+                for _ in 0..<7 { _ = try await client.ask("GET", "/fail", port: port) }
+            }
+        }
+        for _ in 0..<2 { try await [requests.job].run("slow-request-log") }
+        #expect(log.count(of: "route=/fail") == 5)
+        #expect(log.count(of: "omitted") == 1 && log.count(of: "omitted count=2") == 1)
+    }
+
     @Test("The syslog receiver gets each log line once", .needsOpenSSL)
     func syslog() async throws {
         try await SyslogReceiver.run { receiver in

@@ -1,4 +1,5 @@
 import Configuration
+import Platform
 import Primitives
 import Synchronization
 import Testing
@@ -222,6 +223,7 @@ struct ConnectionLifecycleTests {
             let signal = Signal()
             do {
                 let parked = await test.recorder.parked(1)
+                parked[0].trace.enter(.wait)
                 parked[0].onClose { signal.raise() }
             }
             client.shutdownSending()

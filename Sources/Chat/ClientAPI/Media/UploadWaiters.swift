@@ -39,6 +39,8 @@ final class UploadWaiters: Sendable {
                 end(with: false)
             }
             defer { cancel() }
+            let trace = RequestTrace.beginSpan(.wait)
+            defer { trace?.endSpan() }
             return await withCheckedContinuation { continuation in
                 let known: Bool? = state.withLock { state in
                     defer { state.isSignalled = false }

@@ -44,7 +44,7 @@ extension Call {
         let partition = session.partition
         let (user, address) = (user, self.request.remoteAddress)
         let isInitial = request.since == nil
-        let ticket = syncs.start(request) { result in
+        let ticket = syncs.start(request, trace: responder.trace) { result in
             switch result {
             // This node may have lost contact with the cluster during a long wait.
             case .success where gateway.tokenFreshness.isLost(partition):

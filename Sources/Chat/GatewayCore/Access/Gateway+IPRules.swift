@@ -2,6 +2,7 @@ import Credentials
 package import HTTPService
 package import Homeserver
 package import MatrixModel
+import Platform
 package import Primitives
 import Queries
 
@@ -46,6 +47,7 @@ extension Gateway {
 
 extension Responder {
     package func respond(_ response: HTTPResponse, after milliseconds: Int) {
+        trace.enter(.wait)
         onDeadline(afterMilliseconds: milliseconds) { self.respond(response) }
     }
 }

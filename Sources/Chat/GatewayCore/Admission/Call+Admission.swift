@@ -70,7 +70,9 @@ extension Call {
             }
         }
         switch endpoint.work {
-        case .start(let start): start(self, responder)
+        case .start(let start):
+            responder.trace.enter(.handler)
+            start(self, responder)
         case .raw(let respond, _): run(responder) { try await respond(self, responder) }
         case .json(let handler): run(responder) { try await response(from: handler) }
         }

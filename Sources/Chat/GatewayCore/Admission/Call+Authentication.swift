@@ -3,6 +3,7 @@ import Encryption
 import HTTPService
 import Homeserver
 package import MatrixModel
+import Platform
 import Primitives
 import Queries
 
@@ -11,6 +12,7 @@ import Queries
 extension Call {
     /// Handles a new request on its event loop. A cached session needs no task.
     mutating func authenticateAndAdmit(_ responder: Responder) {
+        responder.trace.enter(.admission)
         #if TEST_FEATURE_LEVEL
         if BrokenRelease.failsRequest() {
             return responder.respond(gateway.response(to: .internalError))
@@ -98,6 +100,7 @@ extension Call {
         _ identify: @escaping @Sendable (inout Call) async throws -> Void
     ) {
         gateway.startTask(for: self, responder, on: gateway.executor) {
+            responder.trace.enter(.admission)
             var call = self
             try await identify(&call)
             call.admitAndStart(responder, at: time)

@@ -80,8 +80,11 @@ extension Call {
     /// thread's CPU time, and `Gateway.waiting` uses the caller's fair queue.
     package func runOnThread(_ body: @escaping @Sendable () -> Void) {
         let running = RunningRequest(self)
+        let trace = RequestTrace.current.get()
         let thread = DedicatedThread {
-            CommandClient.caller.withValue(running, operation: body)
+            RequestTrace.current.withValue(trace) {
+                CommandClient.caller.withValue(running, operation: body)
+            }
             running.settle()
             gateway.chargeThreadTime(threadNanoseconds(), to: ratePrincipal)
         }

@@ -5,6 +5,7 @@ package import HTTPService
 package import Homeserver
 package import MatrixModel
 import Partitions
+import Platform
 package import Primitives
 import Queries
 
@@ -45,6 +46,7 @@ extension Gateway {
             return
         }
         let user = call.user
+        responder.trace.enter(.commit)
         node.submitInline(command, partition) { [self] outcome in
             if case .completed(let commandResult, let index) = outcome {
                 reading.recordWrite(command.action, by: user, in: partition, at: index)

@@ -1,7 +1,7 @@
 import ChangeFeeds
 package import Configuration
 package import MatrixModel
-import Platform
+package import Platform
 package import Primitives
 import Projections
 import Sync
@@ -111,8 +111,12 @@ package final class SyncWaiter: Sendable {
     /// Starts a long poll. The completion is called exactly once unless the ticket is cancelled
     /// first. It runs on the calling thread, the read pool or the timer's thread.
     @discardableResult
-    package func start(_ request: SyncRequest, _ respond: @escaping SyncCompletion) -> SyncTicket {
-        let poll = Poll(request, respond)
+    package func start(
+        _ request: SyncRequest,
+        trace: RequestTrace? = nil,
+        _ respond: @escaping SyncCompletion
+    ) -> SyncTicket {
+        let poll = Poll(request, trace, respond)
         let (released, lastResponse) = table.withLock { table in
             table.polls[poll.userID, default: []].append(poll)
             return (
@@ -148,6 +152,7 @@ package final class SyncWaiter: Sendable {
         _ milliseconds: UInt64,
         until due: WallTime
     ) {
+        poll.trace?.enter(.wait)
         let isFirst = paused.withLock { paused in
             paused[due, default: []].append((poll, lastResponse))
             return paused[due]!.count == 1
@@ -158,6 +163,7 @@ package final class SyncWaiter: Sendable {
             let jobs = polls.map { poll, lastResponse -> (user: ByteString, job: FairQueue.Job) in
                 (ByteString(poll.userID), { self.resumePaused(poll, lastResponse) })
             }
+            for (poll, _) in polls { poll.trace?.enter(.queue) }
             fairQueue.submit(all: jobs)
         }
     }
@@ -278,21 +284,25 @@ package final class SyncWaiter: Sendable {
     // poll's lock.
 
     private func execute(for poll: Poll, _ job: @escaping @Sendable () -> Void) {
+        poll.trace?.enter(.queue)
         fairQueue.submit(for: ByteString(poll.userID), job)
     }
 
     /// Runs a pass on the change feed's thread, but through the user's fair queue and charged to
     /// the user, because users can trigger their own wake-ups.
     private func wake(_ poll: Poll, _ sync: PreparedSync) {
+        poll.trace?.enter(.queue)
         fairQueue.run(for: ByteString(poll.userID)) { self.syncPass(poll, sync) }
     }
 
     private func begin(_ poll: Poll, hasCaughtUp: Bool = false) {
+        poll.trace?.enter(.handler)
         // The client may have disconnected while the job was queued.
         guard !poll.isDone else { return }
         do throws(MatrixError) {
             let sync = try service.mappingErrors { try service.prepare(poll.request) }
             guard sync.since == nil else { return syncPass(poll, sync) }
+            poll.trace?.enter(.barrier)
             service.prepareFirstSync(of: sync.requester.userID, on: { self.execute(for: poll, $0) })
             { [self] failure in
                 do throws(MatrixError) {
@@ -307,6 +317,7 @@ package final class SyncWaiter: Sendable {
                 end(poll)?(.failure(error))
                 return
             }
+            poll.trace?.enter(.barrier)
             // Clients upload a filter immediately before using it, so this node may not have
             // applied it yet.
             service.catchUp([service.map.partition(of: poll.userID)], .linearizable) {
@@ -326,6 +337,7 @@ package final class SyncWaiter: Sendable {
     private func syncPass(_ poll: Poll, _ sync: PreparedSync) {
         for _ in 0..<Self.roundsMax {
             guard !poll.isDone else { return }
+            poll.trace?.enter(.handler)
             let result: SyncPassResult
             let isLast = poll.update { $0.isLastPass }
             do {
@@ -379,6 +391,7 @@ package final class SyncWaiter: Sendable {
         _ sync: PreparedSync,
         _ positions: [StreamToken.Position]
     ) -> Bool {
+        poll.trace?.enter(.barrier)
         let milestone = service.feed.whenPublished(
             positions.map { (partition: $0.partition, index: $0.index) }
         ) { [self] in wake(poll, sync) }
@@ -400,6 +413,7 @@ package final class SyncWaiter: Sendable {
     /// writes through other nodes. This happens only if there is something to send. After a timeout
     /// the client receives what is available.
     private func confirm(_ poll: Poll, _ sync: PreparedSync, _ partitions: Set<PartitionID>) {
+        poll.trace?.enter(.barrier)
         let race = OnceFlag()
         let stop = schedule(limits.behindMilliseconds) { [self] in
             guard race.isFirst() else { return }
@@ -420,6 +434,7 @@ package final class SyncWaiter: Sendable {
         _ subscription: FeedSubscription,
         after serial: UInt64
     ) -> PollState<FeedWaiter>.AfterRegistering {
+        poll.trace?.enter(.wait)
         let waiter = service.feed.wait(
             subscription,
             after: serial,
@@ -504,10 +519,12 @@ final class Poll: Sendable {
     }
 
     let request: SyncRequest
+    let trace: RequestTrace?
     private let open: Mutex<Open>
 
-    init(_ request: SyncRequest, _ respond: @escaping SyncCompletion) {
+    init(_ request: SyncRequest, _ trace: RequestTrace?, _ respond: @escaping SyncCompletion) {
         self.request = request
+        self.trace = trace
         open = Mutex(Open(respond: respond))
     }
 

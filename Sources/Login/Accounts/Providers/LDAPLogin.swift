@@ -220,6 +220,8 @@ extension AccountCall {
 
 extension TimerQueue {
     fileprivate func pause(until end: MonotonicTime) async {
+        let trace = RequestTrace.beginSpan(.wait)
+        defer { trace?.endSpan() }
         await withCheckedContinuation { continuation in
             schedule(at: end) {
                 continuation.resume()

@@ -133,6 +133,8 @@ package final class PasswordHasher: Sendable {
     ) async throws -> Value {
         guard limiter.withLock({ $0.enter(source) }) else { throw Overloaded() }
         defer { limiter.withLock { $0.leave(source) } }
+        let trace = RequestTrace.beginSpan(.password)
+        defer { trace?.endSpan() }
         return await withCheckedContinuation { continuation in
             fairQueue.submit(for: ByteString(source)) { continuation.resume(returning: body()) }
         }

@@ -1,6 +1,6 @@
+import Platform
 package import Primitives
 import Synchronization
-import Platform
 
 /// A client that looks up users on an LDAP server and verifies their passwords. libldap blocks, so
 /// all operations run on a dedicated thread pool.
@@ -188,6 +188,8 @@ package final class LDAPDirectory: Sendable {
         _ body: @escaping @Sendable () throws(LDAPFailure) -> Value
     ) async throws(LDAPFailure) -> Value {
         if let failure = currentOutage { throw failure }
+        let trace = RequestTrace.beginSpan(.external)
+        defer { trace?.endSpan() }
         let result = await withCheckedContinuation { continuation in
             let isTaken = pool.submit {
                 continuation.resume(returning: Result { () throws(LDAPFailure) in try body() })

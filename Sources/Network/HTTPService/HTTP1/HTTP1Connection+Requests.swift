@@ -186,9 +186,7 @@ extension HTTP1Connection {
             if inputClosed { noteInputClosed(exchange) }
             route.handle(request, Responder(exchange))
         case .respond(let response, let request):
-            bump(context.counters.responsesRefused)
-            log(response, request)
-            write(response, method: request.method, keepsAlive: keepsAlive)
+            reject(response, request, keepsAlive: keepsAlive, lingers: false)
         }
     }
 

@@ -73,10 +73,22 @@ extension HTTP1Connection: ExchangeCarrier, Flushable {
         write(response, method: .get, keepsAlive: false, lingers: true)
     }
 
-    func reject(_ response: HTTPResponse, _ request: HTTPRequest, lingers: Bool) {
-        bump(context.counters.responsesRefused)
-        log(response, request)
-        write(response, method: request.method, keepsAlive: false, lingers: lingers)
+    /// Responds to a valid request without a handler.
+    func reject(
+        _ response: HTTPResponse,
+        _ request: HTTPRequest,
+        keepsAlive: Bool = false,
+        lingers: Bool
+    ) {
+        let refusal = context.refuse(
+            request.method,
+            at: request.template,
+            from: request.remoteAddress,
+            with: response,
+            isHTTP2: false,
+            isTLS: isTLS
+        )
+        write(refusal, method: request.method, keepsAlive: keepsAlive, lingers: lingers)
     }
 
     func writeContinue() {
@@ -257,11 +269,5 @@ extension HTTP1Connection: ExchangeCarrier, Flushable {
         guard !flushIsDue else { return }
         flushIsDue = true
         context.flushSoon(self)
-    }
-
-    func log(_ response: HTTPResponse, _ request: HTTPRequest) {
-        context.service.accessLog?(
-            AccessRecord(refused: request, response, isHTTP2: false, isTLS: isTLS)
-        )
     }
 }

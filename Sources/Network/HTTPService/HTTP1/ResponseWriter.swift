@@ -1,4 +1,5 @@
 import NIOCore
+import Platform
 
 /// A serialiser for the head of an HTTP/1.1 response.
 enum ResponseWriter {
@@ -13,13 +14,18 @@ enum ResponseWriter {
         bodyCapacity: Int,
         _ allocator: ByteBufferAllocator
     ) -> ByteBuffer {
-        var capacity = 128 + fixedFields.count + bodyCapacity
+        var capacity = 160 + fixedFields.count + bodyCapacity
         for header in response.headers {
             capacity += header.name.utf8.count + header.value.utf8.count + 4
         }
         var buffer = allocator.buffer(capacity: capacity)
         writeStatusLine(response.status, to: &buffer)
         buffer.writeBytes(fixedFields)
+        if let id = response.requestID {
+            buffer.writeStaticString("X-Request-ID: ")
+            buffer.writeString(id.description)
+            buffer.writeStaticString("\r\n")
+        }
         for header in response.headers { FieldWriter.write(header, to: &buffer) }
         if response.allowsBody, !response.isOpenEnded {
             buffer.writeStaticString("Content-Length: ")

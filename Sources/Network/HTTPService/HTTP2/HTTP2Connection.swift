@@ -130,11 +130,15 @@ final class HTTP2Connection: WheelEntry {
         try checkLength(0, declared: parsed.contentLength, isComplete: endsStream)
         switch context.service.plan(parsed.request) {
         case .respond(let response, let request):
-            bump(context.counters.responsesRefused)
-            context.service.accessLog?(
-                AccessRecord(refused: request, response, isHTTP2: true, isTLS: request.isTLS)
+            let refusal = context.refuse(
+                request.method,
+                at: request.template,
+                from: request.remoteAddress,
+                with: response,
+                isHTTP2: true,
+                isTLS: request.isTLS
             )
-            write(response, method: request.method, id, hasMore: !endsStream)
+            write(refusal, method: request.method, id, hasMore: !endsStream)
         case .handle(let route, let request):
             if endsStream { return dispatch(route, request, id) }
             let bytesMax = route.bodyBytesMax ?? settings.limits.bodyBytes

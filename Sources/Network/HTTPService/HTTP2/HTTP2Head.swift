@@ -1,5 +1,6 @@
 import Configuration
 import NIOHPACK
+import Platform
 import Primitives
 
 /// An HTTP/2 request head, converted to the representation that HTTP/1 requests use.
@@ -132,10 +133,13 @@ struct HTTP2Head {
     static func headers(_ response: HTTPResponse, _ context: LoopContext) -> HPACKHeaders {
         var headers = HPACKHeaders()
         let common = context.service.commonHeaders
-        headers.reserveCapacity(3 + common.count + response.headers.count)
+        headers.reserveCapacity(4 + common.count + response.headers.count)
         headers.add(name: ":status", value: String(response.status))
         headers.add(name: "date", value: context.date)
         headers.add(contentsOf: common)
+        if let id = response.requestID {
+            headers.add(name: "x-request-id", value: id.description, indexing: .nonIndexable)
+        }
         for header in response.headers {
             headers.add(
                 name: header.name.lowercased(),

@@ -1,4 +1,5 @@
 import NIOCore
+import Platform
 import Primitives
 import Synchronization
 
@@ -45,7 +46,9 @@ final class Exchange: WheelEntry, @unchecked Sendable {
     var requestBodyBytes: Int
     let remoteAddress: IPAddress
     let start: NIODeadline
+    let trace = RequestTrace()
     let keepsAlive: Bool
+    private let isTLS: Bool
     /// A copy of the `Accept-Encoding` value, so that a waiting long poll does not retain its
     /// entire request.
     private let acceptEncoding: [UInt8]?
@@ -71,6 +74,7 @@ final class Exchange: WheelEntry, @unchecked Sendable {
         template = request.template
         requestBodyBytes = request.body.count
         remoteAddress = request.remoteAddress
+        isTLS = request.isTLS
         start = .now()
         self.keepsAlive = keepsAlive
         acceptEncoding = request.acceptEncoding
@@ -149,6 +153,7 @@ final class Exchange: WheelEntry, @unchecked Sendable {
         guard let carrier else { return }
         if isClosed {
             finish()
+            logIfAbandonedLate()
             return carrier.abandon(self)
         }
         context.service.logMissingResponse(template)
@@ -193,6 +198,7 @@ final class Exchange: WheelEntry, @unchecked Sendable {
     func disconnect() {
         guard carrier != nil else { return }
         finish()
+        logIfAbandonedLate()
         noteClosed()
         // A deadline callback that will never run must not retain its responder.
         releaseOutsideLock(shared.withLock { $0.takeCallbacks() })
@@ -230,14 +236,26 @@ extension Exchange {
             hold = context.service.reserveResponse(bytes, to: remoteAddress)
             if hold == nil { response = context.service.response(to: .overloaded) }
         }
+        response.requestID = trace.id
         log(response, isHTTP2: isHTTP2, isTLS: isTLS)
         return (response, hold)
+    }
+
+    /// Logs a slow request without a response. Clients and proxies abandon the slowest requests.
+    private func logIfAbandonedLate() {
+        guard trace.durations().isSlow else { return }
+        log(
+            HTTPResponse(status: AccessRecord.abandonedStatus),
+            isHTTP2: streamID != 0,
+            isTLS: isTLS
+        )
     }
 
     private func log(_ response: HTTPResponse, isHTTP2: Bool, isTLS: Bool) {
         guard let accessLog = context.service.accessLog else { return }
         accessLog(
             AccessRecord(
+                id: trace.id,
                 method: method,
                 template: template,
                 status: response.status,
@@ -248,7 +266,8 @@ extension Exchange {
                 remoteAddress: remoteAddress,
                 isHTTP2: isHTTP2,
                 isTLS: isTLS,
-                account: response.account ?? shared.withLock { $0.account }
+                account: response.account ?? shared.withLock { $0.account },
+                stages: trace.durations()
             )
         )
     }
@@ -264,37 +283,43 @@ extension LoopContext {
         isTLS: Bool
     ) -> HTTPResponse {
         let response = service.response(to: fault, at: template)
+        return refuse(
+            .other,
+            at: template,
+            from: peer,
+            with: response,
+            isHTTP2: isHTTP2,
+            isTLS: isTLS
+        )
+    }
+
+    /// Counts and logs a request that the server answers itself, and adds an ID to the response.
+    func refuse(
+        _ method: HTTPMethod,
+        at template: String,
+        from address: IPAddress,
+        with response: HTTPResponse,
+        isHTTP2: Bool,
+        isTLS: Bool
+    ) -> HTTPResponse {
+        let id = RequestID()
         bump(counters.responsesRefused)
         service.accessLog?(
             AccessRecord(
-                method: .other,
+                id: id,
+                method: method,
                 template: template,
                 status: response.status,
                 requestBodyBytes: 0,
-                responseBodyBytes: response.body.count,
+                responseBodyBytes: response.bodyCount,
                 durationNanoseconds: 0,
-                remoteAddress: peer,
+                remoteAddress: address,
                 isHTTP2: isHTTP2,
                 isTLS: isTLS
             )
         )
+        var response = response
+        response.requestID = id
         return response
-    }
-}
-
-extension AccessRecord {
-    /// Creates a record for a request that was rejected before it reached a handler.
-    init(refused request: HTTPRequest, _ response: HTTPResponse, isHTTP2: Bool, isTLS: Bool) {
-        self.init(
-            method: request.method,
-            template: request.template,
-            status: response.status,
-            requestBodyBytes: 0,
-            responseBodyBytes: response.bodyCount,
-            durationNanoseconds: 0,
-            remoteAddress: request.remoteAddress,
-            isHTTP2: isHTTP2,
-            isTLS: isTLS
-        )
     }
 }

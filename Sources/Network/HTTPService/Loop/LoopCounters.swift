@@ -1,3 +1,4 @@
+package import Platform
 package import Primitives
 import Synchronization
 
@@ -56,6 +57,10 @@ package struct HTTPStatistics: Sendable, Equatable {
 /// An access log entry for one request. It contains the route template, but no path, query or
 /// token.
 package struct AccessRecord: Sendable {
+    /// The status of a slow request whose client disconnected before the response, as in nginx.
+    package static let abandonedStatus = 499
+
+    package let id: RequestID
     package let method: HTTPMethod
     /// The route template, or an empty string if no route matched.
     package let template: String
@@ -69,4 +74,6 @@ package struct AccessRecord: Sendable {
     package let isTLS: Bool
     /// The account that the handler authenticated, if any.
     package var account: String?
+    /// The time in each stage, or nil if the server rejected the request itself.
+    package var stages: RequestTrace.Durations?
 }

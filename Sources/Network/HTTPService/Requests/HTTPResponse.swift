@@ -1,3 +1,5 @@
+import Platform
+
 /// An HTTP header field. Control characters are removed when it is written, to prevent header
 /// injection.
 package struct HTTPHeader: Sendable, Equatable {
@@ -10,7 +12,8 @@ package struct HTTPHeader: Sendable, Equatable {
     }
 }
 
-/// An HTTP response. The server adds `Content-Length`, `Date`, `Connection` and the common headers.
+/// An HTTP response. The server adds `Content-Length`, `Date`, `Connection`, `X-Request-ID` and
+/// the common headers.
 package struct HTTPResponse: Sendable {
     package var status: Int
     package var headers: [HTTPHeader]
@@ -22,6 +25,8 @@ package struct HTTPResponse: Sendable {
     package var allowsCompression = true
     /// The account for the access log, for a handler that has no access to its `Responder`.
     package var account: String?
+    /// The ID of the request, which the server sets when it logs the response.
+    var requestID: RequestID?
 
     package init(status: Int, headers: [HTTPHeader] = [], body: [UInt8] = []) {
         precondition((200...599).contains(status), "the response status is outside 200 to 599")

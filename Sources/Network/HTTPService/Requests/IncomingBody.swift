@@ -1,3 +1,4 @@
+import Platform
 import Synchronization
 
 /// A request body that is streamed to its handler (`HTTPRoute.streamsBody`).
@@ -53,6 +54,8 @@ package final class IncomingBody: Sendable {
     /// Returns all buffered bytes, waiting if there are none, or nil at the end of the body. Only
     /// one caller may wait at a time.
     package func next() async throws(Aborted) -> [UInt8]? {
+        let trace = RequestTrace.beginSpan(.wait)
+        defer { trace?.endSpan() }
         let next: Next = await withCheckedContinuation { reader in
             let ready = state.withLock { state -> Next? in
                 if let ready = state.take() { return ready }

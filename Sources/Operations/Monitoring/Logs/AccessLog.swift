@@ -40,6 +40,7 @@ package final class AccessLog: Sendable {
                     .route: LogValue(record.template.isEmpty ? "-" : record.template),
                     .status: LogValue(record.status),
                     .duration: LogValue(record.durationNanoseconds / 1_000_000),
+                    .request: LogValue(record.id),
                 ]
                 handler.write(.info, "request", fields, at: time)
             }

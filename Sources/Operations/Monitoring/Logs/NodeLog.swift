@@ -15,6 +15,7 @@ package struct NodeLog: Sendable {
     private let threshold: LogThreshold
     private let syslog: SyslogForwarder?
     private let access: AccessLog?
+    private let slowRequests: SlowRequestLog
 
     /// Sets up logging. Call this once per process.
     ///
@@ -44,6 +45,7 @@ package struct NodeLog: Sendable {
         self.threshold = threshold
         self.syslog = syslog
         logger = Logger(label: "warblerd")
+        slowRequests = SlowRequestLog(logger)
     }
 
     private static func open(_ path: String?, _ setting: String) throws -> LogSink? {
@@ -58,14 +60,16 @@ package struct NodeLog: Sendable {
         return opened
     }
 
-    /// Returns the observer of HTTP responses, which updates the metrics and the access log. It
+    /// Returns the observer of HTTP responses, which updates the metrics and the logs. It
     /// does not block.
     package func requestObserver(_ metrics: Metrics) -> @Sendable (AccessRecord) -> Void {
         metrics.counter(.droppedLogLines) { [access, syslog] in
             Double((access?.backlog.dropped ?? 0) + (syslog?.backlog.dropped ?? 0))
         }
         let meter = RequestMeter(metrics)
-        return { [access] record in
+        return { [access, slowRequests] record in
+            slowRequests.add(record)
+            guard record.status != AccessRecord.abandonedStatus else { return }
             meter.observe(record)
             access?.add(record)
         }
@@ -105,7 +109,7 @@ package struct NodeLog: Sendable {
     }
 
     /// The jobs that write queued lines. Stop them just before the process exits.
-    package var jobs: [Job] { [syslog?.job, access?.job].compactMap { $0 } }
+    package var jobs: [Job] { [syslog?.job, access?.job, slowRequests.job].compactMap { $0 } }
 
     private static func level(_ settings: Configuration.Logging) -> Logger.Level {
         Logger.Level(rawValue: settings.level.rawValue) ?? .info
