@@ -18,15 +18,15 @@ struct PageLanguageTests {
         #expect(german.t("\(3) days", context: "short duration") == "3 Tg.")
         func period(_ hours: Int, in language: PageLanguage) -> String {
             language.t(
-                "Last hour, times in UTC",
-                plural: "Last \(hours) hours, times in UTC",
+                "Last hour",
+                plural: "Last \(hours) hours",
                 count: hours
             )
         }
-        #expect(period(1, in: german) == "Letzte Stunde, Zeiten in UTC")
-        #expect(period(4, in: german) == "Letzte 4 Stunden, Zeiten in UTC")
-        #expect(period(1, in: .english) == "Last hour, times in UTC")
-        #expect(period(4, in: .english) == "Last 4 hours, times in UTC")
+        #expect(period(1, in: german) == "Letzte Stunde")
+        #expect(period(4, in: german) == "Letzte 4 Stunden")
+        #expect(period(1, in: .english) == "Last hour")
+        #expect(period(4, in: .english) == "Last 4 hours")
     }
 
     @Test("A value is inserted unchanged, even if it looks like a placeholder")

@@ -38,8 +38,9 @@ struct Chart {
             "<span>\(c.decimal(value))</span>"
         }
         let times = (0...4 as ClosedRange<Int64>).map { quarter -> HTML in
-            let time = c.time(period.lowerBound + quarter * length / 4)
-            return "<span>\(String(time.dropLast(" UTC".count).suffix(5)))</span>"
+            let time = period.lowerBound + quarter * length / 4
+            let clock = String(c.time(time).dropLast(" UTC".count).suffix(5))
+            return "<span data-clock=\"\(String(time))\">\(clock)</span>"
         }
         let grid = [0, Self.size / 2, Self.size].map { "M0 \($0)H\(size)" }.joined()
         let lines = series.enumerated().map { index, series -> HTML in

@@ -28,6 +28,10 @@ extension ConsoleContext {
         )
     }
 
+    /// Returns the value of a date field as the viewer's midnight, which `TimeZoneScript` submits.
+    /// Without the script, it returns the date, which commands interpret in UTC.
+    func startOfDay(_ name: String) -> String? { self[name + "_utc"] ?? self[name] }
+
     func selectField(
         _ name: String,
         _ label: String,

@@ -6,16 +6,11 @@ import Primitives
 /// Formats values in the user's language. Times are in milliseconds since the Unix epoch, as in the
 /// responses of admin commands.
 extension ConsoleContext {
-    /// Returns a time such as `2026-11-21 10:15 UTC`.
+    /// Returns a time such as `2026-11-21 10:15 UTC`, which `TimeZoneScript` converts in the browser.
     func time(_ milliseconds: Int64, withSeconds: Bool = false) -> String {
         let time = WallTime(milliseconds: UInt64(clamping: milliseconds))
         let text = language.localizingDate(in: readableUTC(time))
         return withSeconds ? text : text.dropLast(":00 UTC".count) + " UTC"
-    }
-
-    /// Returns a date such as `2026-11-21`.
-    func date(_ milliseconds: Int64) -> String {
-        String(time(milliseconds).dropLast(" 10:15 UTC".count))
     }
 
     /// Returns the age of a time, such as `5 min ago`.

@@ -28,13 +28,16 @@ struct ConsoleLayout {
         let (c, branding) = (context, call.settings.branding)
         let lost = c.t("This page is out of date, because the node does not respond. Reconnecting…")
         let polled = isLive ? c.url(changing: [:]) : c.url("session")
+        let dateFormat = c.language.localizingDate(in: "1-2-3")
+        let zone = c.hint(c.t("All times are in UTC."))
         let body: HTML = """
             <a class="skip" href="#content">\(c.t("Skip to content"))</a>
-            <div class="shell" data-poll="\(polled)"\(isLive ? " data-live" : "")>
+            <div class="shell" data-date="\(dateFormat)" data-poll="\(polled)"\(isLive ? " data-live" : "")>
             <header class="identity"><a href="\(c.root)">\(branding.html)</a></header>
             \(navigation("sidebar", c.t("Main")))
             \(topBar)
             <main tabindex="-1" id="main">
+            <noscript>\(zone)</noscript>
             <div id="offline" role="status" hidden>\(c.notice(.warning, lost))</div>
             <div id="outage" role="status" hidden></div>
             <div id="content">\(content)</div>

@@ -4,6 +4,7 @@
 /// the focus and the selection. On every page, it shows an outage and notices the end of the session.
 enum LiveScript {
     static let text = """
+        \(TimeZoneScript.text)
         const $ = id => document.getElementById(id), shell = document.querySelector('.shell');
         const isLive = shell && 'live' in shell.dataset;
         function patch(old, fresh, keepsSlow) {
@@ -25,6 +26,7 @@ enum LiveScript {
             headers: {'X-Console-Update': kind}, signal: AbortSignal.timeout(15000)});
           if (response.status === 401 || !shell && response.ok) return location.replace(location.pathname + location.search);
           const page = new DOMParser().parseFromString((await response.text()).replace(/<style>[^]*?<\\/style>/g, ''), 'text/html');
+          localizeTimes(page);
           if (!shell) return page.querySelector('main') && patch(document.querySelector('main'), page.querySelector('main'));
           const reason = page.getElementById('reason');
           if (!reason && !response.ok) throw response.status;

@@ -96,7 +96,7 @@ private enum Style {
         .list tr+tr td{border-top:1px solid var(--rule)}
         .list td>div>a:not(.button){font-weight:500}
         .list td code,.list td a:not(.button),.facts dd,.long,h1{overflow-wrap:anywhere}
-        @media(min-width:72rem){.audit th:nth-child(4){width:16.5rem}}
+        @media(min-width:72rem){.audit th:first-child{width:11.5rem}.audit th:nth-child(4){width:16.5rem}}
         .settings .list td:first-child code{overflow-wrap:break-word}
         .list p{margin:0}
         .row-actions .buttons{flex-wrap:nowrap;justify-content:flex-end}
@@ -107,7 +107,6 @@ private enum Style {
         @media(min-width:72rem){.list .cell{min-width:9.5rem}}
         .items+.pager{margin-top:1rem}
         .filters .field:has(.check){flex:none;padding-bottom:.5rem}
-        .nowrap{white-space:nowrap}
         .facts{margin:0}
         .facts>div{display:grid;grid-template-columns:minmax(7rem,min(38%,14rem)) minmax(0,1fr);gap:1rem;\
         padding:.5rem 0}

@@ -266,7 +266,7 @@ private struct BackupsPage {
             let error: HTML =
                 drill.error.map { "<p class=\"hint long\">\(c.message($0))</p>" } ?? ""
             return [
-                "<span class=\"nowrap\">\(c.time(drill.beganAt))</span>\(c.hint(drill.withRecoveryKey ? key : ""))",
+                "\(c.time(drill.beganAt))\(c.hint(drill.withRecoveryKey ? key : ""))",
                 "\(c.badge(text, tone))\(error)", c.code(drill.target),
                 "\(c.duration(drill.durationSeconds * 1_000))",
                 "\(c.number(drill.messagesDecrypted))",
@@ -290,10 +290,10 @@ private struct BackupsPage {
             "Stop Warbler on all remaining nodes. Then copy the configuration and the recovery file to a machine with an empty data directory, and run this command there:"
         )
         let note = c.t(
-            "To return the whole server to an earlier time, add this option with a time in UTC:"
+            "To return the whole server to an earlier time, add this option with the time and its offset from UTC:"
         )
         let command = c.command("sudo warbler setup --restore warbler-recovery.txt")
-        let option = c.code("--to \"YYYY-MM-DD HH:MM:SS\"")
+        let option = c.code("--to \"YYYY-MM-DD HH:MM:SS+HH:MM\"")
         var estimate = ""
         if let seconds = status.drills?.compactMap(\.estimatedRestoreSeconds).max() {
             let time = c.duration(seconds * 1_000)

@@ -148,8 +148,8 @@ private struct OverviewPage {
         let end = (now / unit + 1) * unit
         let period = (end - hours * 3_600_000)...end
         let subtitle = c.t(
-            "Last hour, times in UTC",
-            plural: "Last \(hours) hours, times in UTC",
+            "Last hour",
+            plural: "Last \(hours) hours",
             count: Int(hours)
         )
         func series(_ name: String, _ value: (HistoryResponse.Bucket) -> Double?) -> Chart.Series {

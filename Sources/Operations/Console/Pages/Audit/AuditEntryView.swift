@@ -2,6 +2,8 @@ import AdminProtocol
 import Homeserver
 import Localization
 import MatrixModel
+import Platform
+import Primitives
 import WebUI
 
 /// The readable form of an audit entry. Specs/Reference/Formats/Audit.md defines its details.
@@ -27,10 +29,8 @@ struct AuditEntryView {
     private var isByDetector: Bool { isDetection || entry.action == "detection.respond" }
 
     var time: HTML {
-        let (date, time) = (
-            String(entry.time.prefix(10)), String(entry.time.dropFirst(11).prefix(8))
-        )
-        return "<span class=\"nowrap\">\(date)</span> <span class=\"nowrap\">\(time) UTC</span>"
+        guard let time = parseUTC(entry.time) else { return "\(entry.time)" }
+        return "\(c.time(Int64(clamping: time.milliseconds), withSeconds: true))"
     }
 
     var actor: HTML {

@@ -87,8 +87,8 @@ extension ConsoleContext {
         let request = AuditListRequest(
             user: self["user"],
             action: self["action"],
-            since: self["since"],
-            until: self["until"],
+            since: startOfDay("since"),
+            until: startOfDay("until"),
             before: self["after"].flatMap { Int64($0) },
             count: showsReads ? size : 20 * size
         )
@@ -131,8 +131,8 @@ extension ConsoleContext {
                     t("By or affecting user")
                 ),
                 selectField("action", t("Action"), groups),
-                textField("since", t("From (UTC)"), type: "date"),
-                textField("until", t("Before (UTC)"), type: "date"),
+                textField("since", t("From date"), type: "date"),
+                textField("until", t("Before date"), type: "date"),
                 checkbox("reads", t("Include read-only actions")),
             ],
             button: t("Filter")

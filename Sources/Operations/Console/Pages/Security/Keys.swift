@@ -18,7 +18,7 @@ extension ConsolePage {
             c.stat(
                 c.t("Next automatic rotation"),
                 days > 0
-                    ? c.date(status.nextRotationAt) : c.t("Off"),
+                    ? c.time(status.nextRotationAt) : c.t("Off"),
                 days > 0 ? c.t("Every \(days) days") : ""
             ),
             c.stat(
