@@ -17,7 +17,14 @@ extension ClusterView {
         line.certificateExpiresAt = report.certificateExpiresAt.map {
             Int64(clamping: $0.milliseconds)
         }
-        line.clockOffsetMs = line.up ? report.clockOffsetMilliseconds : nil
+        guard line.up else { return }
+        line.clockOffsetMs = report.clockOffsetMilliseconds
+        line.uptimeSeconds = Int64(report.sentAt.milliseconds(since: report.startedAt) / 1_000)
+        guard let resources = report.resources else { return }
+        line.cpuPercent = resources.cpuPermille.map { Double($0) / 10 }
+        line.diskLatencyMs = resources.diskLatencyMicroseconds.map { Double($0) / 1_000 }
+        line.memoryBytes = resources.residentBytes
+        line.storageGrowthBytesPerDay = resources.storageGrowthBytesPerDay
     }
 
     /// Returns whether a node's disk is nearly full.

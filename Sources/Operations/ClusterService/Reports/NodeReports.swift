@@ -28,6 +28,7 @@ package final class NodeReports: Sendable {
     /// The difference between the cluster's time and the system clock.
     private let clockCorrectionMilliseconds = Atomic<Int64>(0)
     private let seconds = Atomic(0)
+    private let lastCPUSample = Mutex<(time: MonotonicTime, seconds: Double)?>(nil)
     private let upgrade: Mutex<UpgradeReporter>
     /// The feature level that this node asks all nodes to record, and the level that a node has
     /// requested since this node's last report.
@@ -99,6 +100,7 @@ package final class NodeReports: Sendable {
                 report.roundTripMilliseconds[peer.id] = peer.roundTripMilliseconds
             }
             report.usage = sampleUsage(commands, metrics)
+            report.resources = sampleResources(view, disk)
             let (sent, received) = levels.withLock { ($0.sent, $0.received.take()) }
             report.upgrade = upgrade.withLock {
                 $0.update(
@@ -137,6 +139,24 @@ package final class NodeReports: Sendable {
             ),
             Job("node-reports", every: .seconds(1), work: report, finish: send),
         ]
+    }
+
+    private func sampleResources(_ view: ClusterView, _ disk: DiskReserve) -> NodeResources {
+        var resources = NodeResources()
+        let sample = (time: MonotonicTime.now, seconds: ProcessUsage.cpuSeconds)
+        if let last = lastCPUSample.withLock({ exchange(&$0, with: sample) }),
+            last.time < sample.time
+        {
+            let elapsed = Double(sample.time.nanoseconds(since: last.time)) / 1e9
+            resources.cpuPermille = Int64((sample.seconds - last.seconds) / elapsed * 1_000)
+        }
+        let memory = ProcessUsage.residentBytes
+        resources.residentBytes = memory > 0 ? Int64(memory) : nil
+        resources.diskLatencyMicroseconds = view.node.diskLatencyNanoseconds.map {
+            Int64($0 / 1_000)
+        }
+        resources.storageGrowthBytesPerDay = disk.growthBytesPerDay
+        return resources
     }
 
     private func sampleUsage(_ commands: CommandClient, _ metrics: Metrics) -> NodeUsage {

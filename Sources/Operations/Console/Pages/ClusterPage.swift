@@ -4,7 +4,7 @@ import MatrixModel
 import WebUI
 
 extension ConsolePage {
-    /// The nodes by region, and the latency between them.
+    /// The nodes by region, their resource usage, and the latency between them.
     static let cluster = ConsolePage(
         "cluster",
         Text("Cluster"),
@@ -120,7 +120,7 @@ private struct ClusterPage {
             \(c.header(c.t("Cluster"), subtitle))
             <div id="health">\(c.clusterProblem(status) ?? advice)</div>\(c.stats(tiles))
             <div id="upgrade">\(c.upgradeCard(status.upgrade))</div>
-            \(nodes)\(c.columns([latencyCard, addNodeCard]))
+            \(nodes)\(resourcesCard)\(c.columns([latencyCard, addNodeCard]))
             """
     }
 
@@ -201,6 +201,35 @@ private struct ClusterPage {
     }
 
     // MARK: Other cards
+
+    private var resourcesCard: HTML {
+        let headings = [
+            c.t("Node"), c.t("CPU"), c.t("Memory"), c.t("Disk latency"), c.t("Storage growth"),
+            c.t("Uptime"),
+        ]
+        let unknown = c.t("Unknown")
+        let rows = status.members.map { node -> [HTML] in
+            let values: [String?] = [
+                node.cpuPercent.map { "\(c.decimal($0))%" },
+                node.memoryBytes.map { c.bytes($0) },
+                node.diskLatencyMs.map { "\(c.decimal(max($0, 0.1))) ms" },
+                node.storageGrowthBytesPerDay.map { growth($0) },
+                node.uptimeSeconds.map { c.duration(min($0, Int64.max / 1_000) * 1_000) },
+            ]
+            let name: HTML = "<span class=\"long\"><strong>\(node.name)</strong></span>"
+            return [name] + values.map { value -> HTML in "\(value ?? unknown)" }
+        }
+        let legend = c.t(
+            "CPU and memory refer to the Warbler process, and 100% is one core. Storage growth appears after several hours."
+        )
+        let table: HTML = "<div class=\"nodes\" id=\"resources\">\(c.table(headings, rows))</div>"
+        return c.card(c.t("Resources"), legend, table)
+    }
+
+    private func growth(_ bytesPerDay: Int64) -> String {
+        let size = (bytesPerDay < 0 ? "−" : "+") + c.bytes(Int64(clamping: bytesPerDay.magnitude))
+        return c.t("\(size) per day")
+    }
 
     private var latencyCard: HTML {
         let title = c.t("Latency between nodes")

@@ -63,7 +63,8 @@ struct ClusterStatusCommand: ParsableCommand {
     /// The fields that would repeat another field or make the table too wide.
     private static let onlyInJSON = [
         "has_quorum", "latency", "up", "disk_total_bytes", "certificate_expires_at",
-        "clock_offset_ms", "audit_verification",
+        "clock_offset_ms", "audit_verification", "cpu_percent", "disk_latency_ms", "memory_bytes",
+        "storage_growth_bytes_per_day", "uptime_seconds",
     ]
 
     func run() throws {

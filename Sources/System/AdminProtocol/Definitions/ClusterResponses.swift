@@ -93,6 +93,10 @@ package struct NodeResponse: Codable, Sendable {
     package var diskFreeBytes, diskTotalBytes, certificateExpiresAt: Int64?
     /// How far the node's clock is ahead of the median clock. It is nil if the node is down.
     package var clockOffsetMs: Int64?
+    /// The node's resource usage, where 100 percent is one core. A value is nil if the node is down
+    /// or has not reported it.
+    package var cpuPercent, diskLatencyMs: Double?
+    package var memoryBytes, storageGrowthBytesPerDay, uptimeSeconds: Int64?
     package init(
         name: String, id: Int64, state: String, voterCount: Int64, leaderCount: Int64,
         lagEntries: JSONValue, disk: String, address: String?, filesMissing: JSONValue? = nil
