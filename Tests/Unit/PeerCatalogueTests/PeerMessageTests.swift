@@ -199,6 +199,7 @@ struct PeerMessageTests {
         ),
         (service(BlobMessage(blob, .missing)), "0d01" + blobHex + "05"),
         (service(BlobMessage(blob, .abandoned)), "0d01" + blobHex + "06"),
+        (.latency(latency), "3c01" + "00000003" + "ac02" + "050607" + "01" + "03"),
         (transfer(.request), transferHex + "01"),
         (transfer(.bytes([1, 2])), transferHex + "02" + "020102"),
         (transfer(.missing), transferHex + "03"),
@@ -336,6 +337,14 @@ struct PeerMessageTests {
         ]
         activity.adminActions = [.init(userID: "@a:t", command: "c", isSensitive: false)]
         return PeerActivity(activity)
+    }
+
+    private static var latency: LatencyReport {
+        var report = LatencyReport(from: NodeID(3))
+        (report.diskMilliseconds, report.stallMilliseconds) = (300, 5)
+        (report.linkMilliseconds, report.otherLinkMilliseconds) = (6, 7)
+        (report.isSlow, report.impairment) = (true, .network)
+        return report
     }
 
     private static var presence: PeerPresence {

@@ -26,6 +26,7 @@ extension Node {
         }
         switch message {
         case .support(let message): liveness.inbox.put(.message(message))
+        case .latency(let report): liveness.inbox.put(.latency(report))
         // Key ring messages cause file I/O, which must not block the scheduler.
         case .keyRingSync, .keyDestruction: shared.receiveKeyRingMessage(message)
         case .spent(let spent): shared.record(spent)

@@ -65,7 +65,6 @@ package final class Node<Store: KeyValueStore>: Sendable {
     let writeWatermark: @Sendable ([WatermarkEntry]) throws -> Void
     let send: @Sendable ([(to: NodeID, message: PeerMessage)]) -> Void
     private let effects: SchedulerLoop.Effects
-    private let livenessEffects: LivenessLoop.Effects
 
     /// - Parameter entropy: Returns fresh random bytes from the kernel.
     /// - Parameter time: The source of the current time.
@@ -157,6 +156,7 @@ package final class Node<Store: KeyValueStore>: Sendable {
                     shared.others = nodes
                     liveness.inbox.put(.peers(nodes))
                 }
+                if let voters = output.voterNodes { liveness.inbox.put(.voters(voters)) }
                 if !output.applied.isEmpty { publish(output.applied) }
                 if let ids = output.partitionsBehind { shared.partitionsBehind = ids }
                 for typing in output.typing { onTyping(typing) }
@@ -170,18 +170,6 @@ package final class Node<Store: KeyValueStore>: Sendable {
         scheduler = SchedulerThread(failed: failed)
         let scheduler = self.scheduler
         toScheduler.connect { scheduler.submitInline(.input($0)) }
-        livenessEffects = LivenessLoop.Effects(
-            send: send,
-            updateSupport: { scheduler.inbox.put(.support($0)) },
-            probeDisk: {
-                liveness.awaitDisk()
-                storage.submit(.probe)
-            },
-            syncs: { storage.statistics.syncs },
-            steps: { shared.schedulerSteps },
-            runningCommand: { shared.runningCommand },
-            floor: { shared.floor }
-        )
     }
 
     // MARK: Commands

@@ -2,6 +2,7 @@ package import KeyValue
 package import MessageLog
 package import Partitions
 package import Primitives
+import Synchronization
 
 /// A single-threaded driver for a node, whose owner decides when each loop takes a step and
 /// controls the time.
@@ -105,7 +106,10 @@ package final class SteppedNode<Store: KeyValueStore> {
         batches.removeAll(keepingCapacity: true)
         _ = node.storage.inbox.take(into: &batches, until: .zero)
         storage.add(batches)
-        return storage.next()
+        guard let write = storage.next() else { return nil }
+        let now = node.time.monotonic()
+        node.storage.timer.withLock { $0.begin(write, now: now) }
+        return write
     }
 
     /// Reports that a write is in the store, and is durable if it required a sync.
@@ -122,6 +126,8 @@ package final class SteppedNode<Store: KeyValueStore> {
 
     private func handle(_ completion: StorageOrder.Completion?) -> [WatermarkEntry] {
         guard let completion else { return [] }
+        let now = node.time.monotonic()
+        node.storage.timer.withLock { $0.end(now: now) }
         node.scheduler.inbox.put(.input(.logSynced(batch: completion.synced)))
         node.liveness.diskSynced()
         return completion.watermarkEntries

@@ -2,6 +2,7 @@ import Homeserver
 package import MessageLog
 import Partitions
 package import Primitives
+import Synchronization
 
 /// A fatal error: the log's disk has not completed a sync for so long that the node must exit.
 ///
@@ -39,8 +40,8 @@ extension DurabilityWatermark {
     }
 }
 
-/// The I/O shell around `NodeLiveness`, which runs its steps and performs their effects. Both the
-/// liveness thread and the simulator run this loop.
+/// The I/O shell around `NodeLiveness` and `ImpairmentDetector`, which runs their steps and
+/// performs their effects. Both the liveness thread and the simulator run this loop.
 struct LivenessLoop {
     /// The side effects of a pass.
     struct Effects: Sendable {
@@ -57,6 +58,11 @@ struct LivenessLoop {
         let runningCommand: @Sendable () -> Command?
         /// Returns the node's durable clock floor.
         let floor: @Sendable () -> HybridTimestamp
+        /// Returns the current latency of the log's disk.
+        let diskNanoseconds: @Sendable () -> UInt64
+        let featureLevel: @Sendable () -> FeatureLevel
+        /// Publishes a changed verdict, and passes it to the scheduler.
+        let updateVerdict: @Sendable (ImpairmentVerdict) -> Void
     }
 
     private let bootEpoch: UInt64
@@ -64,6 +70,7 @@ struct LivenessLoop {
     private let effects: Effects
     private let time: NodeTime
     private var liveness: NodeLiveness
+    private var detector: ImpairmentDetector
 
     /// - Parameter floor: The clock floor found at startup, or nil if no stored state is usable.
     init(
@@ -77,6 +84,7 @@ struct LivenessLoop {
         initialFloor = floor ?? .zero
         self.effects = effects
         self.time = time
+        detector = ImpairmentDetector(node)
         let found = floor ?? NodeLiveness.beginning(now: time.wall())
         liveness = NodeLiveness(
             node,
@@ -87,12 +95,13 @@ struct LivenessLoop {
     }
 
     /// The time of the next pass if no input arrives, or `.distantFuture` for never.
-    var due: MonotonicTime { liveness.due }
+    var due: MonotonicTime { min(liveness.due, detector.due) }
 
     var supported: [NodeID] { liveness.support.given.map(\.to) }
 
     /// Processes the inputs and performs the resulting effects. Throws if the node must stop.
     mutating func pass(_ inputs: [LivenessInput]) throws {
+        detectImpairments(inputs)
         let output = liveness.run(
             inputs,
             now: time.monotonic(),
@@ -116,5 +125,43 @@ struct LivenessLoop {
             let action = effects.runningCommand()?.action
             throw SchedulerStalled(command: action?.typeName, account: action?.payload.account)
         }
+    }
+
+    private mutating func detectImpairments(_ inputs: [LivenessInput]) {
+        let previous = detector.verdict
+        let reports = detector.run(
+            inputs,
+            now: time.monotonic(),
+            diskMilliseconds: effects.diskNanoseconds() / 1_000_000
+        ) { [liveness] in liveness.roundTripNanoseconds(to: $0) / 1_000_000 }
+        if detector.verdict != previous { effects.updateVerdict(detector.verdict) }
+        liveness.waitsForDisk = !detector.verdict.areMostDisksSlow
+        guard !reports.isEmpty, effects.featureLevel() >= LatencyReport.introduced else { return }
+        effects.send(reports.map { ($0.to, .latency($0.report)) })
+    }
+}
+
+extension Node {
+    var livenessEffects: LivenessLoop.Effects {
+        LivenessLoop.Effects(
+            send: send,
+            updateSupport: { [scheduler] in scheduler.inbox.put(.support($0)) },
+            probeDisk: { [liveness, storage] in
+                liveness.awaitDisk()
+                storage.submit(.probe)
+            },
+            syncs: { [storage] in storage.statistics.syncs },
+            steps: { [shared] in shared.schedulerSteps },
+            runningCommand: { [shared] in shared.runningCommand },
+            floor: { [shared] in shared.floor },
+            diskNanoseconds: { [storage, time] in
+                storage.timer.withLock { $0.latestNanoseconds(now: time.monotonic()) }
+            },
+            featureLevel: { [shared] in shared.featureLevel },
+            updateVerdict: { [liveness, scheduler] verdict in
+                liveness.impairments.withLock { $0 = verdict.impairments }
+                scheduler.inbox.put(.control { $0.setVerdict(verdict) })
+            }
+        )
     }
 }

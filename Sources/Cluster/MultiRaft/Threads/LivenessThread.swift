@@ -7,6 +7,7 @@ import Platform
 /// not mistaken for a failed one. On a single node it sleeps indefinitely.
 final class LivenessThread: Sendable {
     let inbox = Inbox<LivenessInput>()
+    let impairments = Mutex<[NodeID: Impairment]>([:])
     private let failed: @Sendable (any Error) -> Void
     private let awaitsDisk = Atomic(false)
     private let thread = DeferredThread()

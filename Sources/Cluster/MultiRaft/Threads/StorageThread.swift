@@ -9,6 +9,7 @@ import Platform
 /// `StorageOrder` determines.
 package final class StorageThread: Sendable {
     let inbox = Inbox<LogBatch>()
+    let timer = Mutex(SyncTimer())
     private let write: @Sendable (WriteBatch, _ sync: Bool) throws -> Void
     private let synced: @Sendable (UInt64) -> Void
     private let failed: @Sendable (any Error) -> Void
@@ -71,6 +72,7 @@ package final class StorageThread: Sendable {
                 beginWatermarkWrite(order.takeWatermarkEntries(due: .now))
                 continue
             }
+            timer.withLock { $0.begin(next, now: .now) }
             do {
                 if !next.rows.isEmpty { try write(next.rows, next.mustSync) }
             } catch {
@@ -85,6 +87,7 @@ package final class StorageThread: Sendable {
                 completion = order.watermarkWritten(now: .now)
             }
             guard let completion else { continue }
+            timer.withLock { $0.end(now: .now) }
             synced(completion.synced)
             beginWatermarkWrite(completion.watermarkEntries)
         }

@@ -33,9 +33,12 @@ package struct LivenessSettings: Sendable {
     }
 }
 
-/// An input to `NodeLiveness`, in addition to the current time.
+/// An input to `NodeLiveness` and `ImpairmentDetector`, in addition to the current time.
 package enum LivenessInput: Sendable {
     case message(SupportMessage)
+    case latency(LatencyReport)
+    /// The nodes that vote in the control partition.
+    case voters([NodeID])
     /// The other nodes with which this node shares partitions.
     case peers([NodeID])
     /// A node's process is known to have exited.
@@ -167,6 +170,9 @@ package struct NodeLiveness: Sendable {
     /// clock advancing. The usual cause is a suspended virtual machine.
     private static var jumpMilliseconds: Int64 { 1_000 }
     private var reportedSupport = NodeSupport()
+    /// Whether support requests wait for a sync. If most disks are slow, waiting would leave every
+    /// partition without a leader, and no node could serve reads.
+    package var waitsForDisk = true
 
     /// - Parameter bootEpoch: The number of this boot, which is higher than that of any earlier
     ///   boot from this data directory.
@@ -236,6 +242,7 @@ package struct NodeLiveness: Sendable {
             case .message(.response(let response)): take(response, now, &output)
             // The `syncs` count already reflects the completed sync.
             case .diskSynced: break
+            case .latency, .voters: break
             }
         }
         if !peers.isEmpty {
@@ -268,6 +275,11 @@ package struct NodeLiveness: Sendable {
             },
             received: received
         )
+    }
+
+    /// Returns the lowest recent round-trip time to a peer, or 0 if it is unknown.
+    package func roundTripNanoseconds(to peer: NodeID) -> UInt64 {
+        roundTrips[peer]?.nanoseconds ?? 0
     }
 
     private mutating func setPeers(_ nodes: [NodeID]) {
@@ -371,17 +383,18 @@ package struct NodeLiveness: Sendable {
         _ floor: HybridTimestamp,
         _ output: inout LivenessOutput
     ) {
-        guard syncs != syncsSeen else {
+        if syncs == syncsSeen {
             awaitDisk(now, &output)
-            return
+            if waitsForDisk { return }
+        } else {
+            syncsSeen = syncs
+            proof = .none
         }
-        syncsSeen = syncs
-        proof = .none
         nextRequests = now.adding(nanoseconds: settings.requestIntervalNanoseconds)
         guard scheduler.stalledNanoseconds < settings.schedulerStallNanosecondsMax else { return }
         firstRequests = firstRequests ?? now
         for peer in peers {
-            let roundTrip = roundTrips[peer]?.nanoseconds ?? 0
+            let roundTrip = roundTripNanoseconds(to: peer)
             let request = SupportRequest(
                 from: node,
                 bootEpoch: bootEpoch,
@@ -427,7 +440,7 @@ package struct NodeLiveness: Sendable {
             by: response.from,
             epoch: response.epoch,
             endsNanoseconds: ends,
-            roundTripNanoseconds: roundTrips[response.from]?.nanoseconds ?? 0
+            roundTripNanoseconds: roundTripNanoseconds(to: response.from)
         )
         guard let position = received.firstIndex(where: { $0.by >= response.from }) else {
             received.append(grant)

@@ -48,7 +48,8 @@ struct PeerTracker: Sendable {
     var unreachablePartitions: Set<PartitionID> = []
     /// The partitions whose replica is known to lack committed entries.
     var partitionsBehind: Set<PartitionID> = []
-    /// Whether this node must not lead, because its disk is stalled or its clock is skewed.
+    var verdict = ImpairmentVerdict()
+    /// Whether this node must not lead: it is impaired, its disk is stalled or its clock is skewed.
     var isUnfit = false
     /// Whether the local clock disagrees with the majority.
     var isClockSkewed = false
@@ -95,12 +96,13 @@ struct PeerTracker: Sendable {
 
     func leader(of partition: PartitionID) -> RemoteLeader? { leaders[partition] }
 
-    /// Returns whether `node` is live and has more disk space than `space`.
+    /// Returns whether `node` is live, is not impaired and has more disk space than `space`.
     func hasMoreSpace(_ node: NodeID, than space: StorageSpace) -> Bool {
-        isStaying(node) && spaces[node].map { $0.rawValue < space.rawValue } == true
+        isStaying(node) && !isImpaired(node)
+            && spaces[node].map { $0.rawValue < space.rawValue } == true
     }
 
-    func hasEnoughSpace(_ node: NodeID) -> Bool { isStaying(node) && spaces[node] == .enough }
+    func isImpaired(_ node: NodeID) -> Bool { verdict.impairments[node] != nil }
 
     /// Returns whether `node` is live and is not about to stop.
     func isStaying(_ node: NodeID) -> Bool { isLive(node) && !stopping.contains(node) }

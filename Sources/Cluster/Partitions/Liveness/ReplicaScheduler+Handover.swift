@@ -34,10 +34,14 @@ extension ReplicaScheduler {
         return !staying.isEmpty && hasMajorityInOwnPartitions(staying)
     }
 
-    /// Starts a transfer for each partition that this node leads and is not yet transferring.
+    /// Continues the handover of a stopping node.
     mutating func handOver() {
         for id in partitions { with(id) { $0.raft.startsElections = false } }
-        guard hasQuorumWithoutThisNode() else { return }
+        if hasQuorumWithoutThisNode() { transferToSuccessors() }
+    }
+
+    /// Starts a transfer for each partition that this node leads and is not yet transferring.
+    mutating func transferToSuccessors() {
         var leaderships: [NodeID: Int] = [:]
         for id in partitions {
             with(id) { replica in
@@ -56,9 +60,9 @@ extension ReplicaScheduler {
 
     /// Returns the next leader of a partition, or `nil` if no transfer is due.
     ///
-    /// The criteria are, in this order: the previous attempt did not fail with this voter, its log
-    /// is up to date, it has the most disk space, it has the fewest broken links, it is in the
-    /// partition's region, and it leads the fewest partitions.
+    /// The criteria are, in this order: the voter is not impaired, the previous attempt did not
+    /// fail with it, its log is up to date, it has the most disk space, it has the fewest broken
+    /// links, it is in the partition's region, and it leads the fewest partitions.
     private mutating func successor(
         for partition: PartitionID,
         _ leaderships: [NodeID: Int]
@@ -76,6 +80,7 @@ extension ReplicaScheduler {
                 && member.match.raw + Self.lagEntriesMax >= status.last.index.raw
             let isLocal = region == nil || topology.region(of: member.id.node) == region
             let rank: [Int] = [
+                peerTracker.isImpaired(member.id.node) ? 1 : 0,
                 member.id == peerTracker.lastSuccessors[partition] ? 1 : 0,
                 isUpToDate ? 0 : 1,
                 (peerTracker.spaces[member.id.node] ?? .critical).rawValue,

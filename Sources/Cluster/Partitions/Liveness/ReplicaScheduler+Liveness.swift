@@ -67,8 +67,9 @@ extension ReplicaScheduler {
         if peerTracker.nodes.isEmpty {
             peerTracker.clocks = PeerClocks()
         } else {
-            peerTracker.clocks.voters =
-                with(.control) { $0.raft.configuration.voters.map(\.node) } ?? []
+            let voters = with(.control) { $0.raft.configuration.voters.map(\.node) } ?? []
+            if voters != peerTracker.clocks.voters { output.voterNodes = voters }
+            peerTracker.clocks.voters = voters
         }
         let off = peerTracker.clocks.updateOffset(now: reading.machineTime, tick: tick)
         if off != 0 || peerTracker.isClockSkewed { output.aheadMilliseconds = off }
@@ -78,9 +79,24 @@ extension ReplicaScheduler {
         guard !peerTracker.nodes.isEmpty, peerTracker.support != nil else { return }
         if peerTracker.isStopping { handOver() }
         checkFitness(reading)
+        replaceExitedLeaders()
         closeTimestamps(floor, settled, reading, &output)
         sendHeartbeats(floor, reading, &output)
         peerTracker.wantsFloor = true
+    }
+
+    /// Campaigns in the partitions whose leader's process has exited, without waiting for the
+    /// random part of the election timeout. Of two simultaneous pre-candidates, one yields.
+    private mutating func replaceExitedLeaders() {
+        let exited = peerTracker.ended.filter { !peerTracker.isLive($0) }
+        guard !exited.isEmpty else { return }
+        for id in partitions {
+            guard let leader = remoteLeader(of: id), exited.contains(leader.replica.node) else {
+                continue
+            }
+            with(id) { $0.raft.campaign() }
+            touch(id)
+        }
     }
 
     private mutating func findPeers(_ output: inout SchedulerOutput) {
@@ -125,7 +141,9 @@ extension ReplicaScheduler {
     /// its partitions. Otherwise this node may be the only remaining one with all entries, and
     /// then no other node can win an election.
     private mutating func isSpare(_ reading: ClockReading) -> Bool {
-        let healthy = peerTracker.nodes.filter { peerTracker.isLive($0) && isTimely($0, reading) }
+        let healthy = peerTracker.nodes.filter {
+            peerTracker.isLive($0) && !peerTracker.isImpaired($0) && isTimely($0, reading)
+        }
         return hasMajorityInOwnPartitions(healthy)
     }
 
@@ -146,23 +164,21 @@ extension ReplicaScheduler {
         }
     }
 
-    /// Gives up leadership if this node is unfit to lead: its disk is stalled, or its clock is
-    /// skewed and it depends on its peers for the time. Leadership passes to a suitable voter, or
-    /// else to the winner of an election.
+    /// Gives up leadership if this node is unfit to lead: it is impaired, its disk is stalled, or
+    /// its clock is skewed and it depends on its peers for the time. Leadership passes to a
+    /// suitable voter, or else to the winner of an election.
     private mutating func checkFitness(_ reading: ClockReading) {
         let wasUnfit = peerTracker.isUnfit
         peerTracker.isUnfit =
             (peerTracker.isClockSkewed && isSpare(reading))
-            || diskWaitTicks >= settings.stalledTicks
+            || (diskWaitTicks >= settings.stalledTicks && !peerTracker.verdict.areMostDisksSlow)
+            || yieldsToFasterPeers()
         guard peerTracker.isUnfit else { return transferLeadershipForSpace() }
-        for id in partitions {
-            let isTouched = with(id) { [peerTracker] replica -> Bool in
-                if !wasUnfit { replica.loseSupport() }
-                return replica.transferLeadership(to: peerTracker.hasEnoughSpace)
-                    || replica.transferLeadership(to: peerTracker.isStaying)
-            }
-            if isTouched == true { touch(id) }
+        if !wasUnfit {
+            peerTracker.lastSuccessors = [:]
+            for id in partitions { with(id) { $0.loseSupport() } }
         }
+        transferToSuccessors()
     }
 
     /// Transfers leadership to a node with more disk space, which may accept writes that this node
@@ -236,8 +252,8 @@ extension ReplicaScheduler {
                 wallTime: reading.machineTime,
                 floor: floor,
                 // A node that must not lead reports no space, so that no peer transfers leadership
-                // to it.
-                space: peerTracker.isUnfit ? .critical : space,
+                // to it. The peers of an impaired node know the actual cause.
+                space: peerTracker.isUnfit && !peerTracker.isImpaired(own) ? .critical : space,
                 isStopping: peerTracker.isStopping,
                 hasFiles: peerTracker.hasFiles,
                 reached: reached,

@@ -9,7 +9,7 @@ package enum SupportMessage: Hashable, Sendable {
 
 /// A request to treat the sender as live for a given duration. The sender's log disk has completed
 /// a sync since the previous request, so a node with a stalled disk automatically stops sending
-/// requests.
+/// requests, unless most disks are slow.
 package struct SupportRequest: Hashable, Sendable {
     package var from: NodeID
     /// The boot epoch of `from`, which increases with every boot.

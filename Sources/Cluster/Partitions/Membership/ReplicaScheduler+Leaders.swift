@@ -91,7 +91,7 @@ extension ReplicaScheduler {
             // An unfit node reports critical disk space.
             let left = peerTracker.spaces[node] ?? .critical
             let brokenLinks = unreached(by: node).count
-            guard peerTracker.isStaying(node), reaches(node),
+            guard peerTracker.isStaying(node), reaches(node), !peerTracker.isImpaired(node),
                 brokenLinks <= own.brokenLinks, left != .critical, left.rawValue <= space.rawValue,
                 membership.clusterMembers?.contains(Membership.ClusterMember(id: node)) == true
             else { continue }

@@ -204,7 +204,7 @@ extension ReplicaScheduler {
             let departing =
                 try id == .control && isReady(id) ? departingNodes(beside: clusterMembers) : []
             let settled = membership.settled[id]
-            let unprepared = unpreparedLearners(of: id)
+            let unprepared = unpreparedLearners(of: id) + impairedReplicas(of: id)
             let view = membership
             let committed = with(id) { [settings, tick] replica -> LogIndex? in
                 let isSingleNode =
@@ -341,7 +341,7 @@ extension PartitionReplica {
     /// - Parameter departing: Nodes outside the roster that remain learners.
     /// - Parameter settled: A recent commit index. A replica that has reached it is considered
     ///   caught up.
-    /// - Parameter unprepared: The learners that must not vote yet, even if they have caught up.
+    /// - Parameter unprepared: The replicas that must not receive a vote or the leadership.
     /// - Parameter joiningReplicas: The replicas that ask to be added, by node.
     fileprivate mutating func reconcileMembers(
         _ clusterMembers: [Membership.ClusterMember],

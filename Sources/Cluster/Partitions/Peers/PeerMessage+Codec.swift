@@ -39,6 +39,7 @@ extension PeerMessage {
         case PeerOutcome.kind: self = .outcome(try .read(version, from: &reader))
         case SupportRequest.kind: self = .support(.request(try .read(version, from: &reader)))
         case SupportResponse.kind: self = .support(.response(try .read(version, from: &reader)))
+        case LatencyReport.kind: self = .latency(try .read(version, from: &reader))
         case CoalescedHeartbeat.kind: self = .heartbeat(try .read(version, from: &reader))
         case PeerTyping.kind: self = .typing(try .read(version, from: &reader))
         case PeerPresence.kind: self = .presence(try .read(version, from: &reader))

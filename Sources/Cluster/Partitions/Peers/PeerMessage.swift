@@ -13,6 +13,8 @@ package enum PeerMessage: Hashable, Sendable {
     indirect case outcome(PeerOutcome)
     /// A failure detection message.
     case support(SupportMessage)
+    /// The measurements with which nodes compare their speed.
+    indirect case latency(LatencyReport)
     /// The state of the sender's replicas.
     case heartbeat(CoalescedHeartbeat)
     /// A typing notification for clients that wait for a room's updates.
@@ -49,6 +51,7 @@ package enum PeerMessage: Hashable, Sendable {
         case .raft(let partition, let message): RaftEnvelope(partition, message)
         case .support(.request(let payload)): payload
         case .support(.response(let payload)): payload
+        case .latency(let payload): payload
         case .request(let payload): payload
         case .outcome(let payload): payload
         case .heartbeat(let payload): payload
@@ -123,7 +126,7 @@ extension SchedulerInput {
         case .raft(let partition, let message): .message(partition, message)
         case .request(let request): .request(request)
         case .outcome(let outcome): .outcome(outcome)
-        case .support: nil
+        case .support, .latency: nil
         case .heartbeat(let heartbeat): .heartbeat(heartbeat)
         case .typing(let typing): .remoteTyping(typing)
         case .presence, .spent, .keyRingSync, .keyDestruction, .snapshotTransfer, .service: nil

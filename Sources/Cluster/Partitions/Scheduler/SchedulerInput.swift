@@ -213,6 +213,8 @@ package struct SchedulerOutput: Sendable {
     package var peerMessages: [(to: NodeID, message: PeerMessage)] = []
     /// The other nodes that hold this node's partitions, or `nil` if they have not changed.
     package var peerNodes: [NodeID]?
+    /// The nodes that vote in the control partition, if they have changed.
+    package var voterNodes: [NodeID]?
     /// The partitions from which this node is cut off, or `nil` if they have not changed.
     package var unreachablePartitions: Set<PartitionID>?
     /// The partitions whose replica is known to lack committed entries, or `nil` if they have not

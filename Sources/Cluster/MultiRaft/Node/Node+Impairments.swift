@@ -1,0 +1,19 @@
+package import Partitions
+package import Primitives
+import Synchronization
+
+/// The verdict of `ImpairmentDetector`. Reading it waits neither for the scheduler nor for a disk.
+extension Node {
+    /// The running nodes that are persistently much slower than their peers, including this node.
+    /// They are never a majority.
+    package var impairments: [NodeID: Impairment] { liveness.impairments.withLock { $0 } }
+
+    /// The cause for which this node is impaired, or nil if it is not.
+    package var impairment: Impairment? { impairments[shared.node] }
+
+    /// The median duration of the recent log syncs, or the duration of a write that hangs. It is
+    /// nil before the first sync.
+    package var diskLatencyNanoseconds: UInt64? {
+        storage.timer.withLock { $0.typicalNanoseconds(now: time.monotonic()) }
+    }
+}

@@ -1,0 +1,39 @@
+import Homeserver
+import Primitives
+import Raft
+
+/// Keeps leaderships away from the nodes that `ImpairmentDetector` finds slow.
+extension ReplicaScheduler {
+    /// Sets the verdict, which takes effect with the next heartbeats.
+    package mutating func setVerdict(_ verdict: ImpairmentVerdict) { peerTracker.verdict = verdict }
+
+    /// Returns whether this node is impaired, and its peers can elect leaders and accept writes
+    /// without it. A slow leader is better than none.
+    mutating func yieldsToFasterPeers() -> Bool {
+        guard let own = peerTracker.own, peerTracker.isImpaired(own) else { return false }
+        var able: [PartitionID: [ReplicaID]] = [:]
+        for node in peerTracker.nodes {
+            guard peerTracker.isStaying(node), !peerTracker.isImpaired(node),
+                (peerTracker.spaces[node] ?? .critical).rawValue <= space.rawValue,
+                unreached(by: node).allSatisfy(peerTracker.isImpaired)
+            else { continue }
+            for other in peerTracker.lastHeartbeats[node] ?? [] where other.state != .gone {
+                #if PLANTED_BUGS
+                if PlantedBug.levelAssumed.isActive, other.state != .leader { continue }
+                #endif
+                able[other.partition, default: []].append(other.replica)
+            }
+        }
+        return ownPartitions().allSatisfy { id in
+            let voters = with(id) { $0.raft.configuration.voters } ?? []
+            let votes = able[id, default: []].count { voters.contains($0) }
+            return 2 * votes > voters.count
+        }
+    }
+
+    /// Returns the members of a partition that are on impaired nodes.
+    mutating func impairedReplicas(of partition: PartitionID) -> [ReplicaID] {
+        let members = with(partition) { $0.raft.configuration.members } ?? []
+        return members.filter { peerTracker.isImpaired($0.node) }
+    }
+}
