@@ -20,6 +20,7 @@ import Synchronization
 package final class SearchIndexService: @unchecked Sendable {
     /// The name of the index's directory within the data directory.
     static let directoryName = "search-index"
+    private static let invalidMarker = "/INVALID"
     private static let niceness: Int32 = 10
     private static let compactionMilliseconds = millisecondsPerDay
     /// The longest pause between two attempts to build an index that keeps failing.
@@ -60,6 +61,12 @@ package final class SearchIndexService: @unchecked Sendable {
         self.writer = writer
     }
 
+    /// Causes the index to be rebuilt, even after a restart, because it may reflect wrong rows.
+    static func invalidate(in dataDirectory: String) {
+        // The write fails if there is no index.
+        try? replaceFile([], at: dataDirectory + "/" + directoryName + invalidMarker)
+    }
+
     /// The job that updates the index and saves it at shutdown, unless the index is disabled.
     package var jobs: [Job] {
         guard let writer else { return [] }
@@ -87,6 +94,9 @@ package final class SearchIndexService: @unchecked Sendable {
 
     /// Runs one round. Returns true if the next round should follow at once.
     private func work(_ writer: SearchIndexWriter, _ run: JobRun) throws -> Bool {
+        guard access(path + Self.invalidMarker, F_OK) != 0 else {
+            throw StoreError(.corruption, "a replica on this node had diverged")
+        }
         let store = try self.store ?? open(writer)
         guard access(path + "/CURRENT", F_OK) == 0 else {
             throw StoreError(.notFound, "the files in \(path) were deleted")

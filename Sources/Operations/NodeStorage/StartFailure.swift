@@ -124,6 +124,12 @@ package struct StartFailure: Error, CustomStringConvertible {
     /// supplying the data.
     package init(_ fault: PartitionFault) {
         self.init(fault.cause)
+        if let found = fault.cause as? Divergence {
+            code = ErrorCode.logDiverged
+            cause =
+                "The rows of partition \(found.partition) differed from those of the majority at "
+                + "log entry \(found.index)"
+        }
         guard fault.isShared else { return }
         remedy =
             "This node is copying the data from other nodes. Run `warbler cluster status` to "

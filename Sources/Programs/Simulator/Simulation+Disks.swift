@@ -27,6 +27,7 @@ extension Simulation {
             lastNodeWithLoss = number
             // The corruption is found either at a restart or by a read.
             if fault.choice >> 40 & 1 == 0 { try crash(number) }
+        case .changedRow: return try changeRow(fault, at: number)
         case .lostDisks:
             note("\(fault) on node \(node.id)")
             try crash(number)
@@ -288,14 +289,15 @@ extension Simulation {
 extension Fault.Kind {
     var isDiskFault: Bool {
         switch self {
-        case .corruptEntries, .lostDisks, .rolledBackDisks, .fullDisk, .fatalDiskHang: true
+        case .corruptEntries, .lostDisks, .rolledBackDisks, .fullDisk, .fatalDiskHang, .changedRow:
+            true
         default: false
         }
     }
 
     var losesData: Bool {
         switch self {
-        case .corruptEntries, .lostDisks, .rolledBackDisks: true
+        case .corruptEntries, .lostDisks, .rolledBackDisks, .changedRow: true
         default: false
         }
     }

@@ -98,7 +98,7 @@ extension Simulation {
         case .drain: effect = drain(target, fault)
         case .removal: remove(target)
         case .corruptEntries, .lostDisks, .rolledBackDisks, .fullDisk, .fatalDiskHang, .upgrade,
-            .downgrade, .finalization:
+            .downgrade, .finalization, .changedRow:
             preconditionFailure("a disk fault or upgrade reached the general fault handler")
         }
         if ![.crash, .longOutage, .joining].contains(fault.kind) {

@@ -196,7 +196,10 @@ extension Simulation {
                 try checkRegionGoal()
             }
         }
-        for partition in output.replaced { observeInstallation(of: partition, at: number) }
+        for partition in output.diverged { try observeDiscard(of: partition, at: number) }
+        for partition in output.replaced where !output.diverged.contains(partition) {
+            observeInstallation(of: partition, at: number)
+        }
         try checkClosedTimestamps(at: number)
         for read in output.reads { try check(read, at: number) }
         for read in output.localReads { try check(read, at: number) }

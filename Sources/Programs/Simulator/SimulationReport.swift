@@ -18,6 +18,8 @@ package struct SimulationReport: Sendable {
     package var snapshots = 0
     /// The number of Raft snapshots that a replica installed from another node.
     package var installations = 0
+    /// The number of replicas that were discarded because they differed from the majority.
+    package var divergences = 0
     package var expiredEvents = 0
     /// The number of delayed events that reached their rooms.
     package var delayedEvents = 0
@@ -61,6 +63,7 @@ package struct SimulationReport: Sendable {
         sum.lostRegions += other.lostRegions
         sum.dataEntries += other.dataEntries
         sum.snapshots += other.snapshots
+        sum.divergences += other.divergences
         sum.installations += other.installations
         sum.expiredEvents += other.expiredEvents
         sum.delayedEvents += other.delayedEvents

@@ -236,6 +236,7 @@ struct WarblerSim: ParsableCommand {
             \(perMinute(total.faults)) faults, \(perMinute(total.leaderChanges)) leader changes, \
             \(perMinute(total.restarts)) node starts, \(perMinute(total.iterations)) iterations
             \(total.snapshots) Raft snapshots in \(total.dataEntries) entries, \
+            \(total.divergences) diverged replicas, \
             \(total.installations) installations, \(total.expiredEvents) expired events, \
             \(total.delayedEvents) delayed events
             converged at most \(tenths(Double(total.settledAfter) / 1e9)) s after the last fault; \

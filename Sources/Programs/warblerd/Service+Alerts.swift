@@ -2,7 +2,10 @@ import ClusterService
 import Homeserver
 import Monitoring
 import MultiRaft
+import NodeStorage
+import Observability
 import Partitions
+import Platform
 import Primitives
 
 extension Service {
@@ -23,6 +26,23 @@ extension Service {
         alerts.watch(.diskSlow) {
             let milliseconds = (core.node.diskLatencyNanoseconds ?? 0) / 1_000_000
             return milliseconds > 250 ? "The median log write takes \(milliseconds) ms." : nil
+        }
+        watchDivergence(core.maintenance)
+    }
+
+    /// Registers the alerts and metrics for replicas whose rows differ from those of other nodes.
+    private func watchDivergence(_ maintenance: NodeMaintenance) {
+        metrics.gauge(.divergedPartitions) { Double(maintenance.divergedPartitions.count) }
+        metrics.counter(.divergenceRepairs) { [divergence] in Double(divergence.discardCount) }
+        alerts.watch(.replicaDiverged) {
+            listing("Partitions without an agreeing majority", maintenance.divergedPartitions)
+        }
+        alerts.watch(.replicaRepaired) { [divergence] in
+            let yesterday = WallTime.now.subtracting(milliseconds: millisecondsPerDay)
+            return divergence.lastDiscard(after: yesterday).map {
+                "The node discarded a replica that differed from the majority. The file \($0) in "
+                    + "its data directory has the evidence."
+            }
         }
     }
 }

@@ -40,6 +40,7 @@ final class Service: Sendable {
     let health = Health()
     private let notifier: ServiceNotifier
     let alerts: AlertService
+    let divergence: DivergenceEvidence
     /// This is also set while the node waits for its peers, which is when administrators need it.
     private let clusterView = Shared<ClusterView?>(nil)
     let commands = Shared<AdminCommands?>(nil)
@@ -76,6 +77,11 @@ final class Service: Sendable {
                 [.name: LogValue(job), .reason: LogValue("\(error)")]
             )
         }
+        divergence = DivergenceEvidence(
+            directory: configuration.data.directory,
+            version: BuildInfo.version,
+            logger: logger
+        )
         alerts = try AlertService(configuration, EgressPolicy(configuration.outbound), logger)
     }
 
@@ -295,6 +301,7 @@ final class Service: Sendable {
         settings.release = BuildInfo.release
         cluster.fill(&settings)
         metrics.observeLatencies(in: &settings)
+        settings.recordDivergence = { [divergence] in divergence.record($0) }
         settings.isSeeded = SeededDirectory.isSeeded(files.directory)
         return RocksNode(
             settings: settings,

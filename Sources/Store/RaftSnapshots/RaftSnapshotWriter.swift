@@ -13,6 +13,8 @@ package struct RaftSnapshotWriter: Sendable {
 
     /// The description of the chunks so far. It is complete once `nextChunk` has returned nil.
     package private(set) var snapshot: RaftSnapshot
+    /// The summaries of the tables so far, in key order.
+    package private(set) var tables: [TableSummary] = []
     private let space: RowSpace
     private let rows: any KeyValueReader
     private let chunkBytes: Int
@@ -40,6 +42,7 @@ package struct RaftSnapshotWriter: Sendable {
         var writer = ByteWriter(reserving: chunkBytes + 4_096)
         var previous: [UInt8] = []
         let limit = chunkBytes
+        var tables = tables
         try rows.scan(from: position, to: space.end, in: .state, reverse: false) { stored, value in
             // The generation is local to a node, so the key is written without its prefix.
             let key = UnsafeRawBufferPointer(rebasing: stored[RowSpace.prefixBytes...])
@@ -53,8 +56,12 @@ package struct RaftSnapshotWriter: Sendable {
             writer.blob(previous[shared...])
             writer.varint(value.count)
             writer.bytes.append(contentsOf: value)
+            let table = previous.first ?? 0
+            if tables.last?.table != table { tables.append(TableSummary(table: table)) }
+            tables[tables.count - 1].add(key: previous, value: writer.bytes.suffix(value.count))
             return writer.count < limit
         }
+        self.tables = tables
         guard writer.count > 0 else { return nil }
         position = space.prefix + previous + [0]
         snapshot.chunks.append(Digest(of: writer.bytes))

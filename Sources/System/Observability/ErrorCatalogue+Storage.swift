@@ -62,14 +62,16 @@ extension ErrorCatalogue {
             """
             All replicas take a Raft snapshot at the same log entry and compare digests. The \
             digest of this node differs from that of the majority, or there is no majority for any \
-            digest. The cause is faulty hardware or a defect in Warbler. This node keeps its log, \
-            but may return wrong data for the partition.
+            digest. The cause is faulty hardware or a defect in Warbler. If a majority agrees, the \
+            node stops serving the partition and copies it from the other nodes. Otherwise nothing \
+            is overwritten, and some nodes may return wrong data.
             """,
             """
-            Run `warbler rebuild`, which compares the rows with the last agreed snapshot and the \
-            log. Run it on every node if there was no majority. If it reports differences, keep \
-            its output for a defect report, stop the node and move the `state` directory out of \
-            the data directory. The next start rebuilds it. Test the memory of the machine.
+            Attach the `divergence-*` files in the data directories of all nodes to a defect \
+            report, and test the memory of the machine. If there is no majority, first start all \
+            nodes. Then run `warbler rebuild` on each node, which compares the rows with the last \
+            agreed snapshot and the log. If it reports differences, stop that node and move the \
+            `state` directory out of the data directory. The next start rebuilds it.
             """
         ),
         Entry(

@@ -399,6 +399,17 @@ extension MetricName {
         "Number of partitions whose last Raft snapshot failed on this node (E-LOG-SNAPSHOT, "
             + "E-LOG-DIVERGED). Their logs are not truncated."
     )
+    package static let divergedPartitions = MetricName(
+        .gauge,
+        "warbler_diverged_partitions",
+        "Number of partitions whose replicas differ and have no agreeing majority, as detected by "
+            + "this node (E-LOG-DIVERGED)."
+    )
+    package static let divergenceRepairs = MetricName(
+        .counter,
+        "warbler_divergence_repairs_total",
+        "Number of replicas that this node discarded because they differed from the majority."
+    )
     package static let partitionApplied = MetricName(
         .gauge,
         "warbler_partition_applied_index",
@@ -548,6 +559,7 @@ extension MetricName {
         placementGoalMet, partitionIsLeader, partitionTerm, partitionCommitted, partitionApplied,
         partitionSnapshot, partitionCompacted,
         raftSnapshots, raftSnapshotBytes, raftSnapshotProblems,
+        divergedPartitions, divergenceRepairs,
         diskFreeBytes, diskSizeBytes, diskState, mediaMissingFiles, mediaLostFiles, keyEpoch,
         searchIndexPendingRooms, searchIndexBytes,
         backupTargets, backupLagSeconds, backupFileLagSeconds, backupRestorableTime,

@@ -1,5 +1,6 @@
 """New and lagging nodes catch up from Raft snapshots after the other nodes have truncated their logs."""
 
+import json
 import random
 import shutil
 import threading
@@ -200,9 +201,8 @@ def test_new_node_downloads_snapshots_of_many_chunks(context):
     assert megabytes > 10
 
     def read_digests():
-        return [node.cli("log", "digest", "--json").stdout for node in (first, second, first)]
+        return [json.loads(node.cli("log", "digest", "--json").stdout) for node in (first, second)]
 
-    # The cluster still records the progress of the join. Digests are comparable only if no write
-    # happened between them, which the unchanged digest of the first node proves.
-    digests = eventually(read_digests, "the cluster stops writing", until=lambda seen: seen[0] == seen[2])
+    # The cluster still records the progress of the join.
+    digests = eventually(read_digests, "equal indexes", until=lambda seen: seen[0]["partitions"] == seen[1]["partitions"])
     assert digests[1] == digests[0]

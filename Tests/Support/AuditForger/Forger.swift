@@ -4,6 +4,7 @@ import Encryption
 import Homeserver
 import KeyFiles
 import KeyValue
+import MatrixModel
 import MessageLog
 import MultiRaft
 import Partitions
@@ -24,20 +25,28 @@ struct Forger: ParsableCommand {
         case cut
         /// Removes those audit entries together with their log entries.
         case truncate
+        /// Points the alias `#changed` to `--room`, only in the rows of one partition.
+        case alias
     }
 
     @Argument(help: "The data folder.") var data: String
     @Argument(help: "The file with the root key.") var key: String
     @Argument(help: "The server's name.") var server: String
     @Argument var forgery: Forgery
-    @Argument(help: "Which line, from 1.") var line: Int
+    @Argument(help: "Which line, from 1, or which partition.") var line: Int
     @Flag(help: "Leave the log as it is.") var rowsOnly = false
+    @Option(help: "The room ID for the alias.") var room = ""
 
     func run() throws {
         let root = try RootKeySource.file(path: key).load(RootKeyPolicy(dataDirectory: data)).secret
         let keyRing = try KeyRingFile(directory: data + "/keys").load(root: root).ring
         let store = try open("log", LogFamilies.all, .synced, keyRing)
         let state = try open("state", [.state], .noWAL, keyRing)
+        guard forgery != .alias else {
+            try changeAlias(in: state)
+            try state.close()
+            return try store.close()
+        }
         let keys = KeyDirectory(
             store: state,
             ring: try ClusterKeyRingFile(directory: data + "/keys").load(root: root).ring
@@ -78,6 +87,23 @@ struct Forger: ParsableCommand {
                 )
             )
         )
+    }
+
+    private func changeAlias(in state: RocksKeyValueStore) throws {
+        let keys = StateKeys(try space(of: PartitionID(UInt16(line)), in: state))
+        let row = AliasRow(
+            roomID: RoomID(trusted: room),
+            creator: UserID(trusted: "@forger:\(server)"),
+            isConfirmed: true,
+            expiresAt: .zero
+        )
+        var batch = WriteBatch()
+        batch.put(
+            keys.alias(RoomAlias(trusted: "#changed:\(server)")).bytes,
+            row.encoded,
+            in: .state
+        )
+        try state.write(batch, sync: false)
     }
 
     private func space(of partition: PartitionID, in state: RocksKeyValueStore) throws -> RowSpace {

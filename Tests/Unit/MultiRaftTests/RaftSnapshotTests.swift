@@ -150,20 +150,79 @@ struct RaftSnapshotTests {
         for node in 1...3 as ClosedRange<UInt32> { try awaitCompaction(cluster, of: end, at: node) }
     }
 
-    @Test("A replica whose rows differ from the majority's raises an alarm and keeps its log")
-    func divergence() throws {
-        let cluster = try makeCluster(nodes: 3)
-        try awaitCompaction(cluster, of: write("#a:t.example", cluster), at: 3)
+    /// Returns a cluster without writes, in which the replicas are compared every 20 seconds.
+    private func makeIdleCluster(voters: [UInt32], learners: [UInt32] = []) throws -> GrowingCluster
+    {
+        var settings = SnapshotSettings()
+        (settings.intervalSeconds, settings.comparisonSeconds) = (2, 20)
+        let cluster = try GrowingCluster(snapshots: settings)
+        for node in (voters + learners).dropFirst() { try cluster.join(node) }
+        try cluster.run { try $0.isHeld(by: voters, learners: learners) }
+        try write("#a:t.example", cluster)
         try cluster.run(for: 10)
-        let node = try #require(try machine(cluster, 3).node?.node)
+        return cluster
+    }
+
+    private func running(
+        _ cluster: GrowingCluster,
+        _ number: UInt32
+    ) throws -> Node<MemoryKeyValueStore> {
+        try #require(try machine(cluster, number).node?.node)
+    }
+
+    private func changedKey(_ cluster: GrowingCluster, _ number: UInt32) throws -> [UInt8] {
+        try running(cluster, number).storedView().reader(partition).keys.key(.record).bytes
+    }
+
+    private func changeRow(_ cluster: GrowingCluster, _ number: UInt32) throws {
         var batch = WriteBatch()
-        batch.put(node.view().reader(partition).keys.key(.record).bytes, [1], in: .state)
-        try machine(cluster, 3).state.write(batch, sync: false)
-        let end = try write("#b:t.example", cluster)
-        try awaitCompaction(cluster, of: end, at: 1)
-        try cluster.run { try status($0, 3).snapshot.problem == .diverged }
-        #expect(try status(cluster, 3).snapshot.firstIndex <= end)
-        #expect(try status(cluster, 1).snapshot.problem == nil)
+        batch.put(try changedKey(cluster, number), [UInt8(number)], in: .state)
+        try machine(cluster, number).state.write(batch, sync: false)
+        try machine(cluster, number).state.flush(wait: true)
+    }
+
+    private func hasChangedRow(_ cluster: GrowingCluster, _ number: UInt32) throws -> Bool {
+        try machine(cluster, number).state.get(changedKey(cluster, number), in: .state) != nil
+    }
+
+    @Test(
+        "An idle replica that differs from the majority is replaced, even if its node restarts",
+        arguments: [true, false],
+        [0, 2, 40]
+    )
+    func divergence(isLeader: Bool, stepsBeforeRestart: Int) throws {
+        let cluster = try makeIdleCluster(voters: [1, 2, 3])
+        let leader = try status(cluster, 1).leader.node.raw
+        let changed = isLeader ? leader : leader % 3 + 1
+        let before = try cluster.group(partition, at: 1)?.members
+        try changeRow(cluster, changed)
+        try cluster.run("detection") { try running($0, changed).faults.first?.cause is Divergence }
+        #expect(try running(cluster, changed).view().withheld == [partition])
+        for _ in 0..<stepsBeforeRestart { try cluster.step() }
+        cluster.stop(changed)
+        try cluster.start(changed)
+        try cluster.run("repair") {
+            try $0.isHeld(by: [1, 2, 3]) && $0.group(partition, at: changed)?.members != before
+                && $0.holds("#a:t.example", at: changed)
+        }
+        for number in 1...3 as ClosedRange<UInt32> { #expect(try !hasChangedRow(cluster, number)) }
+    }
+
+    @Test("No replica is replaced unless several voters agree", arguments: [true, false])
+    func divergenceWithoutMajority(hasOneVoter: Bool) throws {
+        let cluster = try makeIdleCluster(
+            voters: hasOneVoter ? [1] : [1, 2, 3],
+            learners: hasOneVoter ? [2] : []
+        )
+        try changeRow(cluster, 1)
+        try changeRow(cluster, 2)
+        try cluster.run(for: 40)
+        let problems = try cluster.machines.keys.map {
+            try status(cluster, $0.raw).snapshot.problem
+        }
+        #expect(problems.contains(.diverged))
+        #expect(try hasChangedRow(cluster, 1))
+        #expect(try hasChangedRow(cluster, 2))
     }
 
     @Test("A snapshot is abandoned below the critical disk reserve and is taken again later")

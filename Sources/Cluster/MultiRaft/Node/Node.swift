@@ -158,6 +158,7 @@ package final class Node<Store: KeyValueStore>: Sendable {
                 }
                 if let voters = output.voterNodes { liveness.inbox.put(.voters(voters)) }
                 if !output.applied.isEmpty { publish(output.applied) }
+                for found in output.divergences { settings.recordDivergence?(found) }
                 if let ids = output.partitionsBehind { shared.partitionsBehind = ids }
                 for typing in output.typing { onTyping(typing) }
                 shared.recordApplied(output.appliedEntries, bytes: output.state.byteSize)

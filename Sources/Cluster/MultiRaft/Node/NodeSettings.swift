@@ -31,6 +31,9 @@ package struct NodeSettings: Sendable {
     /// Receives the time from the submission of each successful command to its result, in a
     /// scheduler iteration.
     package var observeCommit: (@Sendable (_ nanoseconds: UInt64) -> Void)?
+    /// Receives each difference from another replica, in a scheduler iteration. If this node's
+    /// replica is discarded, it is already out of service, but that decision is not durable yet.
+    package var recordDivergence: (@Sendable (Divergence) -> Void)?
     package init(serverName: String, partitions: Int) {
         self.serverName = serverName
         self.partitions = partitions

@@ -104,7 +104,7 @@ extension ReplicaScheduler {
         // Only peers can reveal these losses, so a restart would let the replica vote again. Other
         // errors are not recorded: a bug could raise one on all nodes and discard every replica.
         switch error {
-        case is SupersededReplica, StepError.logLost(commit: _, lastIndex: _):
+        case is SupersededReplica, is Divergence, StepError.logLost(commit: _, lastIndex: _):
             membership.pendingWrites.append(
                 Membership.PendingWrite(
                     partition: replica.id,

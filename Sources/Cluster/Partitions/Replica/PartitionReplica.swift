@@ -53,7 +53,7 @@ package struct PartitionReplica: Sendable {
     var unconfirmedRestarts: Set<UInt64> = []
     package internal(set) var applied: LogIndex
     /// The commit index at the first contact with a leader since startup.
-    private var catchUpTarget = LogIndex.zero
+    private(set) var catchUpTarget = LogIndex.zero
     /// The last log index at startup, if the node has peers. Earlier entries may add those peers,
     /// so the membership may be stale until this index is applied.
     let membersKnownFrom: LogIndex

@@ -244,6 +244,8 @@ package struct SchedulerOutput: Sendable {
     package var refusedClocks: [RefusedClock] = []
     /// The number of entries applied in this iteration.
     package var appliedEntries = 0
+    /// The differences from other replicas that this iteration found.
+    package var divergences: [Divergence] = []
     /// Partitions that went out of service.
     package var faults: [PartitionFault] = []
     /// Whether work was deferred so that it can be batched with later work. The caller must send

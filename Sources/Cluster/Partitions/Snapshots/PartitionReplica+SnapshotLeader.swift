@@ -83,7 +83,11 @@ extension PartitionReplica {
             return true
         }
         // The entry that sealed the last snapshot is not a change.
-        guard rows.index > (last.isSealed ? last.index.next : last.index) else { return false }
+        guard rows.index > (last.isSealed ? last.index.next : last.index) else {
+            // Faulty hardware can change a row without any entry.
+            return !isAlone
+                && reading.isAtLeast(seconds: settings.comparisonSeconds, from: last.time)
+        }
         let since = last.index > .zero ? last.time : firstEntryTime()
         return reading.isAtLeast(seconds: settings.intervalSeconds, from: since)
     }

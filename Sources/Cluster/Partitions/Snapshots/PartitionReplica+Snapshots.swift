@@ -63,6 +63,7 @@ extension PartitionReplica {
         snapshotting.cut = (index, rows, changes)
         snapshotting.attempt = SnapshotTaking.Attempt(
             tail: tail,
+            hasSeveralVoters: hasSeveralVoters,
             phase: .awaitingView(chunkBytes: due.chunkBytes)
         )
     }
@@ -90,18 +91,10 @@ extension PartitionReplica {
         if let attempt = snapshotting.attempt, attempt.index <= max(snapshotIndex, base) {
             // A snapshot from another replica was installed in the meantime.
             snapshotting.abandon()
-        } else if let attempt = snapshotting.attempt, let sealed = attempt.sealedDigest,
-            case .written(let snapshot, let digest) = attempt.phase
+        } else if let attempt = snapshotting.attempt,
+            case .written(let snapshot, let digest) = attempt.phase, digest == attempt.sealedDigest
         {
-            if digest == sealed {
-                makeCurrent(snapshot, into: &log)
-            } else if attempt.index <= lastIndexAtOpening {
-                // A restore or an accepted loss can change the entries before an old snapshot. A
-                // new snapshot shows whether the replicas really differ.
-                snapshotting.abandon()
-            } else {
-                snapshotting.fail(.diverged, retryAt: .max)
-            }
+            makeCurrent(snapshot, into: &log)
         }
         for index in snapshotting.abandoned where index != snapshotIndex {
             RaftSnapshotStore.discard(id, at: index, into: &log.rows)

@@ -12,7 +12,7 @@ import RaftSnapshots
 /// 3. The replicas report their digests. When a majority agrees, the leader proposes
 ///    `SnapshotSealed`.
 /// 4. Each replica with that digest makes the snapshot its current one, and can then truncate its
-///    log.
+///    log. A replica with another digest is replaced.
 ///
 /// Nothing about an unfinished snapshot is stored. A replica that restarts reports that it missed
 /// the snapshot, and the leader proposes a new one.
@@ -78,7 +78,7 @@ extension ReplicaScheduler {
         if let outcome = snapshots.outcome.take() { finishTask(outcome, &log) }
         if tick >= snapshots.nextPassTick {
             snapshots.nextPassTick = tick + Self.passTicks
-            let own = try passOverReplicas(&log)
+            let own = try passOverReplicas(&log, &output)
             report(own, stores.layout, &output)
             try proposeSnapshotEntries(own, stores.layout, reading, &output)
             try truncateLogs(stores, &log, reading)
@@ -118,7 +118,7 @@ extension ReplicaScheduler {
         case .advanced(let id, _, chunk: .some) where space == .critical:
             withAttempt(id) { $0.fail(.noSpace, retryAt: retryTick) }
         case .advanced(let id, let phase, let chunk):
-            guard withAttempt(id, { $0.attempt?.phase = phase }) else { return }
+            guard withAttempt(id, { $0.advance(to: phase) }) else { return }
             if case .written = phase { snapshots.nextPassTick = 0 }
             guard let chunk else { return }
             RaftSnapshotStore.put(
@@ -152,14 +152,20 @@ extension ReplicaScheduler {
 
     /// Completes the sealed snapshots, and returns the progress of this node's replicas.
     private mutating func passOverReplicas(
-        _ log: inout LogBatch
+        _ log: inout LogBatch,
+        _ output: inout SchedulerOutput
     ) throws -> [PartitionID: SnapshotReport.Replica] {
         var progress: [PartitionID: SnapshotReport.Replica] = [:]
+        let peers = peerTracker
+        let reports = peers.nodes.compactMap { snapshots.reports[$0]?.report }
         for id in dataPartitions {
             try with(id) { [tick] replica in
                 try replica.refreshSnapshotRows(tick)
                 replica.finishSnapshot(into: &log)
                 progress[id] = replica.snapshotProgress(tick)
+                replica.compareDigest(with: reports, &output)
+                // This comes last, so that the peers still receive a discarded replica's digest.
+                try replica.resolveDivergence(peers, &output)
             }
         }
         return progress

@@ -8,6 +8,8 @@ package struct SnapshotSettings: Sendable {
     package var logBytes = SettingDefaults.snapshotLogBytes
     /// The longest time for which a partition that has changed goes without a snapshot.
     package var intervalSeconds = SettingDefaults.snapshotIntervalSeconds
+    /// The longest time for which the replicas of an unchanged partition are not compared.
+    package var comparisonSeconds = SettingDefaults.snapshotIntervalSeconds
     /// The longest time for which truncation waits for a backup target.
     package var truncationWaitSeconds = SettingDefaults.truncationWaitSeconds
     package var chunkBytes = RaftSnapshotWriter.defaultChunkBytes

@@ -4,7 +4,8 @@ package import Primitives
 package struct SnapshotStatus: Sendable {
     /// The reason why a replica did not keep the last snapshot that it attempted.
     package enum Problem: Hashable, Sendable {
-        /// The replica's rows differ from those of other replicas at the same log index.
+        /// The replica's rows differ from those of other replicas at the same log index, and no
+        /// agreeing majority is available to replace the replica.
         case diverged
         /// The rows could not be read, or the snapshot could not be read back.
         case unreadable(String)

@@ -18,12 +18,22 @@ struct SnapshotTaking: Sendable {
         }
 
         let tail: LogTail
+        let hasSeveralVoters: Bool
         var phase: Phase
+        var tables: [TableSummary] = []
         /// The digest on which the voters agreed, once the replica has applied that entry.
         var sealedDigest: Digest?
 
         var index: LogIndex { tail.index }
         var isWritten: Bool { if case .written = phase { true } else { false } }
+    }
+
+    /// What the replica remembers of the last snapshot that it wrote, as evidence of a divergence.
+    struct Summary: Sendable {
+        let index: LogIndex
+        let digest: Digest
+        let tables: [TableSummary]
+        var isReported = false
     }
 
     /// The values of the partition's rows on which the decision to take a snapshot depends.
@@ -37,6 +47,7 @@ struct SnapshotTaking: Sendable {
     }
 
     var attempt: Attempt?
+    var summary: Summary?
     /// The indexes of abandoned attempts whose chunks must still be deleted.
     var abandoned: [LogIndex] = []
     /// The rows and changes of this iteration up to its last `SnapshotDue` entry.
@@ -56,6 +67,14 @@ struct SnapshotTaking: Sendable {
     /// Whether a failed attempt has left deleted chunks that only a compaction removes.
     var hasGarbage = false
     var completedCount: UInt64 = 0
+
+    mutating func advance(to phase: Attempt.Phase) {
+        attempt?.phase = phase
+        if case .encoding(let writer) = phase { attempt?.tables = writer.tables }
+        if case .written(let snapshot, let digest) = phase {
+            summary = Summary(index: snapshot.index, digest: digest, tables: attempt?.tables ?? [])
+        }
+    }
 
     mutating func abandon() {
         if let attempt { abandoned.append(attempt.index) }

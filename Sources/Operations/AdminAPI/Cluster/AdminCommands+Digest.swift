@@ -13,17 +13,17 @@ extension AdminCommands {
     /// queued earlier.
     private static let volatileTables: Set<Table> = [.applied, .group, .outboxRow, .outboxFloor]
 
-    /// Returns a hash of all rows outside the audit partition. The hash is equal on all nodes and
-    /// stays constant while there are no writes.
+    /// Returns a hash of all rows outside the audit partition. The hash is equal on all nodes that
+    /// return the same applied indexes.
     func digestState() throws(AdminFailure) -> LogDigestResponse {
         let partitions = node.map.groups.filter { $0 != .audit }
         try waiting { [node] in try await node.readBarrier(partitions) }
-        let spaces = node.lazyView().spaces
-        let wanted = Set(partitions.map { spaces[$0] })
+        let view = node.storedView()
+        let wanted = Set(partitions.map { view.spaces[$0] })
         var digest = Digest.zero
         var count: Int64 = 0
         try reading {
-            try files.state.view().scan(from: [], to: [], in: .state, reverse: false) {
+            try view.store.scan(from: [], to: [], in: .state, reverse: false) {
                 bytes,
                 value in
                 let key = Array(bytes)
@@ -43,6 +43,15 @@ extension AdminCommands {
                 return true
             }
         }
-        return LogDigestResponse(rows: count, digest: "\(digest)")
+        let applied = try reading {
+            try partitions.sorted().map { partition in
+                let index = try view.reader(partition).applied?.index ?? .zero
+                return LogDigestResponse.Partition(
+                    partition: partition.description,
+                    appliedIndex: Int64(index.raw)
+                )
+            }
+        }
+        return LogDigestResponse(rows: count, digest: "\(digest)", partitions: applied)
     }
 }

@@ -305,6 +305,11 @@ package final class NodeMaintenance: @unchecked Sendable {
     /// wait for the scheduler.
     package var partitions: [PartitionStatus] { seen.withLock { $0 } }
 
+    /// The partitions whose replicas differ and cannot be repaired, at most one second ago.
+    package var divergedPartitions: [PartitionID] {
+        partitions.filter { $0.snapshot.problem == .diverged }.map(\.partition)
+    }
+
     /// The partitions that this node leads, at most one second ago.
     package var leadership: Leadership {
         Leadership { [self] in partitions.filter(\.isLeader).map(\.partition) }

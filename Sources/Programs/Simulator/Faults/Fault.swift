@@ -38,6 +38,8 @@ struct Fault: Sendable {
         /// A node restarts with an older copy of its disks. If its peers could not detect that, the
         /// running node discards one replica instead.
         case rolledBackDisks
+        /// The rows of one replica change without a log entry.
+        case changedRow
         /// The disk runs out of space.
         case fullDisk
         /// A disk hangs for so long that the process must exit.
@@ -64,7 +66,8 @@ struct Fault: Sendable {
         /// The kinds that need no regions, membership changes or upgrades, excluding the `rare`
         /// kinds.
         static let usual = allCases.filter {
-            !([joining, drain, removal, longOutage, regionLoss] + rare + regional + upgrading)
+            !([joining, drain, removal, longOutage, regionLoss, changedRow] + rare + regional
+                + upgrading)
                 .contains($0)
         }
         /// The kinds that few runs use. They were added later, and listing them in `usual` would
@@ -165,7 +168,7 @@ extension Fault.Kind {
         // This is the delay until the new machine starts.
         case .joining: 0...Span.seconds(3)
         case .drain: Span.seconds(3)...Span.seconds(15)
-        case .removal, .finalization: 0...0
+        case .removal, .finalization, .changedRow: 0...0
         // Some restarts take long enough for the other nodes to truncate their logs.
         case .upgrade, .downgrade: Span.milliseconds(50)...Span.seconds(3)
         case .longOutage: Span.seconds(8)...Span.seconds(16)

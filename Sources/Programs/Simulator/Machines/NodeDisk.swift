@@ -20,6 +20,7 @@ final class NodeDisk {
     /// Whether the disk was rolled back and no peer has reported it yet.
     var isRolledBack = false
     var isFull = false
+    var changedRow: ChangedRow?
     /// Whether the disk has the uploaded files. The files themselves are not simulated.
     var hasFiles = false
     var corruptRows: [CorruptRow] = []
@@ -41,8 +42,8 @@ final class NodeDisk {
         try log.write(write.rows, sync: false)
     }
 
-    /// Whether the disk is free of corruption, rollback and lack of space.
-    var isHealthy: Bool { !isCorrupt && !isRolledBack && !isFull }
+    /// Whether the disk is free of corruption, rollback, lack of space and changed rows.
+    var isHealthy: Bool { !isCorrupt && !isRolledBack && !isFull && !isDiverged }
 
     var isCorrupt: Bool { !corruptRows.isEmpty || !deferredCorruption.isEmpty }
 

@@ -65,6 +65,7 @@ struct RowDigests: Sendable {
     ) throws(StoreError) {
         // The row that lists the generations is local to the node and is not replicated.
         guard let space = RowSpace(ofKey: key), space.generation != .none else { return }
+        guard key[RowSpace.prefixBytes] != ChangedRow.table else { return }
         let before: UInt64?
         if let known = changed[key] {
             before = known

@@ -182,6 +182,8 @@ struct NodeOutput: Sendable {
     var applied: [(partition: PartitionID, index: LogIndex)] = []
     /// The partitions whose rows were replaced by those of a Raft snapshot.
     var replaced: [PartitionID] = []
+    /// The partitions whose replica was discarded because it differed from the majority.
+    var diverged: [PartitionID] = []
     var outcomes: [Outcome] = []
     var syncs: [Sync] = []
     var reads: [Read] = []
@@ -218,6 +220,12 @@ final class NodeProcess {
         let feed = ChangeFeed { jobs in output.change { $0.jobs += jobs } }
         self.feed = feed
         let wall = machine.clock.time.wall
+        var settings = settings
+        settings.recordDivergence = { found in
+            if found.counterpart == .majority {
+                output.change { $0.diverged.append(found.partition) }
+            }
+        }
         let node = Node(
             settings: settings,
             log: machine.disk.log,

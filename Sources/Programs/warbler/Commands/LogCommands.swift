@@ -28,9 +28,9 @@ struct LogDigest: ParsableCommand {
         commandName: "digest",
         abstract: "Print a hash of the state store, to compare nodes.",
         discussion: """
-            Nodes that have applied the same log entries print the same hash, so compare them \
-            while there are no writes. The hash excludes the audit log and internal replication \
-            state. The node must be running and have a quorum.
+            The command also prints the applied index of each partition. Nodes that print the same \
+            indexes must print the same hash. The hash excludes the audit log and internal \
+            replication state. The node must be running and have a quorum.
             """
     )
 

@@ -39,7 +39,20 @@ package struct LogVerifyResponse: Codable, Sendable {
 package struct LogDigestResponse: Codable, Sendable {
     package let rows: Int64
     package let digest: String
-    package init(rows: Int64, digest: String) { (self.rows, self.digest) = (rows, digest) }
+    /// The log entries that the hashed rows reflect, or nil from a node that runs release 0.9.0.
+    package let partitions: [Partition]?
+    package init(rows: Int64, digest: String, partitions: [Partition]) {
+        (self.rows, self.digest, self.partitions) = (rows, digest, partitions)
+    }
+
+    /// The last applied log entry of one partition.
+    package struct Partition: Codable, Sendable {
+        package let partition: String
+        package let appliedIndex: Int64
+        package init(partition: String, appliedIndex: Int64) {
+            (self.partition, self.appliedIndex) = (partition, appliedIndex)
+        }
+    }
 }
 
 /// The result of `log.inspect`.

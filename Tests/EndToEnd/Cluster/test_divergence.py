@@ -1,0 +1,157 @@
+"""A replica whose rows differ from those of the majority is replaced without a command."""
+
+import json
+import subprocess
+
+import pytest
+
+from harness.alerts import firing
+from harness.cluster import Cluster
+from harness.eventually import eventually
+from harness.matrix import Client
+from harness.node import SERVER_NAME, Release, binary
+from harness.raft_snapshots import SHORT_SNAPSHOTS, data_partitions
+from harness.wire import Transport
+
+ALIAS = f"#changed:{SERVER_NAME}"
+REPAIRS = "warbler_divergence_repairs_total"
+
+
+class Scene:
+    """Three nodes with one data partition, which takes a snapshot only when a test writes enough."""
+
+    def __init__(self, context, release=Release.CURRENT, **testing):
+        context.transport = Transport.TLS
+        testing = {"snapshot_log_bytes": 65_536, "truncation_wait_seconds": 0, "alert_hold_seconds": 2, **testing}
+        settings = {"partitions": {"count": 1}, "testing": testing, "metrics": {"serve": "everyone"}}
+        self.cluster = Cluster(context, 3, settings | {"rate_limits": None, "limits": None}, release=release)
+        self.nodes = list(self.cluster.nodes.values())
+        self.anna = Client.register(self.nodes[0].port, "anna")
+        self.room = self.anna.create_room(room_alias_name="changed")
+        self.sent = []
+
+    def change_row(self, node, room, partition=1):
+        """Points the alias to another room on one node, which then runs the current release."""
+        assert self.resolve(node) == self.room
+        node.stop()
+        forger = [binary("audit-forger"), node.data, node.key, SERVER_NAME]
+        subprocess.run([*forger, "alias", str(partition), "--room", room], check=True, timeout=60)
+        node.release = Release.CURRENT
+        self.cluster.revive(node)
+
+    def resolve(self, node):
+        with self.anna.clone(node.port) as client:
+            return client.get("/_matrix/client/v3/directory/room/%23" + ALIAS[1:])["room_id"]
+
+    def lead_from(self, node):
+        def transfer():
+            node.cli("cluster", "transfer-leadership", str(self.nodes.index(node) + 1), check=False)
+            return data_partitions(node)[1]["leader"]
+
+        eventually(transfer, "the node leads the partition")
+
+    def cause_snapshot(self):
+        for number in range(3):
+            self.sent.append(self.anna.send(self.room, str(number), "needle " + "x" * 30_000))
+
+    def await_equal_rows(self):
+        self.cluster.wait_until(lambda seen: seen["failure_tolerance"] == 1)
+
+        def digests():
+            results = [node.cli("log", "digest", "--json", check=False) for node in self.nodes]
+            return [json.loads(one.stdout) for one in results if one.returncode == 0]
+
+        def have_equal_indexes(seen):
+            return len(seen) == 3 and all(one["partitions"] == seen[0]["partitions"] for one in seen)
+
+        seen = eventually(digests, "all nodes have applied the same entries", until=have_equal_indexes)
+        assert [one["partition"] for one in seen[0]["partitions"] if one["applied_index"] > 0] == ["0", "1", "keys"]
+        assert len({one["digest"] for one in seen}) == 1
+
+
+def _tables(file):
+    return {line for line in file.read_text().splitlines() if line.startswith("table ")}
+
+
+@pytest.mark.timeout(240)
+@pytest.mark.parametrize("case", ["follower", "leader", "killed"])
+def test_changed_row_is_repaired_without_a_command(context, case):
+    scene = Scene(context)
+    a, b, c = scene.nodes
+    scene.change_row(c, "!wrong")
+    scene.lead_from(c if case == "leader" else a)
+    assert scene.resolve(c) == "!wrong"
+    scene.cause_snapshot()
+
+    evidence = c.data / "divergence-1-discarded"
+    eventually(evidence.exists, "the node discards its replica", interval=0.05)
+    assert [node.metric(REPAIRS) for node in (a, b, c)] == [0, 0, 1]
+    if case == "killed":
+        c.kill()
+        c.start()
+    eventually(lambda: c.metric("warbler_raft_snapshots_installed_total"), "the node installs the majority's snapshot")
+    scene.await_equal_rows()
+    assert [scene.resolve(node) for node in (a, b, c)] == [scene.room] * 3
+    eventually(lambda: ("replica_repaired", "c") in firing(a), "an alert names the node")
+    assert "E-LOG-DIVERGED" in c.log_text() and "search index is unusable" in c.log_text()
+    assert {line.split()[1] for line in _tables(evidence) ^ _tables(a.data / "divergence-1")} == {"alias"}
+    assert not any(word in evidence.read_text() for word in ("wrong", "changed:", "anna", "needle"))
+
+    # The new replica votes, and it has every acknowledged message.
+    a.stop()
+    there = scene.anna.clone(c.port)
+    scene.sent.append(there.send(scene.room, "last", "after the repair"))
+    page = there.get(there.room_path(scene.room, "messages?dir=b&limit=4"))["chunk"]
+    assert [event["event_id"] for event in reversed(page)] == scene.sent
+
+
+@pytest.mark.timeout(240)
+@pytest.mark.parametrize(("name", "number"), [("0", 0), ("audit", 0xFFFE)])
+def test_control_and_audit_partitions_are_repaired(context, name, number):
+    scene = Scene(context, **SHORT_SNAPSHOTS["testing"])
+    a, _, c = scene.nodes
+    scene.change_row(c, "!wrong", number)
+    # This writes to both partitions.
+    a.cli("alert", "test", check=False)
+    eventually((c.data / f"divergence-{name}-discarded").exists, "the node discards its replica")
+    eventually(lambda: c.metric("warbler_partitions_unavailable") == 0, "the node serves the partition again")
+    scene.await_equal_rows()
+    assert json.loads(c.cli("rebuild", "--json").stdout)["equal"]
+    scene.anna.clone(c.port).send(scene.room, "last", "after the repair")
+    assert [node.metric(REPAIRS) for node in scene.nodes] == [0, 0, 1]
+
+
+@pytest.mark.timeout(240)
+def test_peers_of_the_previous_release_repair_a_replica(context):
+    scene = Scene(context, Release.PREVIOUS)
+    c = scene.nodes[2]
+    scene.change_row(c, "!wrong")
+    scene.cause_snapshot()
+    eventually(lambda: c.metric("warbler_raft_snapshots_installed_total"), "the node installs the majority's snapshot")
+    scene.cluster.wait_until(lambda seen: seen["failure_tolerance"] == 1)
+    assert c.metric(REPAIRS) == 1
+    assert scene.resolve(c.restart_as(Release.PREVIOUS)) == scene.room
+
+
+@pytest.mark.timeout(240)
+def test_nothing_is_overwritten_without_an_agreeing_majority(context):
+    scene = Scene(context)
+    a, b, c = scene.nodes
+    scene.change_row(b, "!wrong")
+    scene.change_row(c, "!other")
+    scene.cause_snapshot()
+    eventually(lambda: "replica_diverged" in dict(firing(a)), "an alert fires")
+    assert [scene.resolve(node) for node in (a, b, c)] == [scene.room, "!wrong", "!other"]
+    for node in (a, b, c):
+        assert data_partitions(node)[1]["snapshot_index"] == 0 and node.metric(REPAIRS) == 0
+        assert (node.data / "divergence-1").exists()
+
+    # The remedy of E-LOG-DIVERGED on one node creates a majority, which repairs the other node.
+    assert not json.loads(b.cli("rebuild", "--json", check=False).stdout)["equal"]
+    b.stop()
+    (b.data / "state").rename(b.data.parent / "diverged-state")
+    b.start()
+    eventually(lambda: c.metric("warbler_raft_snapshots_installed_total"), "the last node is repaired")
+    scene.await_equal_rows()
+    assert scene.resolve(c) == scene.room
+    eventually(lambda: "replica_diverged" not in dict(firing(a)), "the alert resolves", 120)
