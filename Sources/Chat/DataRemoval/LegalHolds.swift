@@ -12,8 +12,8 @@ package struct ErasureDeferred: Error {
     package init(by roomID: RoomID) { self.roomID = roomID }
 }
 
-/// A service that places and lifts legal holds, and orders them against the deletion of keys and
-/// files.
+/// A service that places and lifts legal holds, and orders them against the deletion of keys,
+/// files and audit entries.
 package struct LegalHolds: Sendable {
     private let commands: CommandClient
 
@@ -30,7 +30,7 @@ package struct LegalHolds: Sendable {
             in: commands.node.map.partition(of: roomID)
         )
         try await AuditScope.recording(nil) {
-            for partition in [PartitionID.keys] + commands.node.map.shared {
+            for partition in [PartitionID.keys, .audit] + commands.node.map.shared {
                 _ = try await commands.perform(.fenceDeletions(FenceDeletions()), in: partition)
             }
         }
@@ -79,6 +79,20 @@ package struct LegalHolds: Sendable {
                 in: .keys
             )
         }
+    }
+
+    /// Expires the first `count` audit entries. Returns false instead if any room is held, or if a
+    /// restore has paused expiry.
+    package func expireAuditEntries(count: UInt64) async throws -> Bool {
+        guard try await !commands.reading.latestRetention().isPaused else { return false }
+        var isSubmitted = false
+        try await checkingHolds(toDeleteIn: .audit) { view, index in
+            guard view.holds.isEmpty else { return }
+            let command = ExpireAuditEntries(count: count, checkedAt: index)
+            _ = try await commands.perform(.expireAuditEntries(command), in: .audit)
+            isSubmitted = true
+        }
+        return isSubmitted
     }
 
     /// Calls `delete` with the legal holds and the value for its command's `checkedAt`, until the

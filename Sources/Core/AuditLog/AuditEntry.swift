@@ -86,6 +86,9 @@ package struct AuditEntry: Hashable, Sendable {
         self.sealed = sealed
     }
 
+    /// Returns the value of an unencrypted detail.
+    package subscript(name: String) -> String? { details.first { $0.name == name }?.value }
+
     package var encoded: [UInt8] {
         var writer = JSONWriter(reserving: 512)
         writer.object { entry in

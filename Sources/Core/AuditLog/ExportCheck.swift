@@ -1,4 +1,5 @@
 package import Encryption
+package import Primitives
 
 /// A verifier for an audit log export. It rebuilds the Merkle tree from the entries and compares it
 /// with the export's tiles and checkpoint, and with checkpoints and hashes saved elsewhere. Memory
@@ -11,12 +12,16 @@ package struct ExportCheck {
         package var verifiedCount: UInt64 = 0
         /// Whether the export contains the keys that decrypt personal data.
         package var hasEntryKeys = false
+        /// The entry that accounts for the expired entries, if there are any.
+        package var expiry: ExpiryRecord?
         package var problems: [String] = []
     }
 
     private let checkpoint: Checkpoint
     private let key: CheckpointKey
     private let read: (_ path: String) throws -> [UInt8]?
+    /// The number of leading entries that the export declares as expired.
+    package var expiredCount: UInt64 = 0
     /// Checkpoints that were saved outside the export.
     package var savedCheckpoints: [Checkpoint] = []
     /// Returns the witness's next entry hash, or nil after the last.
@@ -34,7 +39,8 @@ package struct ExportCheck {
         self.read = read
     }
 
-    package func run() throws -> VerificationResult {
+    /// - Parameter now: The time on the verifier's machine.
+    package func run(now: WallTime) throws -> VerificationResult {
         var (result, tiles, comparison) = (VerificationResult(), Tiles(), EntryHashComparison())
         var roots = [UInt64(0): tiles.tree.root]
         let sizes = Set(savedCheckpoints.map(\.size))
@@ -46,12 +52,26 @@ package struct ExportCheck {
                 firstFileProblem = "\(file.path) does not match the hashes of the entries"
             }
         }
+        var oldestLeaf: [UInt8] = []
+        func append(_ hash: Digest) throws {
+            comparison.compare(hash, saved: try witnessed())
+            try check(tiles.append(hash))
+            if sizes.contains(tiles.tree.size) { roots[tiles.tree.size] = tiles.tree.root }
+        }
         for first in stride(from: 0, to: checkpoint.size, by: Int(Tiles.width)) {
             let range = Tiles.range(around: first, in: checkpoint.size)
-            let path = Tiles.path(in: Tiles.bundleDirectory, upTo: range.upperBound)
+            let isExpired = first < expiredCount
+            let path = Tiles.path(
+                in: isExpired ? "tile/0" : Tiles.bundleDirectory,
+                upTo: range.upperBound
+            )
             guard let bundle = try read(path) else {
                 firstFileProblem = firstFileProblem ?? "\(path) is missing"
                 break
+            }
+            if isExpired {
+                for hash in Digest.all(in: bundle).prefix(range.count) { try append(hash) }
+                continue
             }
             let entries = Tiles.entries(of: bundle)
             if entries.count != range.count {
@@ -61,17 +81,20 @@ package struct ExportCheck {
             }
             let keysPath = Tiles.path(in: EntryKeyBundle.directory, upTo: range.upperBound)
             let entryKeys = try read(keysPath)
-            if first == 0 { result.hasEntryKeys = entryKeys != nil }
+            if first == expiredCount {
+                result.hasEntryKeys = entryKeys != nil
+                oldestLeaf = Array(entries.first ?? [])
+            }
             if (entryKeys != nil) != result.hasEntryKeys {
                 keyProblem = keyProblem ?? "some files in \(EntryKeyBundle.directory) are missing"
             } else if let entryKeys, !isSigned(entryKeys, for: entries) {
                 keyProblem = keyProblem ?? "\(keysPath) does not match its signature"
             }
             for entry in entries {
-                let hash = MerkleTree.hash(ofLeaf: entry)
-                comparison.compare(hash, saved: try witnessed())
-                try check(tiles.append(hash))
-                if sizes.contains(tiles.tree.size) { roots[tiles.tree.size] = tiles.tree.root }
+                try append(MerkleTree.hash(ofLeaf: entry))
+                if expiredCount > 0, let record = ExpiryRecord(Array(entry)) {
+                    result.expiry = record
+                }
             }
             progress(tiles.tree.size)
         }
@@ -88,7 +111,25 @@ package struct ExportCheck {
         }
         if let firstFileProblem { result.problems.append(firstFileProblem) }
         if let keyProblem { result.problems.append(keyProblem) }
+        if expiredCount > 0, let problem = expiryProblem(result.expiry, oldestLeaf, now: now) {
+            result.problems.append("entries 1 to \(expiredCount) are missing, but \(problem)")
+            result.expiry = nil
+        }
         return result
+    }
+
+    private func expiryProblem(
+        _ record: ExpiryRecord?,
+        _ oldestLeaf: [UInt8],
+        now: WallTime
+    ) -> String? {
+        guard let record, record.count == expiredCount else {
+            return "no entry records their expiry"
+        }
+        guard record.time <= now.adding(milliseconds: millisecondsPerDay) else {
+            return "their expiry is dated in the future"
+        }
+        return record.isJustified(by: oldestLeaf) ? nil : "they were too recent to expire"
     }
 
     /// Returns whether a file contains one item for each entry, followed by a valid signature.
@@ -114,7 +155,8 @@ package struct ExportCheck {
             )
         } else if root != old.root {
             result.problems.append("the export is inconsistent with \(name)")
-        } else {
+        } else if old.size > expiredCount {
+            // A checkpoint that covers only expired entries proves nothing about the others.
             result.verifiedCount = max(result.verifiedCount, old.size)
         }
     }

@@ -14,6 +14,12 @@ package struct MerkleTree: Hashable, Sendable {
         Digest(of: [0], then: leaf)
     }
 
+    /// Returns the leaf hash of a stored entry. The row of an expired entry is the hash itself,
+    /// which is shorter than any entry.
+    package static func hash(ofRow row: [UInt8]) -> Digest {
+        row.count == Digest.count ? Digest(row) : hash(ofLeaf: row[...])
+    }
+
     private static func hash(_ left: Digest, _ right: Digest) -> Digest {
         var bytes: [UInt8] = []
         bytes.reserveCapacity(1 + 2 * Digest.count)

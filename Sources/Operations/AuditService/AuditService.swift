@@ -19,7 +19,7 @@ import Queries
 /// The background service that maintains the audit log.
 ///
 /// Every node records its start, its configuration changes, counted events and spooled events. The
-/// leader of the audit partition also signs checkpoints and destroys expired monthly keys.
+/// leader of the audit partition also signs checkpoints and expires monthly keys and entries.
 ///
 /// `@unchecked Sendable`: after `start`, mutable state is accessed only on the job's queue.
 package final class AuditService: @unchecked Sendable {
@@ -39,6 +39,7 @@ package final class AuditService: @unchecked Sendable {
     private let logger: Logger
     private var hasRecordedStart = false
     private var nextCheckpoint = MonotonicTime.zero
+    private var isExpiryDue = false
     private var uptime = UptimeMeter()
 
     package init(
@@ -92,6 +93,8 @@ package final class AuditService: @unchecked Sendable {
             lastSignedEntry: Int64(try rows.auditCheckpoint()?.size ?? 0),
             verificationKey: try signer().key.description
         )
+        status.retention = try rows.auditRetentionDays().map { "\($0)d" } ?? "forever"
+        status.lastExpiredEntry = Int64(try rows.expiredAuditCount())
         status.syslog = try syslog?.status()
         return status
     }
@@ -101,17 +104,23 @@ package final class AuditService: @unchecked Sendable {
         if !hasRecordedStart { try recordStart() }
         guard !run.isCancelled else { return }
         let leads = leads()
+        let rows = node.view().reader(.audit)
         let hasPendingCounts =
-            try leads && node.view().reader(.audit).hasPendingEventCounts()
+            try leads
+            && (rows.hasPendingEventCounts()
+                || !rows.endedAuditPeriodNames(at: commands.time).isEmpty)
         if leads, MonotonicTime.now >= nextCheckpoint {
             try destroyExpiredMonthKeys()
             try perform(Self.signing)
             nextCheckpoint = MonotonicTime.now.adding(milliseconds: Self.checkpointMilliseconds)
+            isExpiryDue = true
         }
+        if leads, isExpiryDue { run.attempt { try expireEntries() } }
         // These steps come last because they fail when the disk is nearly full.
         let latest = try node.view().reader(.audit).uptimeSample()
         if let sample = uptime.sample(after: latest, at: commands.time), leads {
             try perform(sample.command)
+            isExpiryDue = true
             try destroyExpiredMonthKeys()
         }
         try commands.waiting { [commands] in try await commands.reportCountedEvents() }
@@ -168,6 +177,22 @@ package final class AuditService: @unchecked Sendable {
         let key = Cipher.derive(from: node.serverSecret(.pepper), for: .auditFingerprint)
         return configuration.secretSettings.mapValues {
             Self.hidden + hexadecimal(Cipher.hmacSHA256(key: key, Array($0.revealed.utf8)))
+        }
+    }
+
+    /// Expires one batch of entries. If that succeeds, the next run of the job continues.
+    private func expireEntries() throws {
+        isExpiryDue = false
+        // A restore can return to the first level, but keeps the retention period.
+        guard node.featureLevel >= ExpireAuditEntries.introduced else { return }
+        // The audit log is the queue of the syslog receiver.
+        let limit = try syslog?.delivered() ?? .max
+        let rows = node.view().reader(.audit)
+        guard let count = try rows.expirableAuditCount(now: commands.time, limit: limit) else {
+            return
+        }
+        isExpiryDue = try commands.waiting { [commands] in
+            try await LegalHolds(commands).expireAuditEntries(count: count)
         }
     }
 

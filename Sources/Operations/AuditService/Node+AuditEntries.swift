@@ -8,9 +8,12 @@ import Projections
 
 /// Reads and decrypts the entries of the audit log.
 extension Node {
-    /// Returns audit entries, decrypted with the keys that have not been destroyed.
+    /// Returns audit entries, decrypted with the keys that have not been destroyed. Expired
+    /// entries are omitted.
     package func decryptedAuditEntries(_ range: Range<UInt64>) throws -> [DecryptedAuditEntry] {
-        zip(range, try view().reader(.audit).auditEntries(range)).map { index, leaf in
+        let rows = view().reader(.audit)
+        let range = range.clamped(to: try rows.expiredAuditCount()..<UInt64.max)
+        return zip(range, try rows.auditEntries(range)).map { index, leaf in
             DecryptedAuditEntry(leaf, at: index) { $0.entryKeys(by: liveKey) }
         }
     }

@@ -84,7 +84,7 @@ final class SyslogShipper: @unchecked Sendable {
         )
     }
 
-    private func delivered() throws -> UInt64 {
+    func delivered() throws -> UInt64 {
         try metadata(deliveredMetadataName).flatMap { UInt64($0) } ?? 0
     }
 
@@ -132,7 +132,8 @@ final class SyslogShipper: @unchecked Sendable {
         // The node's files may have been closed by the time the receiver responds.
         guard !run.isCancelled else { throw NodeError.stopped }
         let delivered = try delivered()
-        let first = delivered - min(delivered, Self.entriesResent)
+        let expired = try node.view().reader(.audit).expiredAuditCount()
+        let first = max(expired, delivered - min(delivered, Self.entriesResent))
         return Connection(outlet: outlet, next: first, delivered: delivered)
     }
 

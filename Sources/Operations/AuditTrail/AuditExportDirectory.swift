@@ -3,6 +3,7 @@ package import AuditLog
 import Encryption
 import Glibc
 import Platform
+import Primitives
 
 /// An export of the audit log, in a directory format that third-party tools can also read. See
 /// `Specs/Reference/Formats/Audit.md`.
@@ -13,6 +14,10 @@ package struct AuditExportDirectory: Sendable {
     private let path: String
     package let checkpoint: Checkpoint
     package let key: CheckpointKey
+    private let expiredCount: UInt64
+
+    /// The leaf indexes of the entries that have not expired.
+    package var indexes: Range<UInt64> { min(expiredCount, checkpoint.size)..<checkpoint.size }
 
     package init(_ path: String) throws {
         guard let checkpoint = try Checkpoint(file: path + "/checkpoint"),
@@ -28,6 +33,7 @@ package struct AuditExportDirectory: Sendable {
         self.path = path
         self.checkpoint = checkpoint
         self.key = key
+        expiredCount = UInt64(try text(of: path + "/expired").filter { !$0.isNewline }) ?? 0
     }
 
     /// Writes a new export to `path`. The checkpoint is written last, so an interrupted export has
@@ -46,11 +52,21 @@ package struct AuditExportDirectory: Sendable {
         self.path = path
         checkpoint = page.checkpoint
         key = page.key
+        expiredCount = page.expiredCount
         try ensureOwnDirectory(path)
         var tiles = Tiles()
         var (auditEntries, entryKeys): ([[UInt8]], [[UInt8]]) = ([], [])
         while tiles.tree.size < checkpoint.size, !page.items.isEmpty {
+            guard page.expiredCount <= max(expiredCount, tiles.tree.size) else {
+                throw AdminFailure.badArgument(
+                    "Audit entries expired during the export. Delete \(path) and export again."
+                )
+            }
             for offset in page.items.indices where tiles.tree.size < checkpoint.size {
+                if tiles.tree.size < expiredCount {
+                    try tiles.append(MerkleTree.hash(ofRow: page.items[offset])).forEach(write)
+                    continue
+                }
                 auditEntries.append(page.items[offset])
                 if offset < page.entryKeys.count { entryKeys.append(page.entryKeys[offset]) }
                 try tiles.append(MerkleTree.hash(ofLeaf: page.items[offset][...])).forEach(write)
@@ -69,6 +85,7 @@ package struct AuditExportDirectory: Sendable {
             if tiles.tree.size < checkpoint.size { page = try fetch(tiles.tree.size, false) }
         }
         try tiles.partial.forEach(write)
+        if expiredCount > 0 { try write(("expired", Array("\(expiredCount)\n".utf8))) }
         try write(("key", Array("\(key)\n".utf8)))
         try write(("checkpoint", Array(checkpoint.note.utf8)))
         guard checkpoint.matches(tiles.tree) else {
@@ -139,12 +156,20 @@ package struct AuditExportDirectory: Sendable {
     ) throws -> ExportCheck.VerificationResult {
         var check = ExportCheck(checkpoint, by: key, read: read)
         check.savedCheckpoints = checkpoints
+        check.expiredCount = expiredCount
         check.progress = progress
         if let witness, let seen = try witness.checkpoint() {
             check.savedCheckpoints.append(seen)
             check.witnessed = try witness.hashes(upTo: seen.size).next
         }
-        var result = try check.run()
+        var result = try check.run(now: WallTime.now)
+        if let expiry = result.expiry, try witness?.contradicts(expiry) == true {
+            result.problems.append(
+                "entries 1 to \(expiry.count) are missing, but the witness shows that they were "
+                    + "too recent to expire"
+            )
+            result.expiry = nil
+        }
         if let trustedKey, trustedKey != key {
             result.problems.insert("the export is not signed by the given verification key", at: 0)
         }

@@ -13,6 +13,8 @@ package struct AuditPage: Sendable {
     package let checkpoint: Checkpoint
     /// The audit entries, or their hashes.
     package var items: [[UInt8]] = []
+    /// The number of expired entries in the log. A page that starts among them has only hashes.
+    package var expiredCount: UInt64 = 0
     /// The per-entry keys, if they were requested.
     package var entryKeys: [[UInt8]] = []
     /// The signature of each `EntryKeyBundle` in the page.
@@ -29,7 +31,8 @@ package struct AuditPage: Sendable {
             checkpoint: checkpoint.note,
             items: Base64.encode(Tiles.bundle(items)),
             entryKeys: Base64.encode(Tiles.bundle(entryKeys)),
-            signatures: Base64.encode(Tiles.bundle(signatures))
+            signatures: Base64.encode(Tiles.bundle(signatures)),
+            lastExpiredEntry: Int64(clamping: expiredCount)
         )
     }
 
@@ -48,6 +51,7 @@ package struct AuditPage: Sendable {
             )
         }
         self.init(checkpoint, by: key)
+        expiredCount = UInt64(clamping: response.lastExpiredEntry ?? 0)
         items = list(response.items)
         entryKeys = list(response.entryKeys)
         signatures = list(response.signatures)

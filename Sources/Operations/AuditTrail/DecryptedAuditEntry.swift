@@ -81,20 +81,21 @@ package struct AuditQuery: Sendable {
     ///
     /// - Parameter read: Returns the entries of a range within one tile.
     package func run(
-        in size: UInt64,
+        in indexes: Range<UInt64>,
         read: (Range<UInt64>) throws -> [DecryptedAuditEntry]
     ) rethrows -> AuditListResponse {
+        let (first, size) = (indexes.lowerBound, indexes.upperBound)
         let top = before.map { min($0 - 1, size) } ?? size
         var end = top
         var found: [DecryptedAuditEntry] = []
-        while end > 0, found.count < count, top - end < Self.scannedMax {
+        while end > first, found.count < count, top - end < Self.scannedMax {
             let range = Tiles.range(around: end - 1, in: end)
             found += try read(range).reversed().filter(matches).prefix(count - found.count)
             end = found.count == count ? found[count - 1].number - 1 : range.lowerBound
         }
         return AuditListResponse(
             entries: found.reversed().map(\.response),
-            nextBefore: end > 0 ? Int64(end + 1) : nil
+            nextBefore: end > first ? Int64(end + 1) : nil
         )
     }
 
@@ -110,14 +111,15 @@ package struct AuditQuery: Sendable {
     /// Returns the entry with the given number, where the first entry is 1.
     package static func entry(
         _ number: Int64,
-        in size: UInt64,
+        in indexes: Range<UInt64>,
         read: (Range<UInt64>) throws -> [DecryptedAuditEntry]
     ) throws -> AuditEntryResponse {
-        guard number > 0, number <= size,
+        guard number > 0, indexes.contains(UInt64(number - 1)),
             let entry = try read(UInt64(number - 1)..<UInt64(number)).first
         else {
             throw AdminFailure.badArgument(
-                "Audit entry \(number) does not exist. The entries are numbered 1 to \(size)."
+                "Audit entry \(number) does not exist or has expired. The entries are numbered "
+                    + "\(indexes.lowerBound + 1) to \(indexes.upperBound)."
             )
         }
         return entry.response

@@ -16,6 +16,8 @@ package struct Witness: Sendable {
     private var hashesFile: String { directory + "/hashes" }
     /// A cache of the Merkle tree's right edge, which avoids reading all hashes.
     private var edgeFile: String { directory + "/edge" }
+    /// The size of the log on each day of use. It dates entries independently of the server.
+    private var sizesFile: String { directory + "/sizes" }
 
     /// Returns the stored checkpoint, or nil if none has been stored yet.
     package func checkpoint() throws -> Checkpoint? {
@@ -46,7 +48,7 @@ package struct Witness: Sendable {
         var tree = try known.map(tree(of:)) ?? MerkleTree()
         var page = try fetch(tree.size, true)
         let (next, key, before) = (page.checkpoint, page.key, tree.size)
-        guard next != known else { return }
+        guard next != known else { return try recordSize(next.size) }
         try check(ftruncate(file, off_t(before) * off_t(Digest.count)) == 0)
         while tree.size < next.size {
             let hashes = page.items.prefix(Int(next.size - tree.size))
@@ -80,6 +82,37 @@ package struct Witness: Sendable {
         tree.encode(into: &edge)
         try replaceFile(edge.bytes, at: edgeFile)
         try replaceFile(Array(next.note.utf8), at: checkpointFile)
+        try recordSize(next.size)
+    }
+
+    private func sizes() throws -> [(time: WallTime, size: UInt64)] {
+        var reader = ByteReader(try readSmallFile(sizesFile) ?? [])
+        var found: [(time: WallTime, size: UInt64)] = []
+        while let time = try? reader.u64(), let size = try? reader.u64() {
+            found.append((WallTime(milliseconds: time), size))
+        }
+        return found
+    }
+
+    private func recordSize(_ size: UInt64) throws {
+        let (now, known) = (WallTime.now, try sizes())
+        let today = now.milliseconds / millisecondsPerDay
+        if let last = known.last, last.time.milliseconds / millisecondsPerDay == today { return }
+        var writer = ByteWriter()
+        for seen in known + [(time: now, size: size)] {
+            writer.u64(seen.time.milliseconds)
+            writer.u64(seen.size)
+        }
+        try replaceFile(writer.bytes, at: sizesFile)
+    }
+
+    /// Returns whether the oldest remaining entry was added within the retention period, which
+    /// means that it was backdated. A tenth of the period is tolerated for delays and clock errors.
+    func contradicts(_ expiry: ExpiryRecord) throws -> Bool {
+        let since = WallTime.now.subtracting(
+            milliseconds: expiry.days * millisecondsPerDay / 10 * 9
+        )
+        return try sizes().contains { $0.time > since && $0.size <= expiry.count }
     }
 
     private func check(_ isDone: Bool) throws {

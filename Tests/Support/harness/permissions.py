@@ -25,7 +25,7 @@ PERMISSIONS = {
     "rooms.moderate":   ("✓ ✓ - ✓ - -", "report list, report close, media list, media quarantine, media purge, "
                                         "room list, room show"),
     "rooms.erase":      ("2 2 - 2 - -", "keys shred-room"),
-    "retention.manage": ("✓ ✓ - - - -", "retention preview, retention set, retention resume"),
+    "retention.manage": ("✓ ✓ - - - -", "retention preview, retention set, retention resume, audit keep"),
     "integrations.read":   ("✓ ✓ ✓ - ✓ -", "integration list, integration show, appservice ping"),
     "integrations.stop":   ("✓ ✓ ✓ - - -", "integration pause, agent stop, agent revoke"),
     "integrations.manage": ("✓ ✓ - - - -", "integration resume, integration remove, agent resume, "

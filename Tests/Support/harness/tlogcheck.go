@@ -50,7 +50,11 @@ func main() {
 	hashes := tlog.TileHashReader(tree, export(folder))
 	must(0, tlog.CheckTree(must(tlog.ProveTree(tree.N, older.N, hashes)), tree.N, tree.Hash, older.N, older.Hash))
 	var bundle []byte
-	for line := int64(0); line < tree.N; line++ {
+	var expired int64
+	if text, missing := os.ReadFile(folder + "/expired"); missing == nil {
+		expired = must(strconv.ParseInt(strings.TrimSpace(string(text)), 10, 64))
+	}
+	for line := expired; line < tree.N; line++ {
 		if line%256 == 0 {
 			tile := tlog.Tile{H: 8, L: -1, N: line / 256, W: 256}
 			if tree.N-line < 256 {

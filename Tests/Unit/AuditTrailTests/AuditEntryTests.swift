@@ -110,7 +110,7 @@ struct AuditEntryTests {
             let search = try AuditQuery(
                 AuditListRequest(action: "user", before: before, count: 37)
             )
-            let page = search.run(in: 700) { range in
+            let page = search.run(in: 0..<700) { range in
                 range.map { index in
                     let action = index % 3 == 0 ? "user.lock" : "users"
                     let entry = AuditEntry(time: .zero, action: action, outcome: "succeeded")

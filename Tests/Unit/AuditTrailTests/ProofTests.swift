@@ -132,6 +132,43 @@ final class ProofTests {
         #expect(throws: AdminFailure.self) { try export.requireIntegrity(signedBy: nil) }
     }
 
+    @Test(
+        "An expiry verifies only if a plausible entry records it",
+        arguments: [
+            "honest", "unrecorded", "too many", "too recent", "too short", "future", "backdated",
+        ]
+    )
+    func expiry(kind: String) throws {
+        let now = WallTime.now
+        let age: UInt64 = kind == "too recent" ? 89 : 91
+        let time = now.subtracting(milliseconds: age * millisecondsPerDay)
+        var entries = (0..<600).map {
+            AuditEntry(time: time, action: "\($0)", outcome: "b").encoded
+        }
+        let early = try export(Array(entries[..<100]), "early").checkpoint
+        try witness.follow(
+            server(Array(entries.prefix(kind == "backdated" ? 512 : 600)), hashes: true)
+        )
+        let record = ExpiryRecord(
+            count: kind == "too many" ? 256 : 512,
+            days: kind == "too short" ? 89 : 90,
+            time: kind == "future" ? now.adding(milliseconds: 2 * millisecondsPerDay) : now
+        )
+        if kind != "unrecorded" { entries.append(record.entry.encoded) }
+        let fetch = server(entries, hashes: false)
+        _ = try AuditExportDirectory(writing: directory + "/export") { index, isFirst in
+            var page = try fetch(index, isFirst)
+            page.expiredCount = 512
+            return page
+        } progress: { _, _ in
+        }
+        let expired = try AuditExportDirectory(directory + "/export")
+        let result = try expired.verify(against: [early], witness: witness)
+        #expect(result.problems.count == (kind == "honest" ? 0 : 1))
+        #expect(result.expiry == (kind == "honest" ? record : nil))
+        #expect(try expired.verify(against: [early], witness: nil).verifiedCount == 0)
+    }
+
     @Test("A witness rejects a checkpoint signed with another key")
     func otherKey() throws {
         try witness.follow(server(Array(honest[..<9]), hashes: true))

@@ -382,6 +382,14 @@ struct GoldenCommand: Sendable, CustomStringConvertible {
         GoldenCommand(action: .beginAuditMonth(BeginAuditMonth(300)), hex: "7b01ac02"),
         GoldenCommand(action: .setAuditMetadata(SetAuditMetadata("n", "v")), hex: "7c01016e0176"),
         GoldenCommand(
+            action: .setAuditRetention(SetAuditRetention(days: 90, mayShorten: true)),
+            hex: "7e01015a01"
+        ),
+        GoldenCommand(
+            action: .expireAuditEntries(ExpireAuditEntries(count: 256, checkedAt: LogIndex(3))),
+            hex: "7f01800203"
+        ),
+        GoldenCommand(
             action: .countAuditEvents(
                 CountAuditEvents([.init(time: 6, count: 7, draft: draft)])
             ),

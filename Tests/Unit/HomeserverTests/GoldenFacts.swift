@@ -300,6 +300,7 @@ struct GoldenFact: Sendable, CustomStringConvertible {
             hex: "7a01ac020203"
         ),
         GoldenFact(fact: .auditMetadataSet(AuditMetadataSet("n", [9])), hex: "7b01016e0109"),
+        GoldenFact(fact: .auditEntriesExpired(AuditEntriesExpired(count: 256)), hex: "7c018002"),
         GoldenFact(
             fact: .externalAccountSet(ExternalAccountSet("n", userID: alice)),
             hex: "4a01016e010440613a74"

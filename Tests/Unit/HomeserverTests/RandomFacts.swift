@@ -316,6 +316,7 @@ struct RandomFacts {
                 .auditEntryAdded(AuditEntryAdded(leaf: mac())),
                 .checkpointSigned(CheckpointSigned(note: user.raw)),
                 .auditMonthBegun(AuditMonthBegun(month)),
+                .auditEntriesExpired(AuditEntriesExpired(count: UInt64(below(4)))),
                 .auditMetadataSet(AuditMetadataSet(user.raw, below(2) == 0 ? [] : mac())),
             ]
             return auditFacts[below(auditFacts.count)]

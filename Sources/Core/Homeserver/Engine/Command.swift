@@ -121,6 +121,8 @@ package struct Command: Hashable, Sendable {
         case beginAuditMonth(BeginAuditMonth)
         case setAuditMetadata(SetAuditMetadata)
         case countAuditEvents(CountAuditEvents)
+        case setAuditRetention(SetAuditRetention)
+        case expireAuditEntries(ExpireAuditEntries)
         // Cross-partition messages
         case deliverMessage(DeliverMessage)
         case acknowledgeOutbox(AcknowledgeOutbox)
@@ -249,6 +251,8 @@ extension Command.Action {
         case .beginAuditMonth(let command): command
         case .setAuditMetadata(let command): command
         case .countAuditEvents(let command): command
+        case .setAuditRetention(let command): command
+        case .expireAuditEntries(let command): command
         case .deliverMessage(let command): command
         case .acknowledgeOutbox(let command): command
         case .changeNode(let command): command
@@ -386,6 +390,8 @@ extension Command.Action {
         case BeginAuditMonth.kind: self = .beginAuditMonth(try .read(version, from: &reader))
         case SetAuditMetadata.kind: self = .setAuditMetadata(try .read(version, from: &reader))
         case CountAuditEvents.kind: self = .countAuditEvents(try .read(version, from: &reader))
+        case SetAuditRetention.kind: self = .setAuditRetention(try .read(version, from: &reader))
+        case ExpireAuditEntries.kind: self = .expireAuditEntries(try .read(version, from: &reader))
         case DeliverMessage.kind: self = .deliverMessage(try .read(version, from: &reader))
         case AcknowledgeOutbox.kind:
             self = .acknowledgeOutbox(try .read(version, from: &reader))

@@ -38,6 +38,9 @@ package struct Decider: Sendable {
     /// contains it.
     var inbox: [PartitionID: (sequence: UInt64, index: LogIndex)] = [:]
     var recipients = RecipientCache()
+    /// The audit allowances and summaries that in-flight entries change. A scope would limit the
+    /// audit partition to one entry per round trip.
+    var pendingAuditValues: [ByteString: (bytes: [UInt8], index: LogIndex)] = [:]
     /// An index at or after the latest `FenceDeletions`, or nil if none is known yet.
     var deletionFence: LogIndex?
     /// The key IDs that are still unallocated, or nil if the state store has the current value.
@@ -154,6 +157,9 @@ package struct Decider: Sendable {
             pendingResults = pendingResults.filter { $0.value.index > index }
         }
         if !busyScopes.isEmpty { busyScopes = busyScopes.filter { $0.value > index } }
+        if !pendingAuditValues.isEmpty {
+            pendingAuditValues = pendingAuditValues.filter { $0.value.index > index }
+        }
         if !inFlightEvents.isEmpty {
             inFlightEvents = inFlightEvents.filter { $0.value.index > index }
         }
@@ -169,6 +175,7 @@ package struct Decider: Sendable {
         pendingResults = [:]
         inFlightEvents = [:]
         inbox = [:]
+        pendingAuditValues = [:]
         deletionFence = nil
         recipients = RecipientCache()
         keyBlock = nil

@@ -80,6 +80,7 @@ package enum Fact: Sendable, Hashable {
     case checkpointSigned(CheckpointSigned)
     case auditMonthBegun(AuditMonthBegun)
     case auditMetadataSet(AuditMetadataSet)
+    case auditEntriesExpired(AuditEntriesExpired)
     // Cross-partition messages
     case outboxQueued(OutboxQueued)
     case outboxReceived(OutboxReceived)
@@ -200,6 +201,7 @@ package enum Fact: Sendable, Hashable {
         case .checkpointSigned(let fact): fact
         case .auditMonthBegun(let fact): fact
         case .auditMetadataSet(let fact): fact
+        case .auditEntriesExpired(let fact): fact
         case .outboxQueued(let fact): fact
         case .outboxReceived(let fact): fact
         case .outboxAcknowledged(let fact): fact
@@ -340,6 +342,7 @@ package enum Fact: Sendable, Hashable {
         case CheckpointSigned.kind: self = .checkpointSigned(try read(version, &reader))
         case AuditMonthBegun.kind: self = .auditMonthBegun(try read(version, &reader))
         case AuditMetadataSet.kind: self = .auditMetadataSet(try read(version, &reader))
+        case AuditEntriesExpired.kind: self = .auditEntriesExpired(try read(version, &reader))
         case OutboxQueued.kind: self = .outboxQueued(try read(version, &reader))
         case OutboxReceived.kind: self = .outboxReceived(try read(version, &reader))
         case OutboxAcknowledged.kind: self = .outboxAcknowledged(try read(version, &reader))

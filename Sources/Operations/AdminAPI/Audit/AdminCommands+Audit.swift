@@ -12,39 +12,53 @@ import Projections
 extension AdminCommands {
     private static var pageBytes: Int { 1 << 20 }
 
-    /// Returns the number of audit entries, after this node has caught up with all entries and the
-    /// keys that encrypt them.
-    private func auditLogSize() throws(AdminFailure) -> UInt64 {
+    /// Returns the indexes of the unexpired audit entries, after this node has caught up with all
+    /// entries and the keys that encrypt them.
+    private func auditIndexes() throws(AdminFailure) -> Range<UInt64> {
         try waiting { [node] in
             try await node.readBarrier([.audit, .keys])
-            return try node.view().reader(.audit).auditTree().size
+            let rows = node.view().reader(.audit)
+            let size = try rows.auditTree().size
+            return try min(rows.expiredAuditCount(), size)..<size
         }
     }
 
     func listAuditEntries(_ request: AuditListRequest) throws(AdminFailure) -> AuditListResponse {
-        let (search, size) = (try AuditQuery(request), try auditLogSize())
-        return try reading { try search.run(in: size, read: node.decryptedAuditEntries) }
+        let (search, indexes) = (try AuditQuery(request), try auditIndexes())
+        return try reading { try search.run(in: indexes, read: node.decryptedAuditEntries) }
     }
 
     func showAuditEntry(_ request: AuditShowRequest) throws(AdminFailure) -> AuditEntryResponse {
-        let (number, size) = (request.entry, try auditLogSize())
+        let (number, indexes) = (request.entry, try auditIndexes())
         return try reading {
-            try AuditQuery.entry(number, in: size, read: node.decryptedAuditEntries)
+            try AuditQuery.entry(number, in: indexes, read: node.decryptedAuditEntries)
         }
     }
 
     func exportAuditEntries(_ request: AuditPageRequest) throws(AdminFailure) -> AuditPageResponse {
+        let expiredBefore = try auditIndexes().lowerBound
         var page = try page(request) { $0 }
-        if request.identities {
+        // The checkpoint must cover the entry that records the latest expiry.
+        guard !request.sign || page.expiredCount == expiredBefore else {
+            throw .badArgument("Audit entries are expiring. Export again in a minute.")
+        }
+        if request.identities, UInt64(clamping: request.from ?? 0) >= page.expiredCount {
             let signer = try reading { try audit.signer() }
             page.addEntryKeys(signedBy: signer) { $0.entryKeys(by: node.liveKey) }
         }
         return page.response
     }
 
+    func setAuditRetention(_ request: AuditKeepRequest) throws(AdminFailure) -> AuditKeepResponse {
+        let days = try Lifetime.parse(request.period).map { ($0 - 1) / millisecondsPerDay + 1 }
+        let command = SetAuditRetention(days: days, mayShorten: request.shorten)
+        _ = try submit(.setAuditRetention(command), to: .audit)
+        return AuditKeepResponse(retention: days.map { "\($0)d" } ?? "forever")
+    }
+
     /// Returns a page of Merkle leaf hashes for a witness.
     func auditEntryHashes(_ request: AuditPageRequest) throws(AdminFailure) -> AuditPageResponse {
-        try page(request) { MerkleTree.hash(ofLeaf: $0[...]).bytes }.response
+        try page(request) { MerkleTree.hash(ofRow: $0).bytes }.response
     }
 
     private func page(
@@ -52,7 +66,7 @@ extension AdminCommands {
         of item: ([UInt8]) -> [UInt8]
     ) throws(AdminFailure) -> AuditPage {
         if request.sign { _ = try submit(AuditService.signing, to: .audit) }
-        _ = try auditLogSize()
+        _ = try auditIndexes()
         return try reading {
             let rows = node.view().reader(.audit)
             guard let checkpoint = try rows.auditCheckpoint() else {
@@ -61,8 +75,10 @@ extension AdminCommands {
                 )
             }
             var page = AuditPage(checkpoint, by: try audit.signer().key)
+            page.expiredCount = try rows.expiredAuditCount()
             var (next, bytes) = (UInt64(clamping: request.from ?? 0), 0)
-            let size = min(checkpoint.size, UInt64(clamping: request.size ?? .max))
+            var size = min(checkpoint.size, UInt64(clamping: request.size ?? .max))
+            if next < page.expiredCount { size = min(size, page.expiredCount) }
             while next < size, bytes < Self.pageBytes {
                 let end = Tiles.range(around: next, in: size).upperBound
                 let items = try rows.auditEntries(next..<end).map(item)

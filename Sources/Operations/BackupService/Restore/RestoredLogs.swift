@@ -223,7 +223,13 @@ struct RestoredLogs {
     /// It reads the newest timeline to its end.
     mutating func takeAudit(from entries: [LogEntry], of partition: PartitionID) throws {
         for entry in entries { try audit.pending.take(entry, of: partition) }
-        if partition == .audit { try append(entries[...], to: partition) }
+        if partition == .audit {
+            try append(entries[...], to: partition)
+            // The audit log continues after the restore point, possibly at a higher level.
+            for entry in entries {
+                for fact in try entry.facts { changes.require(fact.requiredLevel) }
+            }
+        }
         if batch.byteSize > Self.batchBytes { try write() }
     }
 

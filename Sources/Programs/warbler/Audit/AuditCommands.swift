@@ -17,6 +17,7 @@ struct AuditCommands: ParsableCommand {
             """,
         subcommands: [
             AuditList.self, AuditShow.self, AuditStatus.self, AuditExport.self, AuditVerify.self,
+            AuditKeep.self,
         ]
     )
 }
@@ -131,7 +132,7 @@ struct AuditList: ParsableCommand {
             count: count
         )
         let response = try record.call(\.auditList, request) {
-            try AuditQuery(request).run(in: $0.checkpoint.size, read: $0.auditEntries)
+            try AuditQuery(request).run(in: $0.indexes, read: $0.auditEntries)
         }
         guard !record.node.json else { return record.node.show(response) }
         record.node.show(response.entries.map(Self.row))
@@ -162,7 +163,7 @@ struct AuditShow: ParsableCommand {
 
     func run() throws {
         let response = try record.call(\.auditShow, .init(entry: number)) {
-            try AuditQuery.entry(number, in: $0.checkpoint.size, read: $0.auditEntries)
+            try AuditQuery.entry(number, in: $0.indexes, read: $0.auditEntries)
         }
         record.node.show(response)
     }
@@ -184,6 +185,32 @@ struct AuditStatus: ParsableCommand {
         let response = try node.call(\.auditStatus)
         node.show(response)
         if response.syslog?.error != nil { throw Outcome.checkFailed }
+    }
+}
+
+struct AuditKeep: ParsableCommand {
+    static let configuration = CommandConfiguration(
+        commandName: "keep",
+        abstract: "Set how long audit entries are kept.",
+        discussion: """
+            Entries are kept for ever by default. Only the hash of an expired entry remains, so \
+            earlier checkpoints still verify. No entry expires while a room is under a legal hold. \
+            `warbler audit status` shows the current period.
+            """
+    )
+
+    @Argument(help: "The period, from 90d (days) to 100y (years), or `forever`.") var period: String
+    @Flag(
+        help: """
+            Confirm a shorter period, which permanently deletes older entries. After `warbler \
+            login`, this needs two-person approval.
+            """
+    )
+    var shorten = false
+    @OptionGroup var node: NodeOptions
+
+    func run() throws {
+        node.show(try node.call(\.auditKeep, AuditKeepRequest(period: period, shorten: shorten)))
     }
 }
 

@@ -70,7 +70,8 @@ struct AuditVerify: ParsableCommand {
             saved earlier. Entries that are newer than this evidence are reported as unverified.
 
             The command exits with status 2 if it finds an inconsistency. It exits with status 3 \
-            without --checkpoint, --witness or --key, because nothing proves the export's origin.
+            without --checkpoint, --witness or --key, because nothing proves the export's origin. \
+            Evidence that covers only expired entries does not prove the origin either.
             """
     )
 
@@ -107,10 +108,12 @@ struct AuditVerify: ParsableCommand {
                 + (checkpoint.isEmpty && witness == nil
                     ? "pass an earlier --checkpoint or a --witness to verify them"
                     : "no matching checkpoint covers them")
+        let expired = result.expiry.map { "entries 1 to \($0.count), after \($0.days) days" }
         let response: JSONValue = [
             "entries": .integer(Int64(result.entryCount)),
             "last_verified_entry": .integer(Int64(result.verifiedCount)),
             "unverified": unproven.map { .string($0) } ?? .null,
+            "expired": .string(expired ?? "none"),
             "identities": .string(result.hasEntryKeys ? "included" : "not included"),
             "problems": .array(result.problems.map { .string($0) }),
         ]

@@ -2,7 +2,7 @@
 
 package import MatrixModel
 
-// The results of the audit commands.
+// The messages of the audit commands.
 
 /// An audit entry. `details` is an object of strings, whose names depend on the action.
 package struct AuditEntryResponse: Codable, Sendable {
@@ -38,16 +38,20 @@ package struct AuditListResponse: Codable, Sendable {
     }
 }
 
-/// The wire form of an `AuditPage`. The last three fields are entry bundles in Base64.
+/// The wire form of an `AuditPage`. `items`, `entryKeys` and `signatures` are entry bundles in
+/// Base64.
 package struct AuditPageResponse: Codable, Sendable {
     package let key: String
     package let checkpoint: String
     package let items: String
     package let entryKeys: String
     package let signatures: String
+    package let lastExpiredEntry: Int64?
     package init(
-        key: String, checkpoint: String, items: String, entryKeys: String, signatures: String
+        key: String, checkpoint: String, items: String, entryKeys: String, signatures: String,
+        lastExpiredEntry: Int64?
     ) {
+        self.lastExpiredEntry = lastExpiredEntry
         (self.key, self.checkpoint, self.items) = (key, checkpoint, items)
         (self.entryKeys, self.signatures) = (entryKeys, signatures)
     }
@@ -58,11 +62,29 @@ package struct AuditStatusResponse: Codable, Sendable {
     package let entries: Int64
     package let lastSignedEntry: Int64
     package let verificationKey: String
+    /// The retention period of entries, such as `365d` or `forever`.
+    package var retention: String?
+    package var lastExpiredEntry: Int64?
     @Nullable package var syslog: SyslogStatus?
     package init(entries: Int64, lastSignedEntry: Int64, verificationKey: String) {
         (self.entries, self.lastSignedEntry) = (entries, lastSignedEntry)
         self.verificationKey = verificationKey
     }
+}
+
+/// The arguments of `audit.keep`.
+package struct AuditKeepRequest: Codable, Sendable {
+    /// The retention period, such as `365d`, `7y` or `forever`.
+    package let period: String
+    /// Whether the change may delete entries. A remote caller then needs two-person approval.
+    package let shorten: Bool
+    package init(period: String, shorten: Bool) { (self.period, self.shorten) = (period, shorten) }
+}
+
+/// The result of `audit.keep`.
+package struct AuditKeepResponse: Codable, Sendable {
+    package let retention: String
+    package init(retention: String) { self.retention = retention }
 }
 
 /// The state of the forwarding of audit entries to a syslog receiver.

@@ -194,6 +194,10 @@ package struct CommandCatalogue: Sendable {
         audited: ["from", "identities"])
     package let auditStatus = AdminCommand<NoArguments, AuditStatusResponse>(
         "audit.status", .readAudit, .unaudited, effect: .readOnly)
+    package let auditKeep = AdminCommand<AuditKeepRequest, Approvable<AuditKeepResponse>>(
+        "audit.keep", .manageRetention, .write(Text("Change audit log retention")),
+        effect: .destroysContent { $0.flag("shorten") }, about: [.fixed("audit-retention")],
+        audited: ["period", "shorten"])
     package let auditWitness = AdminCommand<AuditPageRequest, AuditPageResponse>(
         "audit.witness", .ownAccess, .unaudited, effect: .readOnly)
 

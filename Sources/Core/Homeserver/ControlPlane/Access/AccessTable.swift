@@ -135,7 +135,7 @@ package enum AccessAction: String, CaseIterable, Sendable {
         case .eraseRooms:
             "Permanently erase the contents of a room by destroying its key."
         case .manageRetention:
-            "Change how long messages are kept, and resume expiry. Deleting needs approval."
+            "Set message and audit log retention, and resume expiry. Deleting needs approval."
         case .readHolds:
             "List the rooms that are under a legal hold."
         case .manageHolds:

@@ -26,7 +26,8 @@ extension StateKeys {
 extension StateReader {
     package func auditTree() throws -> MerkleTree { try self[keys.auditTree]?.tree ?? MerkleTree() }
 
-    /// Returns the encoded entries (Merkle tree leaves) that exist in `range`.
+    /// Returns the encoded entries (Merkle tree leaves) that exist in `range`. For an expired
+    /// entry, the result contains its leaf hash.
     package func auditEntries(_ range: Range<UInt64>) throws -> [[UInt8]] {
         var found: [[UInt8]] = []
         let (lower, upper) = (keys.auditEntry(range.lowerBound), keys.auditEntry(range.upperBound))
@@ -66,11 +67,11 @@ package struct AuditEntryAdded: PartitionMessage {
     package func receive(
         in decider: inout Decider,
         _ context: DecisionContext
-    ) throws -> MessageDisposition { .recorded }
+    ) throws -> MessageDisposition { .replaced(try decider.admit(self, context)) }
 
     package func apply(into rows: inout Projector, at position: FactPosition) throws {
         var tree = try rows[rows.keys.auditTree]?.tree ?? MerkleTree()
-        rows.putBlind(rows.keys.auditEntry(tree.size), BareRow(leaf))
+        rows.put(rows.keys.auditEntry(tree.size), BareRow(leaf))
         tree.append(MerkleTree.hash(ofLeaf: leaf[...]))
         rows.put(rows.keys.auditTree, AuditTreeRow(tree))
     }

@@ -79,6 +79,9 @@ package struct RecordAuditEvents: CommandPayload {
         if decider.space == .critical, canWait { return .rejected(.storageFull) }
         guard drafts.allSatisfy({ decider.canEncrypt($0) }) else { return .parked }
         let entries = drafts.flatMap { decider.auditEntries($0, at: context.now) }
-        return .append(entries.map { .auditEntryAdded(AuditEntryAdded($0)) }, .done)
+        return .append(
+            try entries.flatMap { try decider.admit(AuditEntryAdded($0), context) },
+            .done
+        )
     }
 }

@@ -7,7 +7,7 @@ package import Projections
 ///
 /// The audit partition sums the counts of all nodes. Once every node has had time to report, it
 /// writes one audit entry for each kind of event, account, network and minute. A command without
-/// counts only writes the entries that are due.
+/// counts only writes the entries and hourly summaries that are due.
 package struct CountAuditEvents: CommandPayload {
     /// The number of equal events for one account and network in one minute.
     package struct EventCount: Hashable, Sendable {
@@ -80,10 +80,10 @@ package struct CountAuditEvents: CommandPayload {
             entry.details = [AuditDetail("count", String(known &+ counted.count))] + details
             pending[name] = entry
         }
-        var facts: [Fact] = []
+        var facts = try decider.closeAuditPeriods(context)
         for (name, entry) in pending.sorted(by: { $0.key < $1.key }) {
             if entry.time.adding(milliseconds: Self.minute + Self.gracePeriod) <= context.now {
-                facts.append(.auditEntryAdded(AuditEntryAdded(entry)))
+                facts += try decider.admit(AuditEntryAdded(entry), context)
                 facts.append(
                     .auditMetadataSet(AuditMetadataSet(Self.metadataPrefix + name.raw, []))
                 )
