@@ -30,6 +30,7 @@ BUG_OPTIONS = {
     "installation-not-stored": ("--nodes", 3),
     "installation-keeps-sessions": ("--nodes", 3, "--no-members"),
     "promoted-without-files": ("--nodes", 1, "--members", "--minutes", 0.5),
+    "slow-leader-stays": ("--slow-nodes", "--nodes", 3),
     "level-assumed": UPGRADE_OPTIONS,
     "majority-finalizes": ("--upgrades", "--nodes", 3, "--no-members", "--minutes", 0.3),
     "snapshot-not-converted": UPGRADE_OPTIONS,
@@ -97,6 +98,15 @@ def test_simulated_upgrades_keep_all_invariants(offset, seeds):
 )
 def test_simulated_key_rotations_keep_all_invariants(seeds, options):
     run = _simulate("--seed", os.environ.get("WARBLER_SEED", 1), "--seeds", seeds, "--key-rotation", *options)
+    assert run.returncode == 0, _tail(run, 60)
+
+
+@pytest.mark.timeout(900)
+@pytest.mark.parametrize(
+    ("offset", "seeds"), [pytest.param(0, 3, marks=pytest.mark.ci), *((3 + n * 100, 100) for n in range(20))]
+)
+def test_healthy_majority_makes_progress_beside_slow_nodes(offset, seeds):
+    run = _simulate("--seed", int(os.environ.get("WARBLER_SEED", 1)) + offset, "--seeds", seeds, "--slow-nodes")
     assert run.returncode == 0, _tail(run, 60)
 
 

@@ -66,8 +66,9 @@ extension Simulation {
     func attempt(_ number: Int, _ attempt: UInt64) {
         let client = population.clients[number]
         guard let operation = client.operation, operation.attempt == attempt else { return }
-        // Only a node that serves reads can record writes for its local reads.
-        guard let process = nodes[client.node].process,
+        // Only a node that serves reads can record writes for its local reads. A load balancer
+        // avoids an impaired node.
+        guard let process = nodes[client.node].process, process.node.impairment == nil,
             options.regions == nil || process.readPath != nil
         else {
             let refused = NodeOutput.Outcome(
@@ -112,6 +113,7 @@ extension Simulation {
             }
             // A claim that found no key commits nothing.
             if answer != .text("{}") { try checkMajority(for: operation, at: client.node) }
+            recordProgress(of: operation)
             population.acknowledge(number, answer, at: now)
             if options.regions != nil, !isHealed {
                 if !map.isShared(operation.partition) { report.regionalWrites += 1 }

@@ -177,8 +177,10 @@ extension Simulation {
         guard let process = node.process, node.processEpoch == epoch, node.diskHangsUntil > now,
             node.pausedUntil < since, nodes.count > 1, !options.members.isOn
         else { return }
+        // A node keeps leading while the disks of its peers are about as slow.
+        let isShared = nodes.contains { $0 !== node && $0.slowDiskReportedUntil > now }
         // A hung scheduler cannot step down. `checkSchedulerHanging` covers that case.
-        if node.schedulerHangsUntil < since,
+        if node.schedulerHangsUntil < since, !isShared,
             let led = process.stepped.partitionStatuses().first(where: \.isLeader)
         {
             throw Violation(

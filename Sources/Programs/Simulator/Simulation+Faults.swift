@@ -15,6 +15,7 @@ enum FaultEffect {
     case down(node: Int)
     case cuts([DirectedLink])
     case slowDisk(node: Int)
+    case slowNode(node: Int)
     case clockSkew(node: Int)
     case clocksAhead
     case slowLinks(node: Int)
@@ -77,6 +78,9 @@ extension Simulation {
         case .slowDisk:
             node.diskIsSlow = true
             effect = .slowDisk(node: target)
+        case .degradedDisk, .stuttering, .packetLoss:
+            effect = slowDown(target, fault)
+            if effect == nil { return }
         case .clockSkew:
             // The offset is up to two seconds in either direction.
             node.clock.setDate(offMilliseconds: Int64(fault.choice % 4_000) - 2_000)
@@ -105,6 +109,7 @@ extension Simulation {
             note("\(fault) on node \(node.id)")
         }
         markImpaired(fault.kind, of: target, for: fault.lasts)
+        recordDisturbance(of: target, by: fault)
         report.faults += 1
         guard let effect else { return }
         activeFaults[fault.number] = effect
@@ -122,6 +127,7 @@ extension Simulation {
             for link in links { network.heal(from: link.from, to: link.to) }
         case .draining(let node): endDraining(node, faults[number - 1])
         case .slowDisk(let node): nodes[node].diskIsSlow = false
+        case .slowNode(let node): endSlowness(of: node)
         case .clockSkew(let node): nodes[node].clock.setDate(offMilliseconds: 0)
         case .clocksAhead: for node in nodes { node.clock.setDate(offMilliseconds: 0) }
         case .slowLinks(let node):

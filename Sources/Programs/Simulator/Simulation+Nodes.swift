@@ -250,11 +250,13 @@ extension Simulation {
         case .raft(let partition, let content):
             try check(content, in: slots[partition], from: nodes[number])
         case .heartbeat(let heartbeat): try check(heartbeat)
+        case .latency(let latency) where latency.diskMilliseconds > 1_000:
+            nodes[number].slowDiskReportedUntil = now + Span.seconds(10)
         default: break
         }
         let target = Int(receiver.raw) - 1
         guard nodes.indices.contains(target) else { return }
-        let delays = network.send(from: number, to: target)
+        let delays = network.send(from: number, to: target, on: message.lane, at: now)
         guard delays.once != nil || delays.again != nil else { return }
         let bytes = message.encoded
         if let once = delays.once { events.add(.arrival(bytes, node: target), at: now + once) }
@@ -308,6 +310,7 @@ extension Simulation {
     private func diskTime(_ node: SimulatedNode) -> UInt64 {
         // A longer delay counts as a hang, which is a separate fault.
         min(options.disk.draw(&diskRandom) * (node.diskIsSlow ? 40 : 1), Span.seconds(1))
+            + node.syncDelay
     }
 
     /// Returns the time at which to retry a completion for a suspended node or a hanging disk, or

@@ -25,6 +25,7 @@ extension Simulation {
 
     func check(_ read: NodeOutput.Read, at number: Int) throws {
         let slot = slots[read.partition]
+        if read.isConfirmed { progress.lastReads[number] = now }
         // If the read is not confirmed, the client is asked to retry.
         guard read.isConfirmed, nodes[number].applied[slot] < read.known else { return }
         throw Violation(

@@ -57,6 +57,9 @@ package final class Simulation {
         indirect case upgrade(UpgradeStep)
         /// Records which nodes are cut off.
         case sampleConnectivity
+        /// A stuttering process is stopped again.
+        case stutter(node: Int, fault: Int)
+        case checkProgress
         case heal
         case checkConvergence
         /// The operator starts the next request or retries the current one.
@@ -122,6 +125,7 @@ package final class Simulation {
     /// Whether the voters have met the `region` goal, after which they must keep it.
     var isRegionGoalMet = false
     var localReads: LocalReadHistory
+    var progress = ProgressHistory()
 
     package init(_ options: SimulationOptions) throws {
         self.options = options
@@ -242,6 +246,7 @@ package final class Simulation {
         for device in devices.all.indices {
             events.add(.device(device), at: Span.seconds(3) + devices.pause())
         }
+        if options.hasSlowNodes { events.add(.checkProgress, at: 0) }
         if options.rotatesKeys { events.add(.keyRotation, at: Span.seconds(8)) }
         events.add(.retention, at: Span.seconds(4))
         if options.delaysEvents { events.add(.delayedEvents, at: Span.seconds(4)) }
@@ -314,6 +319,8 @@ package final class Simulation {
         case .delivery: try advanceDeliveryCursor()
         case .upgrade(let step): try run(step)
         case .sampleConnectivity: sampleConnectivity()
+        case .stutter(let node, let fault): stutter(node, fault: fault)
+        case .checkProgress: try checkProgress()
         case .heal: try healFaults()
         case .checkConvergence: try checkConvergence()
         case .clusterOperator(let attempt): administer(attempt)

@@ -41,6 +41,8 @@ package struct SimulationOptions: Sendable {
     var delaysEvents = false
     /// Whether nodes rotate the server keys.
     package var rotatesKeys = false
+    /// Whether nodes become slow for a long time, and the progress of the others is checked.
+    private(set) var hasSlowNodes = false
 
     /// Draws all parameters from the seed.
     package init(seed: UInt64) {
@@ -101,6 +103,21 @@ package struct SimulationOptions: Sendable {
         upgrades = UpgradeScenario.successor.map {
             UpgradeScenario(next: $0, completes: random.happens(.perMille(750)))
         }
+    }
+
+    /// Turns the run into one with slow nodes. Each fault affects one node, and the faults are far
+    /// enough apart to show what the other nodes achieve in between.
+    package mutating func useSlowNodes() {
+        hasSlowNodes = true
+        nodes = max(nodes, 3)
+        members.isOn = false
+        // All nodes keep their votes, so a majority of the nodes is a quorum.
+        awaySeconds = 600
+        // A node is not judged for its network while the links between its peers are lossy too.
+        network.lost = .perMille(min(network.lost.perMille, 2))
+        faults.kinds = Fault.Kind.slowness + Fault.Kind.slowness
+        faults.kinds += [.crash, .isolation, .pause, .hungDisk]
+        faults.gap = Span.seconds(2)...Span.seconds(32)
     }
 
     /// Turns the run into one with regions. The nodes and the partitions then follow the layout.

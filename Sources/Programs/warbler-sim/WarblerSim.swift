@@ -57,6 +57,9 @@ struct WarblerSim: ParsableCommand {
     @Flag(help: "Rotate the server keys at random times.")
     var keyRotation = false
 
+    @Flag(help: "Make nodes slow, and check that a healthy majority makes progress.")
+    var slowNodes = false
+
     @Option(
         parsing: .upToNextOption,
         help: ArgumentHelp("The numbers of the faults to omit.", valueName: "fault")
@@ -110,6 +113,11 @@ struct WarblerSim: ParsableCommand {
         guard !regions || (nodes == nil && members == nil) else {
             throw ValidationError("--regions cannot be combined with --nodes or --members")
         }
+        guard !slowNodes || (!regions && !upgrades && members == nil && nodes != 1) else {
+            throw ValidationError(
+                "--slow-nodes cannot be combined with --regions, --upgrades, --members or --nodes 1"
+            )
+        }
         guard !upgrades || (SimulationOptions.supportsUpgrades && !regions) else {
             throw ValidationError(
                 "--upgrades requires a test build, and cannot be combined with --regions"
@@ -154,6 +162,12 @@ struct WarblerSim: ParsableCommand {
         }
         let spent = processorTime() - began
         printLine(summary(of: total, seconds: spent))
+        if slowNodes {
+            printLine("with slow nodes: \(total.slowNodeChecks) progress checks")
+            guard total.slowNodeChecks < Int(seeds) else { return }
+            printLine("Too little activity: a run must average at least 1 progress check.")
+            throw ExitCode(2)
+        }
         guard total.hasEnoughLoad else {
             printLine(
                 "Too little activity: a simulated minute must average at least 600 requests, "
@@ -199,6 +213,7 @@ struct WarblerSim: ParsableCommand {
         if let nodes { options.nodes = nodes }
         if let members { options.changeMembers(members) }
         if regions { options.useRegions(layout.flatMap { RegionLayout(rawValue: $0) }) }
+        if slowNodes { options.useSlowNodes() }
         options.rotatesKeys = keyRotation
         if upgrades { options.useUpgrades() }
         return options
@@ -209,6 +224,7 @@ struct WarblerSim: ParsableCommand {
         if let members { text += members ? " --members" : " --no-members" }
         if regions { text += " --regions" }
         if upgrades { text += " --upgrades" }
+        if slowNodes { text += " --slow-nodes" }
         if keyRotation { text += " --key-rotation" }
         if let layout { text += " --layout \(layout)" }
         if let plant { text += " --plant \(plant)" }

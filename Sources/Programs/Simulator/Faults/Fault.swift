@@ -62,13 +62,19 @@ struct Fault: Sendable {
         case downgrade
         /// The operator tries to finalize the upgrade.
         case finalization
+        /// Each sync of a node takes 0.3, 1.5 or 4 seconds longer.
+        case degradedDisk
+        /// A process is stopped for 90 % of the time.
+        case stuttering
+        /// A node loses 30 % of its packets in both directions.
+        case packetLoss
 
         /// The kinds that need no regions, membership changes or upgrades, excluding the `rare`
         /// kinds.
         static let usual = allCases.filter {
             !([joining, drain, removal, longOutage, regionLoss, changedRow] + rare + regional
                 + upgrading)
-                .contains($0)
+                .contains($0) && !slowness.contains($0)
         }
         /// The kinds that few runs use. They were added later, and listing them in `usual` would
         /// change the run of every seed.
@@ -77,6 +83,8 @@ struct Fault: Sendable {
         static let regional = [regionCut, brokenRegionLink, brokenLink]
         /// The kinds that only runs with upgrades use.
         static let upgrading = [upgrade, downgrade, finalization]
+        /// The kinds that only runs with slow nodes use.
+        static let slowness = [degradedDisk, stuttering, packetLoss]
     }
 
     let number: Int
@@ -174,6 +182,7 @@ extension Fault.Kind {
         case .longOutage: Span.seconds(8)...Span.seconds(16)
         case .corruptEntries, .lostDisks, .rolledBackDisks: Span.milliseconds(100)...Span.seconds(5)
         case .fullDisk: Span.seconds(1)...Span.seconds(8)
+        case .degradedDisk, .stuttering, .packetLoss: Span.seconds(17)...Span.seconds(26)
         case .fatalDiskHang: Span.seconds(21)...Span.seconds(35)
         case .clocksAhead: Span.seconds(4)...Span.seconds(12)
         case .hungScheduler: Span.seconds(1)...Span.seconds(30)

@@ -55,6 +55,10 @@ final class SimulatedNode {
     var diskHangsUntil: UInt64 = 0
     var diskHangsSince: UInt64 = 0
     var diskIsSlow = false
+    /// The time that a fault adds to each sync.
+    var syncDelay: UInt64 = 0
+    /// The time until which peers may act on this node's report that its disk takes over a second.
+    var slowDiskReportedUntil: UInt64 = 0
     /// The time until which the Raft scheduler is blocked, independently of the other threads.
     var schedulerHangsUntil: UInt64 = 0
     var schedulerHangsSince: UInt64 = 0

@@ -1,3 +1,5 @@
+import Primitives
+
 /// A simulated network that loses, duplicates, delays and reorders messages. Links can be cut in
 /// one direction or both.
 struct Network {
@@ -18,6 +20,10 @@ struct Network {
     private let latencies: [UInt64]
     /// The extra delay of each directed link, in nanoseconds.
     private var extraDelays: [UInt64]
+    /// The nodes that lose 30 % of their packets.
+    var lossyNodes: Set<Int> = []
+    /// The time until which each lane of each directed link waits for a retransmission.
+    private var stalledUntil: [Int: [PeerLane: UInt64]] = [:]
 
     init(_ quality: Quality, nodes: Int, regions: RegionScenario?, _ random: RandomStreams) {
         self.quality = quality
@@ -33,7 +39,12 @@ struct Network {
 
     /// Returns the delay of a message, or nil if it is lost, and the delay of its duplicate, if
     /// any.
-    mutating func send(from sender: Int, to receiver: Int) -> (once: UInt64?, again: UInt64?) {
+    mutating func send(
+        from sender: Int,
+        to receiver: Int,
+        on lane: PeerLane,
+        at time: UInt64
+    ) -> (once: UInt64?, again: UInt64?) {
         let link = sender * nodes + receiver
         // Draw the same values whether or not the link is cut, so that omitting a fault does not
         // shift other draws.
@@ -42,7 +53,27 @@ struct Network {
         let delay = quality.delay.draw(&random) + latencies[link] + extraDelays[link]
         let second = quality.delay.draw(&random) + latencies[link] + extraDelays[link]
         guard cuts[link] == 0, !isLost else { return (nil, nil) }
+        guard !lossyNodes.contains(sender), !lossyNodes.contains(receiver) else {
+            return (delay + retransmissionDelay(link, lane, at: time), nil)
+        }
         return (delay, isDuplicated ? second : nil)
+    }
+
+    /// Returns the time for which TCP holds a message on a lossy link. A lost packet delays all
+    /// later messages of the connection, and the timeout doubles with each further loss.
+    private mutating func retransmissionDelay(
+        _ link: Int,
+        _ lane: PeerLane,
+        at time: UInt64
+    ) -> UInt64 {
+        if let end = stalledUntil[link]?[lane], end > time { return end - time }
+        var delay: UInt64 = 0
+        // A retransmission also fails if its acknowledgement is lost.
+        while delay < Span.seconds(6), random.happens(.perMille(delay == 0 ? 300 : 510)) {
+            delay = 2 * delay + Span.milliseconds(200)
+        }
+        stalledUntil[link, default: [:]][lane] = time + delay
+        return delay
     }
 
     mutating func losesAtLeast(_ lost: Probability) {
