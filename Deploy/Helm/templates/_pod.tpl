@@ -91,7 +91,7 @@ spec:
               seconds=$(cat /etc/warbler/observe-seconds)
               if [ -s "$marker" ] && [ "$(cat "$marker")" != "$version" ] && [ "$seconds" -gt 0 ]; then
                 warbler cluster check --observe "$seconds"
-                warbler cluster can-stop --wait
+                warbler cluster can-stop --wait --no-lease
               fi
               printf '%s\n' "$version" >"$marker"
         periodSeconds: 2

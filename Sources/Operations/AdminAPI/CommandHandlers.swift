@@ -146,6 +146,8 @@ package struct CommandHandlers: Sendable {
         add(\.clusterAdd) { try $0.server.addNode($1) }
         add(\.clusterDrain) { try $0.server.drainNode($1, $0.progress) }
         add(\.clusterUndrain) { try $0.server.undrainNode($1) }
+        add(\.clusterStopLease) { try $0.server.takeStopLease($1) }
+        add(\.clusterReleaseLease) { try $0.server.releaseStopLease($1) }
         add(\.clusterTransferLeadership) { try $0.server.transferLeadership($1, $0.progress) }
         add(\.clusterFinalize) { try $0.server.finalize($1) }
         add(\.clusterRemove) { .completed(try $0.server.removeNode($1)) }

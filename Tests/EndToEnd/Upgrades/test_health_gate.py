@@ -134,8 +134,8 @@ def test_user_cannot_fail_the_check_with_a_sync_token_from_the_future(context):
 def test_can_stop_waits_for_every_other_node_and_a_learner_need_not_lead(context):
     cluster = Cluster(context, 2, SETTINGS)
     voter, learner = cluster.nodes.values()
-    assert "warning" in json.loads(voter.cli(*CAN_STOP, "50").stdout)
-    assert "warning" not in json.loads(learner.cli(*CAN_STOP, "50").stdout)
+    assert "warning" in json.loads(voter.cli(*CAN_STOP, "50", "--no-lease").stdout)
+    assert "warning" not in json.loads(learner.cli(*CAN_STOP, "50", "--no-lease").stdout)
     result = _check(learner)
     assert result.returncode == 0 and "it is a learner" in result.stderr, result
     result = voter.cli(*CAN_STOP, "600", "typo", check=False)
@@ -149,11 +149,47 @@ def test_can_stop_waits_for_every_other_node_and_a_learner_need_not_lead(context
     eventually(lambda: voter.cli("cluster", "can-stop", check=False).returncode == 0, "a voter can stop")
     result = voter.cli(*CAN_STOP, "1", check=False)
     assert result.returncode == 1 and "node d is down" in result.stderr, result
-    voter.cli(*CAN_STOP, "50", "d")
+    voter.cli(*CAN_STOP, "50", "d", "--no-lease")
     with _in_background(voter, *CAN_STOP, "60") as waiting:
         _await_progress(waiting, "node d is down")
         spare.start()
-        assert json.loads(waiting.communicate()[0]) == {"can_stop": True}
+        assert json.loads(waiting.communicate()[0])["can_stop"] is True
+
+
+@pytest.mark.timeout(300)
+def test_only_one_of_two_simultaneous_calls_gets_the_stop_lease(context):
+    cluster = Cluster(context, 3, SETTINGS)
+    nodes = cluster.nodes
+
+    def assert_held_by(holder, other):
+        result = nodes[other].cli(*CAN_STOP, "3", check=False)
+        assert result.returncode == 1 and f"node {holder} holds the stop lease" in result.stderr, result
+
+    def release(name):
+        return json.loads(nodes["a"].cli("cluster", "can-stop", name, "--release", "--json").stdout)["released"]
+
+    for node in nodes.values():
+        node.cli(*CAN_STOP, "50", "--no-lease")
+    with ThreadPoolExecutor(2) as pool:
+        statuses = dict(pool.map(lambda name: (nodes[name].cli(*CAN_STOP, "5", check=False).returncode, name), "bc"))
+    assert set(statuses) == {0, 1}
+    winner, loser = statuses[0], statuses[1]
+    assert nodes[loser].cli("cluster", "can-stop", check=False).returncode == 1
+
+    # The holder can repeat the command, and the lease survives the restart of another node.
+    assert json.loads(nodes["a"].cli(*CAN_STOP, "50", winner).stdout)["lease_expires_at"]
+    assert not release(loser)
+    nodes["a"].restart_as(Release.CURRENT)
+    assert_held_by(winner, "a")
+
+    with _in_background(nodes[loser], *CAN_STOP, "90", "--keep-lease") as waiting:
+        _await_progress(waiting, "holds the stop lease")
+        nodes[winner].restart_as(Release.CURRENT)
+        assert waiting.wait() == 0
+    nodes[loser].restart_as(Release.CURRENT)
+    assert_held_by(loser, winner)
+    assert release(loser)
+    nodes[winner].cli(*CAN_STOP, "50")
 
 
 def test_doctor_compares_the_real_sbom_with_advisories(context):

@@ -11,6 +11,7 @@ PERMISSIONS = {
                                         "cluster show, cluster can-stop, cluster check, cluster token list, cluster placement, retention status"),
     "cluster.manage":   ("✓ ✓ ✓ - - -", "keys rotate, keys rotate-cluster, log verify, log inspect, log digest, rebuild, backup drill, backup watch, "
                                         "cluster drain, cluster undrain, cluster transfer-leadership, cluster remove, "
+                                        "cluster stop-lease, cluster release-lease, "
                                         "cluster address, cluster token revoke, cluster placement set, cluster finalize"),
     "alerts.manage":    ("✓ ✓ ✓ - - -", "alert silence, alert unsilence, alert test"),
     "backups.stop":     ("✓ - - - - -", "backup stop, backup preview, backup keep"),

@@ -713,6 +713,15 @@ struct GoldenCommand: Sendable, CustomStringConvertible {
         GoldenCommand(action: .setPlacementPolicy(SetPlacementPolicy(nil)), hex: "4b0100"),
         GoldenCommand(action: .pauseLeaderBalancing(PauseLeaderBalancing()), hex: "4c01"),
         GoldenCommand(
+            action: .setStopLease(
+                SetStopLease(
+                    StopLease(node: NodeID(2), processStartedAt: 5, expiresAt: 300),
+                    replacing: nil
+                )
+            ),
+            hex: "4e01" + "010000000205ac02" + "00"
+        ),
+        GoldenCommand(
             action: .setFeatureLevel(
                 SetFeatureLevel(level: FeatureLevel(3), confirmedBy: [NodeID(1), NodeID(258)])
             ),

@@ -652,6 +652,12 @@ struct GoldenFact: Sendable, CustomStringConvertible {
                 + "01000506"
         ),
         GoldenFact(
+            fact: .stopLeaseSet(
+                StopLeaseSet(StopLease(node: NodeID(2), processStartedAt: 5, expiresAt: 300))
+            ),
+            hex: "6101" + "010000000205ac02"
+        ),
+        GoldenFact(
             fact: .placementSet(
                 PlacementSet(
                     PlacementRow(

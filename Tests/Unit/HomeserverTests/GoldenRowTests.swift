@@ -253,6 +253,10 @@ struct GoldenRowTests {
             "0102090880d095ffbc31"
         )
         try check(PlacementRow(regions: ["eu"], balancingPausedUntil: 300), "010001026575ac02")
+        try check(
+            StopLease(node: NodeID(2), processStartedAt: 5, expiresAt: 300),
+            "010000000205ac02"
+        )
         try check(FeatureLevelRow(FeatureLevel(3)), "0103")
     }
 

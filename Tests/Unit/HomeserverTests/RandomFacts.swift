@@ -587,6 +587,9 @@ struct RandomFacts {
             return .joinTokenSet(
                 JoinTokenSet(name: "n\(below(5))", token: below(3) == 0 ? nil : token)
             )
+        case 8 where below(3) == 0:
+            let lease = StopLease(node: NodeID(2), processStartedAt: now, expiresAt: now)
+            return .stopLeaseSet(StopLeaseSet(below(3) == 0 ? nil : lease))
         case 8:
             return .nodeChanged(
                 NodeChanged(

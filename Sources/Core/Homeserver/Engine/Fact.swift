@@ -109,6 +109,7 @@ package enum Fact: Sendable, Hashable {
     case backupDrilled(BackupDrilled)
     case clusterRestored(ClusterRestored)
     case placementSet(PlacementSet)
+    case stopLeaseSet(StopLeaseSet)
     case featureLevelSet(FeatureLevelSet)
     // Integrations
     case integrationSet(IntegrationSet)
@@ -227,6 +228,7 @@ package enum Fact: Sendable, Hashable {
         case .backupDrilled(let fact): fact
         case .clusterRestored(let fact): fact
         case .placementSet(let fact): fact
+        case .stopLeaseSet(let fact): fact
         case .featureLevelSet(let fact): fact
         case .integrationSet(let fact): fact
         case .agentsStopSet(let fact): fact
@@ -368,6 +370,7 @@ package enum Fact: Sendable, Hashable {
         case BackupDrilled.kind: self = .backupDrilled(try read(version, &reader))
         case ClusterRestored.kind: self = .clusterRestored(try read(version, &reader))
         case PlacementSet.kind: self = .placementSet(try read(version, &reader))
+        case StopLeaseSet.kind: self = .stopLeaseSet(try read(version, &reader))
         case FeatureLevelSet.kind: self = .featureLevelSet(try read(version, &reader))
         case IntegrationSet.kind: self = .integrationSet(try read(version, &reader))
         case AgentsStopSet.kind: self = .agentsStopSet(try read(version, &reader))

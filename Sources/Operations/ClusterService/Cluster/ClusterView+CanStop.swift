@@ -8,10 +8,7 @@ extension ClusterView {
     /// Returns the result of `cluster.can-stop`, or throws the reason not to stop the node.
     package func canStop(_ request: CanStopRequest) throws(AdminFailure) -> CanStopResponse {
         let clusterStatus = try clusterStatus()
-        let node =
-            try (request.name == "" ? nil : request.name).map { name throws(AdminFailure) in
-                try find(name, clusterStatus)
-            } ?? KnownNode(id: clusterStatus.own)
+        let node = try findOrOwn(request.name, clusterStatus)
         guard clusterStatus.awaited == 0 else {
             throw AdminFailure(
                 .clusterQuorum,
@@ -26,6 +23,7 @@ extension ClusterView {
             )
         }
         let members = try nodes(clusterStatus).filter { $0.row?.state.isRemoved != true }
+        try checkStopLease(of: members.filter { $0.id != node.id })
         let requiresHealth = request.requireHealthy == true
         if requiresHealth, let problem = problem(of: members, without: node.id, clusterStatus) {
             throw AdminFailure(

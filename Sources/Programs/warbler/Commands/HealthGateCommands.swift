@@ -19,6 +19,9 @@ struct ClusterCanStop: ParsableCommand {
             With --wait, the command waits until that is the case, all other nodes are up and have \
             caught up, and no partition is out of service. A cluster of one or two nodes cannot \
             keep its quorum without its only voter. In that case, --wait succeeds with a warning.
+
+            --wait also takes the stop lease, so that the command fails for all other nodes until \
+            this node has restarted or 15 minutes have passed. See Specs/Reference/HealthGate.md.
             """
     )
 
@@ -28,28 +31,46 @@ struct ClusterCanStop: ParsableCommand {
     var wait = false
     @Option(help: ArgumentHelp("The time limit of --wait. (default: 600)", valueName: "seconds"))
     var timeout: Int?
+    @Flag(help: "With --wait, keep the stop lease after the restart, until --release or expiry.")
+    var keepLease = false
+    @Flag(help: "With --wait, take no stop lease, because the node will not be stopped.")
+    var noLease = false
+    @Flag(help: "Release the node's stop lease, and check nothing.")
+    var release = false
     @OptionGroup var node: NodeOptions
 
-    /// The refusals that can end without a change to the command line.
-    private static let temporaryCodes: [ErrorCode?] = [.clusterQuorum, .clusterMedia, .nodeReplay]
+    /// The refusals that can end without a change to the command line. `M_UNKNOWN` reports a
+    /// lost race for the lease, or a leader change.
+    private static let temporaryCodes =
+        [ErrorCode.clusterQuorum, .clusterMedia, .nodeReplay].map(\.rawValue) + ["M_UNKNOWN"]
 
     func validate() throws {
         try require(wait || timeout == nil, "--timeout requires --wait.")
+        try require(wait || !(keepLease || noLease), "--keep-lease and --no-lease require --wait.")
+        try require(!(keepLease && noLease), "Specify only one of --keep-lease and --no-lease.")
+        try require(!(wait && release), "Specify only one of --wait and --release.")
         try Polling.validate(timeout ?? Polling.timeoutSeconds, "--timeout")
     }
 
     func run() throws {
+        if release { return node.show(try node.call(\.clusterReleaseLease, .init(name: name))) }
         guard wait else { return node.show(try node.call(\.clusterCanStop, .init(name: name))) }
         let limit = timeout ?? Polling.timeoutSeconds
-        let request = CanStopRequest(name: name, requireHealthy: true)
         var polling = Polling()
         while true {
             let obstacle: String
-            switch try node.attempt(\.clusterCanStop, request) {
-            case .response(let response): return node.show(response)
+            switch try attempt() {
+            case .response(let response):
+                if !noLease, response.leaseExpiresAt == nil {
+                    Terminal.note(
+                        "No stop lease was taken, because the upgrade from 0.9.0 is not finalized. "
+                            + "Make sure that no other node is restarted at the same time.\n"
+                    )
+                }
+                return node.show(response)
             case .unreachable(let reason): obstacle = "The node is unreachable: \(reason)."
             case .refused(let failure):
-                guard Self.temporaryCodes.contains(failure.errorCode),
+                guard Self.temporaryCodes.contains(failure.code),
                     polling.seconds < Double(limit)
                 else { throw Outcome.refusal(failure, json: node.json) }
                 obstacle = failure.message
@@ -59,6 +80,18 @@ struct ClusterCanStop: ParsableCommand {
             }
             polling.pause(reporting: "Waiting. \(obstacle)")
         }
+    }
+
+    /// Asks for the lease only after the check has passed, because each request for it is audited.
+    private func attempt() throws -> NodeOptions.Attempt<CanStopResponse> {
+        let checked = try node.attempt(\.clusterCanStop, .init(name: name, requireHealthy: true))
+        guard case .response = checked, !noLease else { return checked }
+        let leased = try node.attempt(\.clusterStopLease, .init(name: name, keep: keepLease))
+        // During an upgrade, the node can still run a release without leases.
+        if case .refused(let failure) = leased, failure.errorCode == .adminCommand {
+            return checked
+        }
+        return leased
     }
 }
 

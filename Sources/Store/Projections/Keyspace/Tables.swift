@@ -78,6 +78,7 @@ package enum Table: UInt8, Sendable, CaseIterable {
     case restoration = 0x54
     case placement = 0x55
     case featureLevel = 0x56
+    case stopLease = 0x57
     case retentionPolicy = 0xD3
     case expiryPause = 0xD4
     case alertSilences = 0xBA

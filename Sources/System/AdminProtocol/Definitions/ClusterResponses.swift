@@ -128,14 +128,23 @@ package struct NodeChangeResponse: Codable, Sendable {
     }
 }
 
-/// The result of `cluster.can-stop`.
+/// The result of `cluster.can-stop` and `cluster.stop-lease`.
 package struct CanStopResponse: Codable, Sendable {
     package let canStop: Bool
     /// Set if the cluster is too small to serve without the node.
     package let warning: String?
+    /// The expiry of the stop lease in milliseconds since the Unix epoch, or nil if none was taken.
+    package var leaseExpiresAt: Int64?
     package init(canStop: Bool, warning: String? = nil) {
         (self.canStop, self.warning) = (canStop, warning)
     }
+}
+
+/// The result of `cluster.release-lease`.
+package struct ReleaseLeaseResponse: Codable, Sendable {
+    /// False if the node had no stop lease.
+    package let released: Bool
+    package init(released: Bool) { self.released = released }
 }
 
 /// The result of `cluster.token.list`.

@@ -352,6 +352,12 @@ package struct CommandCatalogue: Sendable {
         "cluster.show", .readCluster, .unaudited, effect: .readOnly, about: [.node("name")])
     package let clusterCanStop = AdminCommand<CanStopRequest, CanStopResponse>(
         "cluster.can-stop", .readCluster, .unaudited, effect: .readOnly, about: [.node("name")])
+    package let clusterStopLease = AdminCommand<StopLeaseRequest, CanStopResponse>(
+        "cluster.stop-lease", .manageCluster, .atomicWrite(Text("Reserve node restart")),
+        effect: .nonDestructive, about: [.node("name")], audited: ["keep"])
+    package let clusterReleaseLease = AdminCommand<ReleaseLeaseRequest, ReleaseLeaseResponse>(
+        "cluster.release-lease", .manageCluster, .atomicWrite(Text("End restart reservation")),
+        effect: .nonDestructive, about: [.node("name")])
     package let clusterCheck = AdminCommand<NoArguments, NodeCheckResponse>(
         "cluster.check", .readCluster, .unaudited, effect: .readOnly)
     package let clusterPlacement = AdminCommand<NoArguments, PlacementResponse>(

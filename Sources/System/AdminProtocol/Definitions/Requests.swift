@@ -293,6 +293,20 @@ package struct CanStopRequest: Codable, Sendable {
     }
 }
 
+/// The arguments of `cluster.stop-lease`. The default is the node that receives the request.
+package struct StopLeaseRequest: Codable, Sendable {
+    package let name: String?
+    /// Whether the lease continues after the node has restarted.
+    package let keep: Bool?
+    package init(name: String?, keep: Bool?) { (self.name, self.keep) = (name, keep) }
+}
+
+/// The arguments of `cluster.release-lease`. The default is the node that receives the request.
+package struct ReleaseLeaseRequest: Codable, Sendable {
+    package let name: String?
+    package init(name: String?) { self.name = name }
+}
+
 /// The arguments of `cluster.address`. Each address has the form `[name=]host[:port]`.
 package struct NodeAddressRequest: Codable, Sendable {
     package let addresses: [String]

@@ -68,6 +68,7 @@ struct RestoredSessions {
             .deliveryCursor, .setAsideEvent, .alias, .aliasOfRoom, .externalAccount, .wrappedKey,
             .keyAllocation, .keyErasure, .serverKeyGeneration, .node, .joinToken, .backupPlan,
             .backupWindow, .backupDrill, .earlierDrills, .restoration, .placement, .featureLevel,
+            .stopLease,
             .retentionPolicy, .expiryPause, .alertSilences, .integration, .agentsStopped, .role,
             .approval, .invitation, .serviceToken, .ipRuleSet, .pendingRuleChange, .cliLoginCode,
             .record, .deviceCounts, .oneTimeKeyName, .toDevice, .keyUpdates, .crossSigning,
