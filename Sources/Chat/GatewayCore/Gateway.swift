@@ -25,6 +25,7 @@ package final class Gateway: Sendable {
     let roles = RoleCache()
     let cachedRefreshTokens = Mutex<(generation: UInt32, tokens: RefreshTokens)?>(nil)
     let ipRuleCache = IPRuleCache()
+    let emptyServerGuard = EmptyServerGuard()
     package let integrations: IntegrationRegistry
     package let limiter: RateLimiter
     package let activity = ActivityRecorder()

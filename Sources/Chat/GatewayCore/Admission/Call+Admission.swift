@@ -147,6 +147,7 @@ extension Call {
     }
 
     private func response(to error: MatrixError) -> HTTPResponse {
+        let error = gateway.emptyServerGuard.replacing(error, in: self)
         guard case .raw(_, let format) = endpoint.work else { return gateway.response(to: error) }
         return format(self, error)
     }

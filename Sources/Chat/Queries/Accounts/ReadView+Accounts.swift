@@ -59,6 +59,19 @@ extension ReadView {
         }
     }
 
+    /// Returns whether any account exists apart from that of the server notices. Deactivated and
+    /// erased accounts count.
+    package func hasAccounts() throws -> Bool {
+        var isFound = false
+        for partition in served where !isFound {
+            try reader(partition).accounts { userID, _ in
+                isFound = !userID.isServerNoticesUser
+                return !isFound
+            }
+        }
+        return isFound
+    }
+
     package func owner(of tokenMAC: [UInt8], in partition: PartitionID) throws -> TokenOwner? {
         let rows = reader(partition)
         guard let token = try rows.token(tokenMAC), let account = try rows.account(token.userID),
