@@ -76,6 +76,7 @@ extension Configuration {
                 burst: 10,
                 """
                 Requests that claim one-time keys, per combination of claiming user and key owner.
+                All users who share no room with the owner have twice this limit together.
                 Above the limit, the server returns fallback keys instead.
                 """
             ),

@@ -17,8 +17,9 @@ extension Endpoint {
         options: .whileSuspended
     ) { call in
         let commands = try call.claims(try call.body().requiredObject("one_time_keys"))
+        let rooms = Set(try call.gateway.reading.localView().rooms(of: call.user))
         let outcomes = await call.forEach(commands) { command in
-            (command.userID, try await call.claim(command))
+            (command.userID, try await call.claim(command, joinedRooms: rooms))
         }
         // Omit users whose claims failed, because the other users' keys have already been claimed.
         let claimed = outcomes.compactMap { try? $0.get() }
@@ -71,13 +72,23 @@ extension Call {
     ///
     /// Above the rate limit for this pair of users, the caller receives only fallback keys. The
     /// caller can then still encrypt, but cannot use up the one-time keys that other users need.
-    fileprivate func claim(_ requested: ClaimKeys) async throws -> String {
+    /// All callers who share no room with the owner also have one common limit. It is twice as
+    /// large, so that a single caller cannot use it up.
+    fileprivate func claim(_ requested: ClaimKeys, joinedRooms: Set<RoomID>) async throws -> String
+    {
         var command = requested
         var wait: UInt64?
+        let view = try await latest(command.userID)
         // Clients keep asking for devices that have no keys, so those requests do not count.
-        if try await latest(command.userID).hasOneTimeKey(for: command) {
+        if try view.hasOneTimeKey(for: command) {
             let pair: ByteString = "\(user) \(command.userID)"
             wait = gateway.limiter.take(.keyClaim, pair, now: .now)
+            if wait == nil, command.userID != user,
+                joinedRooms.isDisjoint(with: try view.rooms(of: command.userID))
+            {
+                let strangers: ByteString = "strangers \(command.userID)"
+                wait = gateway.limiter.take(.keyClaim, strangers, cost: 0.5, now: .now)
+            }
             command.isFallbackOnly = wait != nil
         } else {
             command.isFallbackOnly = true

@@ -92,7 +92,7 @@ extension ReadView {
     }
 
     /// Returns the rooms that a user has joined.
-    func rooms(of userID: UserID) throws -> [RoomID] {
+    package func rooms(of userID: UserID) throws -> [RoomID] {
         try home(of: userID).memberships(userID)
             .filter { $0.row.membership == Membership.join.name }.map(\.roomID)
     }

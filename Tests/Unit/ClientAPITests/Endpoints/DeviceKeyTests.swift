@@ -85,6 +85,26 @@ struct DeviceKeyTests {
         }
     }
 
+    @Test("Strangers have a common claim limit, which does not affect the members of a shared room")
+    func strangers() async throws {
+        try await TestServer.run { settings in
+            settings.rates[.keyClaim] = GatewaySettings.Rate(perSecond: 0.001, burst: 1)
+        } _: { server in
+            let (alice, bob) = (try await server.user("alice"), try await server.user("bob"))
+            let device = try await alice.device
+            let fallback = #","fallback_keys":{"\#(keyAlgorithm):F":{"key":"f"}}"#
+            try await alice.upload(["A", "B", "C"], more: fallback)
+            for (name, key) in [("x", "A"), ("y", "B"), ("z", "F")] {
+                let stranger = try await server.user(name)
+                #expect(try await stranger.claim(device, of: alice.id) == "\(keyAlgorithm):\(key)")
+            }
+            let created = try await alice.ask("POST", "/createRoom", #"{"preset":"public_chat"}"#)
+            let room = try #require(created.expect(200)["room_id"]?.string)
+            try await bob.ask("POST", "/rooms/\(room)/join", "{}").expect(200)
+            #expect(try await bob.claim(device, of: alice.id) == "\(keyAlgorithm):C")
+        }
+    }
+
     @Test("A request that maps a user to anything but an object is rejected")
     func userValues() async throws {
         try await TestServer.run { server in
