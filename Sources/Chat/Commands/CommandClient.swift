@@ -25,10 +25,12 @@ package final class CommandClient: Sendable {
     private let deadlineMilliseconds: UInt64
     private let executor: RequestExecutor
     private let timers: TimerQueue
+    private let mayUseReserve: @Sendable (UserID) -> Bool
     private let report: @Sendable (any Error, _ template: String) -> Void
 
     /// Creates a client that runs its tasks on `pool` and schedules its retries on `timers`.
     ///
+    /// - Parameter mayUseReserve: Returns whether a user may sign in while disk space is critical.
     /// - Parameter report: Receives unexpected errors, so that they can be logged.
     package init(
         node: any CommandTarget,
@@ -36,12 +38,14 @@ package final class CommandClient: Sendable {
         deadlineMilliseconds: UInt64,
         pool: WorkerPool,
         timers: TimerQueue,
+        mayUseReserve: @escaping @Sendable (UserID) -> Bool,
         report: @escaping @Sendable (any Error, _ template: String) -> Void
     ) {
         self.node = node
         self.reading = reading
         self.deadlineMilliseconds = deadlineMilliseconds
         self.timers = timers
+        self.mayUseReserve = mayUseReserve
         self.report = report
         executor = RequestExecutor(pool)
     }
@@ -83,7 +87,24 @@ package final class CommandClient: Sendable {
         in partition: PartitionID
     ) async throws(MatrixError) -> CommandResult {
         try command.action.checkSize()
-        let command = try await audited(command, in: partition)
+        var command = try await audited(command, in: partition)
+        do throws(MatrixError) {
+            return try await commit(command, in: partition)
+        } catch {
+            // An administrator must be able to sign in to free disk space.
+            guard error == .storageFull, let user = command.action.signingInUser,
+                mayUseReserve(user), let level = try? reading.localIntegrations().featureLevel(),
+                level >= UsingReserve.introduced
+            else { throw error }
+            command.action = .usingReserve(UsingReserve(command.action))
+            return try await commit(command, in: partition)
+        }
+    }
+
+    private func commit(
+        _ command: Command,
+        in partition: PartitionID
+    ) async throws(MatrixError) -> CommandResult {
         let confined = command.action.isConfinedToPartition ? partition : nil
         return try await submitWithRetries(confinedTo: confined) { [node] in
             node.submit(command, partition, $0)

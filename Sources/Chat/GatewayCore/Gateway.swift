@@ -70,6 +70,7 @@ package final class Gateway: Sendable {
             deadlineMilliseconds: settings.deadlineMilliseconds,
             pool: pool,
             timers: timers,
+            mayUseReserve: { [roles] in roles.role(of: $0).isPrivileged },
             report: report
         )
         tokenFreshness = CachedTokenValidator(

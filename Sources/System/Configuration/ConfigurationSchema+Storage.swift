@@ -220,8 +220,8 @@ extension ConfigurationSchema {
                 0...1 << 44,
                 """
                 When less space than this is free, the node also rejects most of the writes that
-                `reserve_low_bytes` still allows, including redactions and logouts. Deleting media
-                and deactivating accounts still work. The value must not exceed
+                `reserve_low_bytes` still allows, including redactions and logouts. Administrators
+                can still sign in, add nodes, shorten retention and delete media. The value must not exceed
                 `reserve_low_bytes`. 0 disables this threshold.
                 """
             ),

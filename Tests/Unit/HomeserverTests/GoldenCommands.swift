@@ -713,6 +713,10 @@ struct GoldenCommand: Sendable, CustomStringConvertible {
         GoldenCommand(action: .setPlacementPolicy(SetPlacementPolicy(nil)), hex: "4b0100"),
         GoldenCommand(action: .pauseLeaderBalancing(PauseLeaderBalancing()), hex: "4c01"),
         GoldenCommand(
+            action: .usingReserve(UsingReserve(.pauseLeaderBalancing(PauseLeaderBalancing()))),
+            hex: "5101" + "4c01"
+        ),
+        GoldenCommand(
             action: .setStopLease(
                 SetStopLease(
                     StopLease(node: NodeID(2), processStartedAt: 5, expiresAt: 300),

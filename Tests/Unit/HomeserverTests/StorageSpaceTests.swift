@@ -57,6 +57,8 @@ struct StorageSpaceTests {
             let confirmed = Confirmed(userID: alice, passwordVersion: 0, action: action)
             #expect(try rejects(.confirmed(confirmed)) == isRejected)
         }
+        #expect(try rejects(.usingReserve(UsingReserve(logout))) == false)
+        #expect(try rejects(.usingReserve(UsingReserve(ordinaryWrite))) == rejectsWrites)
         #expect((space.receiptRejection != nil) == rejectsWrites)
     }
 }

@@ -27,7 +27,7 @@ package struct Confirmed: UserCommand {
         userID = try reader.string()
         passwordVersion = try reader.varint()
         var ahead = reader
-        guard ![Self.kind, Audited.kind].contains(try ahead.u8()) else {
+        guard ![Self.kind, Audited.kind, UsingReserve.kind].contains(try ahead.u8()) else {
             throw .invalid("nested password confirmation")
         }
         action = try Command.Action(from: &reader)

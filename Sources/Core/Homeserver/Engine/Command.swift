@@ -143,6 +143,7 @@ package struct Command: Hashable, Sendable {
         case setPlacementPolicy(SetPlacementPolicy)
         case pauseLeaderBalancing(PauseLeaderBalancing)
         case setFeatureLevel(SetFeatureLevel)
+        indirect case usingReserve(UsingReserve)
         case setStopLease(SetStopLease)
         // Integrations
         case setIntegration(SetIntegration)
@@ -272,6 +273,7 @@ extension Command.Action {
         case .setPlacementPolicy(let command): command
         case .pauseLeaderBalancing(let command): command
         case .setFeatureLevel(let command): command
+        case .usingReserve(let command): command
         case .setStopLease(let command): command
         case .setIntegration(let command): command
         case .setAgentsStopped(let command): command
@@ -416,6 +418,7 @@ extension Command.Action {
         case PauseLeaderBalancing.kind:
             self = .pauseLeaderBalancing(try .read(version, from: &reader))
         case SetFeatureLevel.kind: self = .setFeatureLevel(try .read(version, from: &reader))
+        case UsingReserve.kind: self = .usingReserve(try .read(version, from: &reader))
         case SetStopLease.kind: self = .setStopLease(try .read(version, from: &reader))
         case SetIntegration.kind: self = .setIntegration(try .read(version, from: &reader))
         case SetAgentsStopped.kind: self = .setAgentsStopped(try .read(version, from: &reader))

@@ -87,8 +87,23 @@ package struct Decider: Sendable {
         case .sendEvent(let send): try decidePayload(send, of: command, context)
         case .audited(let one):
             try decidePayload(one.action.payload, of: command, with: one.draft, context)
+        case .usingReserve(let wrapper):
+            try decideUsingReserve(wrapper.action, of: command, context)
         default: try decidePayload(command.action.payload, of: command, context)
         }
+    }
+
+    private mutating func decideUsingReserve(
+        _ action: Command.Action,
+        of command: Command,
+        _ context: DecisionContext
+    ) throws -> Decision {
+        let actual = space
+        if actual == .critical { space = .low }
+        defer { space = actual }
+        var unwrapped = command
+        unwrapped.action = action
+        return try decide(unwrapped, context)
     }
 
     private mutating func decidePayload<Payload: CommandPayload>(

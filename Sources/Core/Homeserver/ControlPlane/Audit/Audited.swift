@@ -25,7 +25,9 @@ package struct Audited: CommandPayload {
     package init(from reader: inout ByteReader) throws(DecodeError) {
         draft = try AuditEntryDraft(from: &reader)
         var ahead = reader
-        guard try ahead.u8() != Self.kind else { throw .invalid("nested audited command") }
+        guard ![Self.kind, UsingReserve.kind].contains(try ahead.u8()) else {
+            throw .invalid("nested audited command")
+        }
         action = try Command.Action(from: &reader)
     }
 

@@ -67,6 +67,8 @@ package struct ChangeNode: CommandPayload {
 
     package var scopes: [ByteString] { ["nodes"] }
     package var isAllowedOnLowDisk: Bool { true }
+    /// A full disk must not prevent the move to larger nodes.
+    package static var isUrgent: Bool { true }
 
     package func decide(
         in decider: inout Decider,

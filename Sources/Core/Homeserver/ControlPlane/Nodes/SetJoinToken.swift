@@ -33,6 +33,8 @@ package struct SetJoinToken: CommandPayload {
 
     package var scopes: [ByteString] { ["nodes"] }
     package var isAllowedOnLowDisk: Bool { token == nil }
+    /// A full disk must not prevent the move to larger nodes.
+    package static var isUrgent: Bool { true }
 
     package func decide(
         in decider: inout Decider,

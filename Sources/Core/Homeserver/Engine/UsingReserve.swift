@@ -1,0 +1,56 @@
+import AuditLog
+package import MatrixModel
+package import Primitives
+
+/// A wrapper that lets a step of an administrator's sign-in use the critical disk reserve.
+///
+/// The leader decides the command as if the space were only low. The gateway adds the wrapper,
+/// because the partition of an account does not store roles.
+package struct UsingReserve: CommandPayload {
+    package var action: Command.Action
+
+    package init(_ action: Command.Action) { self.action = action }
+
+    package static var kind: UInt8 { 81 }
+    package static var introduced: FeatureLevel { .integrations }
+    package var requiredLevel: FeatureLevel { max(Self.introduced, action.requiredLevel) }
+
+    package func encode(into writer: inout ByteWriter) {
+        Command.write(action.payload, into: &writer)
+    }
+
+    package init(from reader: inout ByteReader) throws(DecodeError) {
+        var ahead = reader
+        guard try ahead.u8() != Self.kind else { throw .invalid("nested use of the disk reserve") }
+        action = try Command.Action(from: &reader)
+    }
+
+    package var scopes: [ByteString] { action.payload.scopes }
+
+    /// Always rejects the command. `Decider` unwraps the command instead of calling this.
+    package func decide(in decider: inout Decider, _ context: DecisionContext) throws -> Decision {
+        .rejected(.invalidParam("A command that uses the disk reserve cannot be nested"))
+    }
+}
+
+extension Command.Action {
+    /// The user whose sign-in to the console or the remote CLI can need this action, or nil.
+    package var signingInUser: UserID? {
+        switch self {
+        case .audited(let command): return command.action.signingInUser
+        case .confirmed(let command): return command.action.signingInUser
+        case .changeFactors(let command): return command.userID
+        case .recordCredential(let command): return command.userID
+        case .spendOnce(let command): return command.userID
+        case .removeDevices(let command): return command.userID
+        case .approveDeviceCode(let command): return command.approval.userID
+        case .openCLILogin(let command): return command.approval.userID
+        case .recordAuditEvents(let command):
+            guard let event = command.drafts.first?.event, event.action == "login",
+                let name = event.actor ?? event.subject
+            else { return nil }
+            return UserID(name.raw)
+        default: return nil
+        }
+    }
+}
