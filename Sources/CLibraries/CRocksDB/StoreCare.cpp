@@ -1,7 +1,9 @@
 // The C API for maintenance and inspection.
 #include <rocksdb/sst_file_writer.h>
 #include <rocksdb/utilities/checkpoint.h>
+#include <sys/statvfs.h>
 
+#include <algorithm>
 #include <map>
 #include <set>
 
@@ -23,8 +25,23 @@ Status NoFamily(uint32_t family) {
     return Status::InvalidArgument("unknown column family " + std::to_string(family));
 }
 
+// A compaction deletes its input files only after it has written all of its output. On a nearly
+// full disk, it must therefore proceed in smaller steps.
+Status LimitCompactionSize(rocksdb::DB& db, ColumnFamilyHandle* family) {
+    constexpr uint64_t kDefaultFilesPerStep = 25;
+    struct statvfs disk;
+    if (statvfs(db.GetName().c_str(), &disk) != 0) return Status::OK();
+    const rocksdb::Options options = db.GetOptions(family);
+    const uint64_t file_bytes = options.target_file_size_base;
+    const uint64_t files = uint64_t{disk.f_bavail} * disk.f_frsize / 2 / file_bytes;
+    const uint64_t limit = std::clamp<uint64_t>(files, 1, kDefaultFilesPerStep) * file_bytes;
+    if (limit == options.max_compaction_bytes) return Status::OK();
+    return db.SetOptions(family, {{"max_compaction_bytes", std::to_string(limit)}});
+}
+
 Status Compact(wdb* store, ColumnFamilyHandle* family, const Slice* from, const Slice* to,
                bool bottommost) {
+    if (Status limited = LimitCompactionSize(*store->db, family); !limited.ok()) return limited;
     rocksdb::CompactRangeOptions options;
     options.allow_write_stall = true;
     options.exclusive_manual_compaction = false;

@@ -157,7 +157,8 @@ extension ErrorCatalogue {
             """,
             """
             Run `df -h`, and free space on the file system that contains the data directory, or \
-            enlarge it. `warbler media purge` deletes uploaded files. Writes resume automatically \
+            enlarge it. See Specs/HowTo/FreeDiskSpace.md for other ways. \
+            Writes resume automatically \
             when the free space is 20% above the limit.
             """
         ),
@@ -171,7 +172,7 @@ extension ErrorCatalogue {
             """,
             """
             Free space on the file system that contains the data directory immediately, or enlarge \
-            it. `warbler media purge` still works. Do not delete database files manually. \
+            it. See Specs/HowTo/FreeDiskSpace.md. Do not delete database files manually. \
             Redactions and logouts resume automatically when the free space is 20% above this \
             limit.
             """

@@ -76,6 +76,7 @@ extension PartitionReplica {
         let old = snapshotting.rows.snapshot
         if row.index != old.index { snapshotting.rows.dueTick = tick }
         if row.expiredBytes != old.expiredBytes { snapshotting.rows.expiryTick = tick }
+        if row.expiredBytes > old.expiredBytes { snapshotting.hasExpiredRows = true }
         snapshotting.rows.snapshot = row
         snapshotting.rows.index = visible
         if snapshotting.logBytes == nil {

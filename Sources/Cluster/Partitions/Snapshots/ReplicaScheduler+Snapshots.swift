@@ -115,8 +115,13 @@ extension ReplicaScheduler {
         case .compacted(let isComplete): finishCompaction(isComplete: isComplete, &log)
         case .failed(let id, let reason):
             withAttempt(id) { $0.fail(.unreadable(reason), retryAt: retryTick) }
-        case .advanced(let id, _, chunk: .some) where space == .critical:
-            withAttempt(id) { $0.fail(.noSpace, retryAt: retryTick) }
+        case .advanced(let id, _, chunk: let chunk?) where space == .critical:
+            withAttempt(id) {
+                // A snapshot that has used up the space would soon do so again.
+                guard chunk.number == 0 else { return $0.fail(.noSpace, retryAt: retryTick) }
+                $0.abandon()
+                $0.problem = .noSpace
+            }
         case .advanced(let id, let phase, let chunk):
             guard withAttempt(id, { $0.advance(to: phase) }) else { return }
             if case .written = phase { snapshots.nextPassTick = 0 }
@@ -167,6 +172,8 @@ extension ReplicaScheduler {
                 // This comes last, so that the peers still receive a discarded replica's digest.
                 try replica.resolveDivergence(peers, &output)
             }
+            // Asking for a missed snapshot is useless until there is space to write it.
+            if space == .critical, progress[id]?.progress == .missed { progress[id] = nil }
         }
         return progress
     }

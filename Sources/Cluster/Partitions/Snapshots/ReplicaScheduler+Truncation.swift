@@ -71,13 +71,20 @@ extension ReplicaScheduler {
     // MARK: Compaction
 
     /// Collects the partitions that were truncated since their last compaction.
+    ///
+    /// If disk space is short, it also collects those with expired rows. Removing these rows from
+    /// the state store makes room for the snapshots that remove the other copy.
     mutating func planCompaction(_ log: LogBatch) {
         guard snapshots.compaction == nil, tick >= snapshots.nextCompactionTick else { return }
         snapshots.nextCompactionTick = tick + Self.compactionTicks
         var plan = SnapshotCoordinator.Compaction()
         var gapBytes: UInt64 = 0
         for id in dataPartitions {
-            with(id) { replica in
+            with(id) { [space] replica in
+                if space != .enough, replica.snapshotting.hasExpiredRows {
+                    replica.snapshotting.hasExpiredRows = false
+                    plan.expired.append(id)
+                }
                 let base = replica.raft.reader.log.base.index
                 let compacted = replica.snapshotting.truncation?.compactedIndex ?? base
                 guard compacted != base || replica.snapshotting.hasGarbage else {
@@ -86,13 +93,14 @@ extension ReplicaScheduler {
                     return
                 }
                 replica.snapshotting.hasGarbage = false
+                replica.snapshotting.hasExpiredRows = false
                 plan.bases.append((id, base))
                 let previous = gapBytes < Self.compactionGapBytes ? plan.ranges.popLast() : nil
                 plan.ranges.append((previous?.lowerBound ?? id)...id)
                 gapBytes = 0
             }
         }
-        guard !plan.bases.isEmpty else { return }
+        guard !plan.bases.isEmpty || !plan.expired.isEmpty else { return }
         snapshots.compaction = plan
         snapshots.awaitedBatch = log.id
     }
@@ -107,16 +115,20 @@ extension ReplicaScheduler {
         plan.startTick = tick
         snapshots.compaction = plan
         guard log.oldestView >= needed.log, state.oldestView >= needed.state else { return nil }
-        return SnapshotTask(compacting: plan.ranges, stores)
+        return SnapshotTask(compacting: plan, stores)
     }
 
     /// Records a finished compaction. A failed one is planned again after the pause.
     mutating func finishCompaction(isComplete: Bool, _ log: inout LogBatch) {
         guard let plan = snapshots.compaction.take() else { return }
-        let pause = (tick - plan.startTick) * Self.compactionPauseFactor
+        // While writes are rejected for lack of space, a long pause would only prolong the outage.
+        let pause = (tick - plan.startTick) * (space == .enough ? Self.compactionPauseFactor : 1)
         snapshots.nextCompactionTick =
             tick + max(Self.compactionTicks, min(pause, settings.snapshots.pauseTicksMax))
-        guard isComplete else { return }
+        guard isComplete else {
+            for id in plan.expired { with(id) { $0.snapshotting.hasExpiredRows = true } }
+            return
+        }
         for (id, base) in plan.bases {
             with(id) { replica in
                 guard var progress = replica.snapshotting.truncation else { return }

@@ -9,6 +9,8 @@ struct SnapshotCoordinator: Sendable {
         /// planned.
         var bases: [(partition: PartitionID, index: LogIndex)] = []
         var ranges: [ClosedRange<PartitionID>] = []
+        /// The partitions whose expired rows are removed first, because disk space is short.
+        var expired: [PartitionID] = []
         /// The sequence numbers of both databases after the truncations became durable.
         var sequences: (log: UInt64, state: UInt64)?
         var startTick: UInt64 = 0

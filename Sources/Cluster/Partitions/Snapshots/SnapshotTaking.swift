@@ -66,6 +66,8 @@ struct SnapshotTaking: Sendable {
     var truncation: TruncationProgress?
     /// Whether a failed attempt has left deleted chunks that only a compaction removes.
     var hasGarbage = false
+    /// Whether expiry has deleted rows since the last compaction.
+    var hasExpiredRows = false
     var completedCount: UInt64 = 0
 
     mutating func advance(to phase: Attempt.Phase) {

@@ -80,9 +80,9 @@ package struct SnapshotTask: Sendable {
 
     /// Creates the task that removes the deleted entries, chunks and rows of some partitions from
     /// the disk.
-    init(compacting ranges: [ClosedRange<PartitionID>], _ stores: SnapshotStores) {
+    init(compacting plan: SnapshotCoordinator.Compaction, _ stores: SnapshotStores) {
         isThrottled = false
-        body = { .compacted(isComplete: (try? Self.compact(ranges, stores)) != nil) }
+        body = { .compacted(isComplete: (try? Self.compact(plan, stores)) != nil) }
     }
 
     private static func encodeChunk(
@@ -122,13 +122,22 @@ package struct SnapshotTask: Sendable {
     }
 
     private static func compact(
-        _ ranges: [ClosedRange<PartitionID>],
+        _ plan: SnapshotCoordinator.Compaction,
         _ stores: SnapshotStores
     ) throws {
+        func compactRows(of range: ClosedRange<PartitionID>) throws {
+            try stores.state.compactRange(
+                from: RowSpace.everything(of: range.lowerBound).lower,
+                to: RowSpace.everything(of: range.upperBound).upper,
+                in: .state,
+                bottommost: true
+            )
+        }
         // The flush of the log database deletes its write-ahead log, which also holds the entries.
         try stores.log.flush(wait: true)
         try stores.state.flush(wait: true)
-        for range in ranges {
+        for id in plan.expired { try compactRows(of: id...id) }
+        for range in plan.ranges {
             for family in [LogFamilies.records, LogFamilies.snapshots] {
                 try stores.log.compactRange(
                     from: LogFamilies.keys(of: range.lowerBound).lower,
@@ -137,12 +146,7 @@ package struct SnapshotTask: Sendable {
                     bottommost: true
                 )
             }
-            try stores.state.compactRange(
-                from: RowSpace.everything(of: range.lowerBound).lower,
-                to: RowSpace.everything(of: range.upperBound).upper,
-                in: .state,
-                bottommost: true
-            )
+            try compactRows(of: range)
         }
     }
 }
