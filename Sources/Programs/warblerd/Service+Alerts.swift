@@ -23,6 +23,7 @@ extension Service {
             let count = core.replicator.lost
             return count > 0 ? "Uploaded files of which no node has a copy: \(count)." : nil
         }
+        alerts.watch(.diskFullPredicted) { core.disk.prediction }
         alerts.watch(.diskSlow) {
             let milliseconds = (core.node.diskLatencyNanoseconds ?? 0) / 1_000_000
             return milliseconds > 250 ? "The median log write takes \(milliseconds) ms." : nil

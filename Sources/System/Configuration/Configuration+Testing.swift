@@ -14,6 +14,7 @@ extension Configuration {
     package struct Testing: Sendable, Equatable {
         package var presenceIntervalMilliseconds = 5_000
         package var clockCheckSeconds = 30
+        package var diskTrendHourSeconds = 3_600
         package var alertHoldSeconds = 60
         package var autoFinalizeSeconds = 86_400
         package var balanceSeconds = SettingDefaults.balanceSeconds
@@ -75,6 +76,12 @@ extension ConfigurationSchema {
                 \.testing.clockCheckSeconds,
                 1...Configuration.Testing().clockCheckSeconds,
                 "The interval at which a node logs clock skew."
+            ),
+            .integer(
+                "testing.disk_trend_hour_seconds",
+                \.testing.diskTrendHourSeconds,
+                1...Configuration.Testing().diskTrendHourSeconds,
+                "The time that counts as one hour in the prediction of a full disk."
             ),
             .integer(
                 "testing.auto_finalize_seconds",

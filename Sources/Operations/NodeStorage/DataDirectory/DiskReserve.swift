@@ -2,6 +2,7 @@ package import Configuration
 import Glibc
 package import Homeserver
 import Platform
+import Primitives
 import Synchronization
 
 /// A monitor of free disk space. Partition leaders use its level to decide which writes to accept
@@ -11,11 +12,15 @@ package final class DiskReserve: Sendable {
     package let lowBytes: UInt64
     package let criticalBytes: UInt64
     private let found = Atomic<Int>(StorageSpace.enough.rawValue)
+    private let hourMilliseconds: UInt64
+    /// The trend of the used space, and the size of the file system at the last measurement.
+    private let usage = Mutex((trend: DiskTrend(), totalBytes: UInt64(0)))
 
     package init(_ configuration: Configuration) {
         directory = configuration.data.directory
         lowBytes = UInt64(configuration.storage.reserveLowBytes)
         criticalBytes = UInt64(configuration.storage.reserveCriticalBytes)
+        hourMilliseconds = UInt64(configuration.testing.diskTrendHourSeconds) * 1_000
         refresh()
     }
 
@@ -49,11 +54,32 @@ package final class DiskReserve: Sendable {
     /// Measures the free space again. Returns the level and whether it changed.
     @discardableResult
     package func refresh() -> (changed: Bool, level: StorageSpace) {
+        let (available, total) = (freeBytes, totalBytes)
+        if available <= total {
+            let hour = MonotonicTime.now.milliseconds / hourMilliseconds
+            usage.withLock {
+                $0.trend.record(usedBytes: total - available, hour: hour)
+                $0.totalBytes = total
+            }
+        }
         // Hysteresis: leaving a low level needs extra space, otherwise leadership would move back
         // and forth.
-        let free = freeBytes / 6 * (level == .enough ? 6 : 5)
+        let free = available / 6 * (level == .enough ? 6 : 5)
         let now: StorageSpace = free < criticalBytes ? .critical : free < lowBytes ? .low : .enough
         return (found.exchange(now.rawValue, ordering: .relaxed) != now.rawValue, now)
+    }
+
+    /// The growth of the used space, or nil during the first hours after the start.
+    package var growthBytesPerDay: Int64? { usage.withLock { $0.trend.bytesPerDay } }
+
+    /// The evidence that the low reserve will soon be reached, or nil. It does not access the disk.
+    package var prediction: String? {
+        let (trend, total) = usage.withLock { $0 }
+        guard let rate = trend.bytesPerDay,
+            let days = trend.days(until: total - min(total, lowBytes))
+        else { return nil }
+        return "The used space grows by \(rate >> 20) MiB per day. At this rate, writes will be "
+            + "rejected within \(days == 1 ? "a day" : "\(days) days")."
     }
 
     /// The level at the last measurement.
