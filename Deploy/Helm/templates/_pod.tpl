@@ -107,9 +107,9 @@ spec:
         failureThreshold: 6
       readinessProbe:
         httpGet: {path: /readyz, port: metrics}
-        periodSeconds: 2
+        periodSeconds: 1
         timeoutSeconds: 2
-        failureThreshold: 3
+        failureThreshold: 2
       lifecycle:
         # Proxies need a moment to stop sending requests to a terminating pod.
         preStop:

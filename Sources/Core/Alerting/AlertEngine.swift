@@ -51,7 +51,7 @@ package struct AlertEngine: Sendable {
 
     /// Advances the state machine. Call it about once per second.
     ///
-    /// - Parameter isReady: Whether the node has finished starting.
+    /// - Parameter isReady: Whether the node has finished starting and is not degraded.
     /// - Returns: The alerts that this call has raised or resolved.
     @discardableResult
     package mutating func step(

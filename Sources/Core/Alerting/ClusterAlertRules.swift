@@ -44,9 +44,16 @@ extension AlertObservation {
         }
         for node in nodes {
             let name = node.name
+            // A node that loses packets alternates between up and down. A full disk has its own
+            // alert.
+            if let cause = node.degradation, !node.isBelowReserve {
+                add(.nodeDegraded, name, "Node \(name) is degraded: \(cause).")
+            } else if !node.isUp {
+                skip(.nodeDegraded, name)
+            }
             guard node.isUp else {
                 let kinds: [AlertKind] = [
-                    .diskFilling, .certificateExpiring, .clockSkew, .auditDivergence, .nodeDegraded,
+                    .diskFilling, .certificateExpiring, .clockSkew, .auditDivergence,
                 ]
                 for kind in kinds { skip(kind, name) }
                 // A node in a minority cannot distinguish its own isolation from the failure of
@@ -61,10 +68,6 @@ extension AlertObservation {
             checkDisk(of: node, isFiring: firing.contains(AlertKey(.diskFilling, named: name)))
             checkCertificate(of: node, now: now)
             checkClock(of: node)
-            // A full disk has its own alert.
-            if let cause = node.degradation, !node.isBelowReserve {
-                add(.nodeDegraded, name, "Node \(name) is degraded: \(cause).")
-            }
             if let finding = node.auditDivergence {
                 add(.auditDivergence, name, "Verification found that \(finding).")
             }

@@ -112,6 +112,11 @@ package final class HTTPServer: Sendable {
     /// Closes each HTTP/1.1 connection after its next response. New connections are still accepted.
     package func endKeepAlive() { service.allowsKeepAlive.store(false, ordering: .relaxed) }
 
+    /// Starts or ends a period with the effect of `endKeepAlive`.
+    package func setKeepAlivePaused(_ isPaused: Bool) {
+        service.isKeepAlivePaused.store(isPaused, ordering: .relaxed)
+    }
+
     /// Stops listening, closes idle connections, and closes the others after their responses.
     package func beginDrain() {
         let wasDraining = service.draining.exchange(true, ordering: .sequentiallyConsistent)

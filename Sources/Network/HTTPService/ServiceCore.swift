@@ -28,6 +28,7 @@ final class ServiceCore: Sendable {
     let commonHeaders: HPACKHeaders
     let draining = Atomic<Bool>(false)
     let allowsKeepAlive = Atomic<Bool>(true)
+    let isKeepAlivePaused = Atomic<Bool>(false)
     private let bodies: ByteBudget
     private let responses: ByteBudget
     private let hasWarnedAboutProxy = Atomic(false)
@@ -90,7 +91,9 @@ final class ServiceCore: Sendable {
         _ = refusal.storeIfNil(SetOnce(Refusal(templates: templates, response: response)))
     }
 
-    var keepsAlive: Bool { allowsKeepAlive.load(ordering: .relaxed) }
+    var keepsAlive: Bool {
+        allowsKeepAlive.load(ordering: .relaxed) && !isKeepAlivePaused.load(ordering: .relaxed)
+    }
 
     /// The action for a request, decided from its head alone.
     enum Plan {

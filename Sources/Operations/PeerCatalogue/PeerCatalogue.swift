@@ -13,6 +13,7 @@ package enum PeerCatalogue {
     package static let services: [any PeerPayload.Type] = [
         AlertGossip.self, AuditDigestReport.self, BackupConfirmation.self, BackupErrors.self,
         BlobMessage.self, LocalAlerts.self,
-        FilesHeld.self, NodeReport.self, PeerActivity.self, SharedSettings.self, UsageHistory.self,
+        FilesHeld.self, NodeReport.self, PeerActivity.self, ServingReport.self, SharedSettings.self,
+        UsageHistory.self,
     ]
 }

@@ -124,6 +124,8 @@ extension Service {
         services.add(stop: core.keyRings.thread.stop)
         services.add(running: core.monitorJobs)
         services.add(start: core.maintenance.start)
+        let serving = ServingMonitor(core.view, health, core.disk, frontend.server, logger)
+        services.add(start: serving.start)
         services.add(start: { [metrics] in
             core.view.reports.start(
                 core.view,

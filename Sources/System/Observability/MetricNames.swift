@@ -74,6 +74,12 @@ extension MetricName {
         "warbler_ready",
         "1 if the node is ready to serve clients (/readyz returns 200), otherwise 0."
     )
+    package static let nodeDegraded = MetricName(
+        .gauge,
+        "warbler_node_degraded",
+        labels: ["reason"],
+        "1 if the node serves worse than a peer for this reason, otherwise 0."
+    )
 
     // MARK: Requests and services
 
@@ -543,6 +549,7 @@ extension MetricName {
 
     package static let all: [MetricName] = [
         buildInfo, startTime, residentBytes, cpuSeconds, openFiles, openFilesMax, ready,
+        nodeDegraded,
         droppedLogLines, jobLastSuccess,
         httpRequests, httpRequestDuration, httpConnections, httpRefusedConnections,
         certificateExpiry,

@@ -75,7 +75,7 @@ def test_writes_are_refused_below_the_disk_reserve_and_resume_above_it(context):
             anna.sync(full_state=True)
             with node.connect() as connection:
                 ready = connection.request("GET", "/readyz")
-            assert ready.status == 503 and b"disk" in ready.body.lower(), ready.body
+            assert ready.status == 200 and ready.json()["problems"] == ["out_of_space"], ready.body
             # Admin commands are refused too, except those that free space or revoke access.
             result = node.cli("user", "create", "ben", input="a good password\n", check=False)
             assert result.returncode != 0 and "E-DISK-LOW" in result.stderr, result.stdout + result.stderr

@@ -31,13 +31,20 @@ struct StorageJobTests {
         await onThread { maintenance.start() }
     }
 
-    @Test("The status job reports whether the disk is nearly full", arguments: [true, false])
+    @Test(
+        "A nearly full disk is reported, but a single node stays ready",
+        arguments: [true, false]
+    )
     func status(isFull: Bool) async throws {
         try await TestNode.run({ $0.storage.reserveLowBytes = isFull ? .max : 0 }) { test in
             let jobs = await startMaintenance(test.makeMaintenance())
-            if isFull { test.health.remove(.outOfSpace) } else { test.health.add(.outOfSpace) }
             try await jobs.run("node-status")
-            #expect(test.health.reasons == (isFull ? [.outOfSpace] : []))
+            try await withHTTPServer { server, _ in
+                let monitor = ServingMonitor(test.view, test.health, test.disk, server, test.logger)
+                try await monitor.start().run("serving")
+            }
+            #expect(test.health.isReady)
+            #expect(test.health.report.problems == (isFull ? ["out_of_space"] : nil))
         }
     }
 

@@ -227,6 +227,16 @@ struct PeerMessageTests {
             "1a01000000020000000803000100000000000000020300000400000000000000020502"
                 + "000600000000000000020701\(blobHex)09"
         ),
+        (
+            service(
+                ServingReport(
+                    isAvailable: true,
+                    isCurrent: false,
+                    problems: [.outOfSpace, .slowDisk]
+                )
+            ),
+            "2f01010021"
+        ),
         (service(AlertGossip([7, 8])), "1f01020708"),
         (service(LocalAlerts([.diskSlow: "e"])), "3201" + "01" + "096469736b5f736c6f77" + "0165"),
         (

@@ -65,8 +65,8 @@ extension CommandContext {
     private var nodeProblems: [String] {
         let health = dispatcher.health
         // A missing quorum has its own check.
-        var problems = health.reasons.filter { $0 != .noQuorum }.map {
-            "The node is not ready (\($0.rawValue))."
+        var problems = health.report.reasons.filter { $0 != Health.Reason.noQuorum.rawValue }.map {
+            "The node is not ready (\($0))."
         }
         let faults = health.faults.count
         if faults > 0 {

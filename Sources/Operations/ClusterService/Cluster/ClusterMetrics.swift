@@ -1,3 +1,4 @@
+import ClusterReports
 import Homeserver
 import MultiRaft
 package import Observability
@@ -19,6 +20,10 @@ package struct ClusterMetrics: Sendable {
     package func register(with metrics: Metrics) {
         registerQuorum(with: metrics)
         metrics.gauge(.featureLevel) { Double(view.node.featureLevel.raw) }
+        metrics.family(.nodeDegraded) {
+            let cause = view.degradation(of: view.node.number)
+            return Degradation.allCases.map { Metrics.Sample($0 == cause ? 1 : 0, $0.name) }
+        }
         metrics.family(.peerUp) {
             let reachable = cluster.reachable
             return peers.compactMap { id, name in
@@ -75,7 +80,7 @@ package struct ClusterMetrics: Sendable {
 
     private func registerQuorum(with metrics: Metrics) {
         metrics.gauge(.clusterNodes) { Double(peers.count + 1) }
-        metrics.family(.failuresTolerated) { quorumSample { max(0, $0.failuresLeft) } }
+        metrics.family(.failuresTolerated) { quorumSample { view.failureTolerance($0) } }
         metrics.family(.partitionsWithoutQuorum) { quorumSample { $0.withoutQuorum.count } }
         metrics.counter(.leaderChanges) { Double(maintenance.leaderChanges) }
         metrics.gauge(.clockSkewSeconds) {

@@ -1,4 +1,5 @@
 package import AdminProtocol
+import ClusterReports
 import Homeserver
 import MultiRaft
 import Partitions
@@ -40,6 +41,9 @@ extension ClusterView {
                     + "their quorum."
             )
         }
+        if losing.isEmpty {
+            try checkDegraded(members, without: node.id, clusterStatus, allowsNone: requiresHealth)
+        }
         if let files = try filesBehind(without: node.id, clusterStatus, isPermanent: false) {
             throw AdminFailure(
                 .clusterMedia,
@@ -50,6 +54,32 @@ extension ClusterView {
             "Stopping this node interrupts the service, because the cluster has fewer than three "
             + "nodes."
         return CanStopResponse(canStop: true, warning: losing.isEmpty ? nil : warning)
+    }
+
+    /// Throws if a quorum would depend on a node that serves worse than the node that is to stop.
+    /// Nodes with the same problem may stop one at a time, because the repair can need a restart.
+    ///
+    /// - Parameter allowsNone: Whether to throw even if no quorum needs such a node.
+    private func checkDegraded(
+        _ members: [KnownNode],
+        without stopping: NodeID,
+        _ status: ClusterStatus,
+        allowsNone: Bool
+    ) throws(AdminFailure) {
+        let table = serving
+        let remaining = status.markingDown {
+            $0 == stopping || table.degradation(of: $0, comparedWith: stopping) != nil
+        }
+        guard status.isUp(stopping), allowsNone || remaining.failuresLeft < 0 else { return }
+        for member in members {
+            guard let problem = table.degradation(of: member.id, comparedWith: stopping) else {
+                continue
+            }
+            throw AdminFailure(
+                .clusterQuorum,
+                "Do not stop the node: node \(member.name) is degraded, because \(problem.text)."
+            )
+        }
     }
 
     /// Returns why the cluster is not healthy apart from the node that is to stop, or nil.

@@ -1,4 +1,5 @@
 package import AdminProtocol
+import ClusterReports
 package import Homeserver
 import MatrixModel
 package import Media
@@ -101,10 +102,14 @@ package struct ClusterView: Sendable {
                 clusterStatus.groups.count - clusterStatus.withoutQuorum.count
             ),
             partitionsLed: Int64(clusterStatus.nodes.first { $0.id == own.id }?.leads ?? 0),
-            failureTolerance: ifKnown(max(0, clusterStatus.failuresLeft))
+            failureTolerance: ifKnown(failureTolerance(clusterStatus))
         )
         let regions = regionsWithoutQuorum(clusterStatus)
         summary.regionsWithoutQuorum = regions.isEmpty ? nil : regions
+        let degraded = members.filter {
+            $0.id != own.id && clusterStatus.isUp($0.id) && degradation(of: $0.id) != nil
+        }
+        summary.degradedPeers = degraded.isEmpty ? nil : degraded.map(\.name)
         summary.placement = placement(clusterStatus)
         return summary
     }
@@ -132,7 +137,7 @@ package struct ClusterView: Sendable {
             nodesUp: "\(up) of \(members.count)",
             quorum: quorumText(clusterStatus),
             failureTolerance: clusterStatus.awaited > 0
-                ? "unknown" : .integer(Int64(max(0, clusterStatus.failuresLeft))),
+                ? "unknown" : .integer(Int64(failureTolerance(clusterStatus))),
             auditLog: auditLog.text,
             nextStep: splitBrain.alarm ?? (lost > 0 ? next : auditLog.advice ?? next),
             configDifferences: settings.differences.isEmpty
@@ -225,6 +230,7 @@ package struct ClusterView: Sendable {
             line.roundTripMs = seen?.roundTripMilliseconds.map { Int64(max(1, $0)) }
         }
         line.up = node.row?.state != .removed && clusterStatus.isUp(node.id)
+        line.degraded = line.up ? degradation(of: node.id)?.name : nil
         addReport(of: node.id, to: &line)
         return line
     }
@@ -274,6 +280,10 @@ package struct ClusterView: Sendable {
             let node = nodes.first(where: { $0.id == full.id })
         {
             return "Free disk space on node \(node.name). The node exits when its disk is full."
+        }
+        for node in nodes {
+            guard let problem = degradation(of: node.id) else { continue }
+            return "Node \(node.name) is degraded: \(problem.text). \(problem.remedy)"
         }
         if let advice = placementAdvice(clusterStatus) ?? upgrade.advice { return advice }
         switch nodes.count {

@@ -1,4 +1,5 @@
 package import AdminProtocol
+import ClusterReports
 package import HTTPService
 import MatrixModel
 package import MultiRaft
@@ -23,10 +24,17 @@ package final class Health: Sendable {
         case noQuorum = "no_quorum"
         /// Storage has failed, and the node is about to exit.
         case faulty = "storage_failure"
-        /// Free disk space is below the reserve, so writes are rejected.
-        case outOfSpace = "out_of_space"
+        /// A peer serves better than this node. The readiness report names the problem instead.
+        case degraded
         /// The node is stopping. It hands over its leaderships, then rejects new requests.
         case draining
+    }
+
+    /// The problems of a running node.
+    struct Serving: Sendable {
+        var problems: [Degradation] = []
+        /// The problem that makes the node unready, because a peer does not share it.
+        var cause: Degradation?
     }
 
     private struct State: Sendable {
@@ -35,6 +43,7 @@ package final class Health: Sendable {
         var servesWithoutQuorum = false
         var replay: (@Sendable () -> ReplayProgress)?
         var faults: (@Sendable () -> [PartitionFault])?
+        var serving: (@Sendable () -> Serving)?
         var splitBrain: (@Sendable () -> String?)?
     }
     private let state = Mutex(State())
@@ -68,7 +77,7 @@ package final class Health: Sendable {
         state.withLock { $0.replay = replay }
     }
 
-    /// Sets the source of the list of unavailable partitions. These do not affect readiness.
+    /// Sets the source of the list of unavailable partitions.
     package func follow(faults: @escaping @Sendable () -> [PartitionFault]) {
         state.withLock { $0.faults = faults }
     }
@@ -78,9 +87,27 @@ package final class Health: Sendable {
         state.withLock { $0.splitBrain = splitBrain }
     }
 
+    /// Sets the source of the node's problems.
+    func follow(serving: @escaping @Sendable () -> Serving) {
+        state.withLock { $0.serving = serving }
+    }
+
+    private var serving: Serving { state.withLock { $0.serving }?() ?? Serving() }
+
     package var faults: [PartitionFault] { state.withLock { $0.faults }.map { $0() } ?? [] }
 
     package var reasons: [Reason] {
+        let reasons = ownReasons
+        return reasons.isEmpty && serving.cause != nil ? [.degraded] : reasons
+    }
+
+    /// Whether the node is ready unless a peer serves better.
+    var isAvailable: Bool { ownReasons.isEmpty }
+
+    /// Whether the node is ready, has a quorum and has no problem, not even a shared one.
+    var isHealthy: Bool { isAvailable && !lacksQuorum && serving.problems.isEmpty }
+
+    private var ownReasons: [Reason] {
         let (reasons, serves) = state.withLock { ($0.reasons, $0.servesWithoutQuorum) }
         if serves, !reasons.contains(.replaying) { return reasons.filter { $0 != .noQuorum } }
         if reasons.contains(.waitingForSeeds) { return [.waitingForSeeds] }
@@ -97,8 +124,11 @@ package final class Health: Sendable {
     /// The readiness report, for example
     /// `{"ready":false,"reasons":["replaying"],"replay":{"entries":90,"entries_remaining":12}}`.
     package var report: StatusResponse {
-        let reasons = self.reasons
-        var report = StatusResponse(ready: reasons.isEmpty, reasons: reasons.map(\.rawValue))
+        let (reasons, serving) = (ownReasons, self.serving)
+        var names = reasons.map(\.rawValue)
+        if names.isEmpty, let cause = serving.cause { names = [cause.name] }
+        var report = StatusResponse(ready: names.isEmpty, reasons: names)
+        if !serving.problems.isEmpty { report.problems = serving.problems.map(\.name) }
         if reasons.contains(.replaying) {
             let replay = self.replay
             report.replay = .init(
@@ -108,7 +138,10 @@ package final class Health: Sendable {
         }
         var hints = state.withLock { state in reasons.compactMap { state.hints[$0] } }
         if lacksQuorum { hints.append(Self.noQuorumHint) }
-        if reasons.contains(.outOfSpace) { hints.append(Self.lowDiskSpaceHint) }
+        // An unavailable partition has its own description below.
+        if let problem = serving.cause ?? serving.problems.last(where: { $0 != .faultyReplica }) {
+            hints.append(problem.remedy)
+        }
         if let alarm = state.withLock({ $0.splitBrain })?() {
             report.splitBrain = true
             hints.insert(alarm, at: 0)
@@ -119,9 +152,6 @@ package final class Health: Sendable {
         return report
     }
 
-    private static let lowDiskSpaceHint =
-        "The disk is nearly full, so writes are rejected. Free space on the file system that "
-        + "contains the data directory."
     private static let noQuorumHint =
         "This node has no quorum: it cannot reach a majority of the voters. The likely cause "
         + "is a network partition, and the other nodes may still be running. Run "
@@ -140,12 +170,12 @@ package final class Health: Sendable {
     }
 
     package var httpResponse: HTTPResponse {
-        let isReady = self.isReady
+        let report = self.report
         var response = HTTPResponse(
-            status: isReady ? 200 : 503,
+            status: report.ready ? 200 : 503,
             json: Array(JSONValue(encoding: report).json().utf8)
         )
-        if !isReady { response.headers.append(HTTPHeader("Retry-After", "2")) }
+        if !report.ready { response.headers.append(HTTPHeader("Retry-After", "2")) }
         return response
     }
 }

@@ -71,8 +71,7 @@ package final class NodeMaintenance: @unchecked Sendable {
         self.logger = logger
     }
 
-    /// Whether the node is ready, has a quorum and serves all of its partitions.
-    var isHealthy: Bool { health.isReady && !health.lacksQuorum && health.faults.isEmpty }
+    var isHealthy: Bool { health.isHealthy }
 
     /// Reads the node's status for the first time, and returns the maintenance jobs.
     package func start() -> [Job] {
@@ -159,12 +158,6 @@ package final class NodeMaintenance: @unchecked Sendable {
         let isMet = topology.policy == nil || cluster?.placementProblems(topology).isEmpty == true
         goalMet.withLock { $0 = isMet }
         let (changed, level) = disk.refresh()
-        // Low disk space affects only the partitions that this node leads.
-        if level != .enough, partitions.contains(where: \.isLeader) {
-            health.add(.outOfSpace)
-        } else {
-            health.remove(.outOfSpace)
-        }
         guard changed else { return }
         node.updateStorageSpace(level)
         switch level {

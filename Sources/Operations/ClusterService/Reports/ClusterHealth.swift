@@ -19,6 +19,8 @@ package struct ClusterHealth: Sendable {
         package let lagEntries: UInt64?
         /// Whether the free disk space is below the reserve.
         package let isDiskLow: Bool
+        /// The problem that makes the node serve worse than a peer, if there is one.
+        package let degradation: Degradation?
         /// The node's latest report, which remains while the node is down.
         package let report: NodeReport?
         /// A description of how the node's audit log differs from the others, if it does.
@@ -56,6 +58,7 @@ extension ClusterView {
                 downSeconds: isUp ? nil : seen?.silentTicks.map { $0 / Self.ticksPerSecond },
                 lagEntries: isOwn ? 0 : seen?.behind,
                 isDiskLow: seen.map(isDiskLow) ?? false,
+                degradation: degradation(of: node.id),
                 report: reports[node.id],
                 auditDivergence: findings[node.id]?.text(node.name)
             )
@@ -64,7 +67,7 @@ extension ClusterView {
         return ClusterHealth(
             nodes: members,
             hasQuorum: isKnown ? status.withoutQuorum.isEmpty : nil,
-            failureTolerance: isKnown ? max(0, status.failuresLeft) : nil,
+            failureTolerance: isKnown ? failureTolerance(status) : nil,
             configDifferences: links.compareSettings().differences
         )
     }

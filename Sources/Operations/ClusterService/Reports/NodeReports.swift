@@ -33,6 +33,8 @@ package final class NodeReports: Sendable {
     /// The feature level that this node asks all nodes to record, and the level that a node has
     /// requested since this node's last report.
     private let levels = Mutex<(sent: FeatureLevel?, received: FeatureLevel?)>((nil, nil))
+    /// The ability of each node to serve clients, which `ServingMonitor` updates.
+    let serving = Shared(ServingTable())
     /// A handler that is called after each report has been stored.
     let onReport = Shared<(@Sendable () -> Void)?>(nil)
 
@@ -47,6 +49,9 @@ package final class NodeReports: Sendable {
         upgrade = Mutex(try UpgradeReporter(keyRings, configuration, logger))
         usage = Mutex(UsageRecorder(directory: directory))
         links.handle(NodeReport.self) { [self] in receive($0, from: $1) }
+        links.handle(ServingReport.self) { [serving] report, node in
+            serving.withLock { $0.receive(report, from: node, now: .now) }
+        }
         links.handle(UsageHistory.self) { [self] history, _ in
             usage.withLock { $0.merge(history, at: time) }
         }

@@ -166,6 +166,9 @@ private struct ClusterPage {
 
     private func state(of node: NodeResponse) -> HTML {
         guard node.up else { return c.badge(c.t("Down"), .bad) }
+        if let reason = node.degraded {
+            return "\(c.badge(c.t("Degraded"), .warning))\(c.hint(reason))"
+        }
         guard node.state == "draining" else {
             return c.badge(c.t("Running"), .good)
         }

@@ -14,6 +14,7 @@ struct ClusterSnapshot: Sendable {
     let nodes: [NodeFacts]
     let names: [NodeID: String]
     let ownName: String
+    let isDegraded: Bool
     let hasQuorum: Bool?
     let upgrade: UpgradeStatus
     let silences: AlertSilences
@@ -26,6 +27,7 @@ struct ClusterSnapshot: Sendable {
         nodes = cluster.nodes.map { member in
             var node = NodeFacts(name: member.name)
             node.isUp = member.isUp
+            node.degradation = member.degradation?.text
             node.isBelowReserve = member.isDiskLow
             node.disk = member.report.map { ($0.diskFreeBytes, $0.diskTotalBytes) }
             node.certificateExpiresAt = member.report?.certificateExpiresAt
@@ -35,6 +37,7 @@ struct ClusterSnapshot: Sendable {
         }
         names = Dictionary(cluster.nodes.map { ($0.id, $0.name) }) { first, _ in first }
         ownName = names[view.node.number] ?? ""
+        isDegraded = cluster.nodes.contains { $0.isOwn && $0.degradation != nil }
         hasQuorum = health.lacksQuorum ? false : cluster.hasQuorum
         upgrade = view.upgradeStatus(of: cluster)
         // Unreadable silences must not suppress all alerts.

@@ -140,7 +140,8 @@ package final class AlertService: Sendable {
         }
         cluster.withLock { $0 = snapshot }
         let observation = observe(snapshot)
-        let isReady = started.withLock { $0 != nil }
+        // A degraded node may be unable to deliver the alert about itself.
+        let isReady = started.withLock { $0 != nil } && !snapshot.isDegraded
         let changed = engine.withLock {
             $0.step(
                 own: view.node.number,

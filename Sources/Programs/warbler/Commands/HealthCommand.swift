@@ -8,8 +8,8 @@ struct HealthCommand: ParsableCommand {
         abstract: "Check whether the local node is ready, for scripts and container health checks.",
         discussion: """
             The command prints the node's health. It exits with status 0 if the node is ready to \
-            serve requests, 1 if it is not ready, and 69 if it is not running. A degraded node is \
-            ready. The command always uses the admin socket, even after `warbler login`.
+            serve requests, 1 if it is not ready, and 69 if it is not running. The command \
+            always uses the admin socket, even after `warbler login`.
             """
     )
 

@@ -77,6 +77,8 @@ package struct NodeResponse: Codable, Sendable {
     package let name: String
     package let id: Int64
     package let state: String
+    /// The problem that makes the node serve worse than a peer, such as `slow_disk`.
+    package var degraded: String?
     package var region: String?
     package var zone: String?
     package let voterCount, leaderCount: Int64

@@ -7,6 +7,8 @@
 package struct StatusResponse: Codable, Sendable {
     package let ready: Bool
     package let reasons: [String]
+    /// The node's problems, including those that all nodes share, or nil if there are none.
+    package var problems: [String]?
     package var replay: Replay?
     package var hint: String?
     /// True while a cluster that a recovery separated from this one is running, otherwise nil.
@@ -179,6 +181,8 @@ package struct StatusResponse: Codable, Sendable {
         @Nullable package var failureTolerance: Int64?
         /// The regions whose rooms have no quorum, if all other partitions have one.
         package var regionsWithoutQuorum: [String]?
+        /// The other nodes that are up but degraded, or nil if there are none.
+        package var degradedPeers: [String]?
         package var placement: PlacementResponse?
         package init(
             node: String, nodes: Int64, nodesUp: Int64, partitions: Int64,

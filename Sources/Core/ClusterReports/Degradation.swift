@@ -1,0 +1,48 @@
+/// A problem that keeps a running node from serving its clients well, from the mildest to the most
+/// severe. The raw value is the problem's bit in a `ServingReport`.
+package enum Degradation: UInt8, Sendable, CaseIterable {
+    case outOfSpace = 1
+    case faultyReplica = 2
+    /// This problem ranks below the following ones, because a slow leader also causes it on the
+    /// healthy nodes.
+    case staleData = 4
+    case slowNetwork = 8
+    case stalledProcess = 16
+    case slowDisk = 32
+
+    /// The name in `/readyz`, in the cluster status and in the metrics.
+    package var name: String {
+        switch self {
+        case .outOfSpace: "out_of_space"
+        case .faultyReplica: "faulty_replica"
+        case .staleData: "stale_data"
+        case .slowNetwork: "slow_network"
+        case .stalledProcess: "stalled_process"
+        case .slowDisk: "slow_disk"
+        }
+    }
+
+    /// A clause that describes the problem after the node has been named.
+    package var text: String {
+        switch self {
+        case .outOfSpace: "its disk is nearly full"
+        case .faultyReplica: "one of its replicas is out of service"
+        case .staleData: "its data is too old to verify sessions"
+        case .slowNetwork: "its network is slow or loses packets"
+        case .stalledProcess: "its process stalls"
+        case .slowDisk: "its disk is slow"
+        }
+    }
+
+    /// The sentence that states what an administrator should do.
+    package var remedy: String {
+        switch self {
+        case .outOfSpace: "Free disk space on the file system that contains the data directory."
+        case .faultyReplica: "Check the node's log if the replica is not repaired automatically."
+        case .staleData: "Check the node's disk, CPU and network."
+        case .slowNetwork: "Check the node's network connection."
+        case .stalledProcess: "Check the node's CPU limits and memory."
+        case .slowDisk: "Check the disk, or replace the node."
+        }
+    }
+}
