@@ -68,6 +68,7 @@ def test_logload_appends_to_three_nodes(server_programs, load_generators, contex
         "capacity one",
         "overhead",
         "cluster drain restart join",
+        "cluster slow",
         "backups ship sends",
         "storage live",
         "storage expired",

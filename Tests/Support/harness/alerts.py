@@ -12,7 +12,7 @@ SECRET_PATH = "/hooks/a-secret-token"
 class Webhook:
     """An HTTP server that records the notifications that it accepts, and heartbeats."""
 
-    def __init__(self, context):
+    def __init__(self, context, host="127.0.0.1"):
         #: The bodies of the accepted requests, and of the requests that got another status than 200.
         self.accepted, self.refused = [], []
         #: The path of each GET request.
@@ -46,8 +46,8 @@ class Webhook:
             def log_message(self, *_):
                 pass
 
-        server = ThreadingHTTPServer(("127.0.0.1", free_port()), Handler)
-        self.url = f"http://127.0.0.1:{server.server_port}{SECRET_PATH}"
+        server = ThreadingHTTPServer((host, free_port()), Handler)
+        self.url = f"http://{host}:{server.server_port}{SECRET_PATH}"
         threading.Thread(target=server.serve_forever, daemon=True).start()
         for step in (server.server_close, server.shutdown, self.responds.set):
             context.cleanup.callback(step)

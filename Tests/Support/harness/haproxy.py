@@ -6,6 +6,7 @@ from pathlib import Path
 
 from .matrix import Client, Refused
 from .prerequisites import unpacked_command
+from .wire import hosts
 
 PAGE = Path(__file__).resolve().parents[3] / "Specs" / "HowTo" / "TLSAndReverseProxy.md"
 
@@ -49,8 +50,8 @@ def _documented_configuration(nodes, port):
     """Returns the example from the page, changed to serve plain HTTP on `port` and to forward to `nodes`."""
     block = re.search(r"^```haproxy\n(.*?)^```", PAGE.read_text(), re.MULTILINE | re.DOTALL).group(1)
     block, binds = re.subn(r"(?m)^( +bind) .+", rf"\1 127.0.0.1:{port}", block)
-    ports = iter(node.port for node in nodes)
-    block, servers = re.subn(r"(?m)^( +server \S+) \S+", lambda line: f"{line[1]} 127.0.0.1:{next(ports)}", block)
+    addresses = (f"{hosts.get(node.port, '127.0.0.1')}:{node.port}" for node in nodes)
+    block, servers = re.subn(r"(?m)^( +server \S+) \S+", lambda line: f"{line[1]} {next(addresses)}", block)
     assert (binds, servers) == (1, len(nodes)), "the example needs one listener and one server for each node"
     # Extend the harness's `defaults` section, because a second one would reset its log settings.
     return block.removeprefix("defaults\n")

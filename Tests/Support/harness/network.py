@@ -75,6 +75,7 @@ class Network:
             _run(*inside, "ip", "link", "set", device, "up")
         _run(*inside, *self.nft, "add table inet cuts")
         _run(*inside, *self.nft, "add chain inet cuts out { type filter hook output priority 0; }")
+        _run(*inside, *self.nft, "add chain inet cuts in { type filter hook input priority 0; }")
         return inside, address
 
     def _set_address(self, node, address):
@@ -100,6 +101,14 @@ class Network:
         _, address = self.places[receiver]
         _run("ip", "netns", "exec", space, *self.nft, f"add rule inet cuts out ip daddr {address} drop")
 
+    def lose_randomly(self, node, percent):
+        """Drops a share of the packets that `node` receives, and of those that it sends to other nodes."""
+        # The receiver drops them, because TCP notices a packet that its own machine drops.
+        for owner, (space, _) in self.places.items():
+            source = "iifname eth0" if owner is node else f"ip saddr {self.places[node][1]}"
+            rule = f"add rule inet cuts in {source} meta random < {2**32 * percent // 100} drop"
+            _run("ip", "netns", "exec", space, *self.nft, rule)
+
     def isolate(self, node):
         """Cuts a node off from all others, both ways."""
         for other in self.places:
@@ -115,4 +124,4 @@ class Network:
 
     def heal(self):
         for space, _ in self.places.values():
-            _run("ip", "netns", "exec", space, *self.nft, "flush chain inet cuts out")
+            _run("ip", "netns", "exec", space, *self.nft, "flush table inet cuts")

@@ -42,6 +42,10 @@ class Traffic:
     def __init__(self, port, rate=200):
         self.history = History()
         self.failures = []
+        #: The latest start time of a request that failed.
+        self.last_failure_began = 0
+        #: For each thread, the start time of its last successful request.
+        self._last_success_began = {}
         #: The longest time from a send's first attempt to its acknowledgement, in seconds. `finish` sets it.
         self.longest_wait = None
         #: The messages per second that were acknowledged. `finish` sets it.
@@ -67,6 +71,15 @@ class Traffic:
         eventually(
             lambda: self._errors or self.history.acknowledged >= target, f"{count} messages are acknowledged", seconds
         )
+        self._raise_errors()
+
+    def wait_for_all_clients(self, since, seconds=90):
+        """Waits until each client has succeeded with a request that began after the time `since`."""
+        threads = self._senders + self._readers
+        eventually(
+            lambda: self._errors or all(self._last_success_began.get(thread, 0) > since for thread in threads),
+            "all clients are served", seconds,
+        )  # fmt: skip
         self._raise_errors()
 
     def finish(self, ports=(), allow_failures=False):
@@ -120,11 +133,15 @@ class Traffic:
 
     def _until_success(self, description, request, *arguments):
         while True:
+            began = now()
             try:
-                return request(*arguments)
+                response = request(*arguments)
+                self._last_success_began[threading.current_thread()] = began
+                return response
             except (OSError, Refused) as error:
                 if isinstance(error, Refused) and error.status < 500:
                     raise
+                self.last_failure_began = max(self.last_failure_began, began)
                 self.failures.append(f"{time.strftime('%X', time.gmtime())} {description}: {error}")
                 time.sleep(_PAUSE_SECONDS)
 
