@@ -6,6 +6,7 @@ from pathlib import Path
 
 import pytest
 
+from harness.alerts import firing
 from harness.backups import (
     backup_status,
     control_leader,
@@ -180,7 +181,7 @@ def test_backup_on_an_rclone_remote_repairs_itself(context):
 
 @pytest.mark.timeout(240)
 def test_base_backup_supersedes_a_lost_object_and_a_restore_falls_back_to_an_older_one(context):
-    settings = _settings(backup_check_seconds=1, snapshot_interval_seconds=1)
+    settings = _settings(alert_hold_seconds=1, backup_check_seconds=1, snapshot_interval_seconds=1)
     server = Server(context, context.node(settings=settings).start())
     server.send()
     await_snapshots(server.node)
@@ -189,6 +190,7 @@ def test_base_backup_supersedes_a_lost_object_and_a_restore_falls_back_to_an_old
     first.unlink()
     server.await_repair(0, "the base backup")
     assert server.check()["lost_objects"] == 1
+    eventually(lambda: ("backup_damaged", str(server.target)) in firing(server.node), "an alert reports the lost history")
     messages = server.send()
     server.node.kill()
     assert "Cannot use" not in server.check_restore(messages).stderr

@@ -1,22 +1,31 @@
 """The built-in alerts on real nodes, as the webhook, the alerts room and `warbler alert list` show them."""
 
 import json
+import shutil
 import socket
 import subprocess
 import time
+from contextlib import ExitStack
 
 import pytest
 
 from harness import audit_log, clock
 from harness.alerts import SECRET_PATH, Webhook, alert_list, firing, room_messages
+from harness.backups import wait_for_backup
 from harness.cluster import Cluster
 from harness.console_data import DETECTING
+from harness.corruption import corrupt_snapshot
 from harness.eventually import eventually
 from harness.faults import FaultCluster
+from harness.gray_failures import BalancedCluster
+from harness.http_proxy import HTTPProxy
 from harness.matrix import Client, Refused
+from harness.media import content, upload
 from harness.node import SERVER_NAME, NotReady, binary, free_port
+from harness.raft_snapshots import SHORT_SNAPSHOTS, await_snapshots
 from harness.remote_cli import PUBLIC, RemoteUser
 from harness.sites import Certificate
+from harness.wire import Transport
 
 #: The base hold time on three nodes. It is long enough for a loaded machine to raise no false alert.
 HOLD_SECONDS = 6
@@ -25,7 +34,7 @@ HOLD_SECONDS = 6
 def _settings(webhook, hold, **more):
     return {
         "partitions": {"count": 4},
-        "alerts": {"webhook_url": webhook.url, "room_members": ["anna"]},
+        "alerts": {"webhook_url": webhook.url, "heartbeat_url": webhook.url, "room_members": ["anna"]},
         "testing": {"alert_hold_seconds": hold},
         **more,
     }
@@ -112,6 +121,7 @@ def test_missing_backup_fires_and_resolves_in_all_channels(context):
     _await_events(webhook, "backup_missing", ("firing", ""), ("resolved", ""))
     assert [body["groupKey"] for body in webhook.accepted].count(alert["id"]) == 2
     assert alert["id"] in node.cli("alert", "list", "--resolved").stdout
+    assert set(webhook.heartbeats) == {SECRET_PATH}
     _assert_room_matches_webhook(webhook, anna, node)
 
 
@@ -324,9 +334,138 @@ def test_failing_channel_delays_no_other_and_is_retried_with_the_same_id(context
     assert room_messages(anna, node) == []
 
 
-def test_invalid_webhook_url_stops_the_node_without_showing_the_url(context):
-    node = context.node("only", settings={"alerts": {"webhook_url": "ftp://example.org" + SECRET_PATH}})
+def _reconfigure(node, **sections):
+    node.stop()
+    node.settings = {**node.settings, **sections}
+    node.write_config()
+    node.launch()
+
+
+@pytest.mark.timeout(400)
+def test_failed_snapshot_and_lost_files_reach_the_notifying_node(context):
+    webhook = Webhook(context)
+    cluster = Cluster(context, 3, _settings(webhook, 1, testing={"alert_hold_seconds": 1, "snapshot_interval_seconds": 1}))
+    a, _, c = cluster.nodes.values()
+    anna = Client.register(a.port, "anna")
+    upload(anna, b"a file")
+
+    def write_until(*expected):
+        eventually(lambda: anna.create_room() and _events(webhook, "raft_snapshot_failed"), f"the webhook receives {expected}", 120,
+                   until=lambda events: events == list(expected), interval=1)  # fmt: skip
+
+    _reconfigure(c, storage={"reserve_low_bytes": 1 << 44, "reserve_critical_bytes": 1 << 43})
+    write_until(("firing", "c"))
+    assert alert_list(a)["notifying_node"] != "c"
+    _reconfigure(c, storage={"reserve_low_bytes": 0, "reserve_critical_bytes": 0})
+    write_until(("firing", "c"), ("resolved", "c"))
+
+    for node in cluster.nodes.values():
+        node.stop()
+    copy = shutil.copytree(a.data / "media", context.scratch / "media")
+    for node in cluster.nodes.values():
+        shutil.rmtree(node.data / "media")
+        node.launch()
+    _await_events(webhook, "files_lost", ("firing", ""))
+    shutil.copytree(copy, a.data / "media", dirs_exist_ok=True)
+    _await_events(webhook, "files_lost", ("firing", ""), ("resolved", ""))
+
+
+@pytest.mark.timeout(200)
+def test_partition_without_rows_and_snapshot_raises_an_alert(context):
+    webhook = Webhook(context)
+    testing = {**SHORT_SNAPSHOTS["testing"], "alert_hold_seconds": 1}
+    node = context.node("only", settings=_settings(webhook, 1, partitions={"count": 1}, testing=testing)).start()
+    anna = Client.register(node.port, "anna")
+    room = anna.create_room()
+    for number in range(60):
+        anna.send(room, f"t{number}", content(2_000, number).hex())
+    await_snapshots(node)
+    node.stop()
+    corrupt_snapshot(node)
+    shutil.rmtree(node.data / "state")
+    node.launch()
+    _await_events(webhook, "partition_unavailable", ("firing", "node-1"))
+
+
+@pytest.mark.timeout(400)
+def test_equally_slow_disks_raise_one_alert_for_each_node(context):
+    webhook = Webhook(context)
+    cluster = BalancedCluster(context, _settings(webhook, 1))
+    names = [node["name"] for node in cluster.status()["nodes"]]
+
+    def expect(*states):
+        eventually(lambda: sorted(_events(webhook, "disk_slow")), f"all disks are {states}", 120,
+                   until=lambda events: events == sorted((state, name) for state in states for name in names))  # fmt: skip
+
+    with ExitStack() as faults:
+        for node in cluster.running():
+            faults.enter_context(cluster.slow_disk(node, 0.3))
+        expect("firing")
+    expect("firing", "resolved")
+
+
+def _await_heartbeats(webhook):
+    count = len(webhook.heartbeats)
+    eventually(lambda: len(webhook.heartbeats) > count + 1, "heartbeats arrive", 90)
+
+
+@pytest.mark.timeout(400)
+def test_heartbeat_survives_the_notifying_node_and_stops_without_a_quorum(context):
+    webhook = Webhook(context)
+    settings = _settings(webhook, 2, rate_limits=None, limits=None)
+    first = context.node("a", settings=settings)
+    first.add_tls_listener(Transport.TLS)
+    first.start()
+    _await_heartbeats(webhook)
+    _, b, c = Cluster(context, 3, settings, first_node=first).nodes.values()
+    first.kill()
+    _await_heartbeats(webhook)
+    b.kill()
+    eventually(lambda: ("quorum_lost", "") in firing(c) and alert_list(c).get("notifying_node") == "c", "the survivor notifies")
+    count = len(webhook.heartbeats)
+    # Only time can show that no request follows.
+    time.sleep(6)
+    assert len(webhook.heartbeats) == count
+    b.launch()
+    _await_heartbeats(webhook)
+
+
+@pytest.mark.timeout(300)
+def test_heartbeat_follows_the_outbound_settings_and_stays_secret(context):
+    webhook, proxy = Webhook(context), context.cleanup.enter_context(HTTPProxy())
+    alerts = {"heartbeat_url": webhook.url.replace("127.0.0.1", "monitor.example")}
+    outbound = {"proxy": proxy.url, "allowed_hosts": ["other.example"]}
+    node = context.node("only", settings=_settings(webhook, 1, alerts=alerts, outbound=outbound)).start()
+    eventually(lambda: "monitor.example is not in `outbound.allowed_hosts`" in node.log_text(), "the refusal is logged")
+    assert proxy.requests == []
+
+    _reconfigure(node, outbound={**outbound, "allowed_hosts": ["monitor.example"]})
+    _await_heartbeats(webhook)
+    assert "monitor.example" in proxy.requests[0][1]
+    webhook.status = 404
+    eventually(lambda: "HTTP status 404" in node.log_text(), "the failure is logged")
+    settings = node.cli("cluster", "settings").stdout
+    assert "alerts.heartbeat_url" in settings and SECRET_PATH not in settings + node.log_text()
+
+
+@pytest.mark.timeout(300)
+def test_drill_server_does_not_inherit_the_heartbeat_url(context, monkeypatch):
+    node = context.node("only", settings={"partitions": {"count": 2}}).start()
+    Client.register(node.port, "anna").create_room()
+    key = str(context.scratch / "recovery")
+    node.cli("backup", "start", str(context.scratch / "backup"), "--recovery-file", key)
+    wait_for_backup(node)
+    # A short drill ends before a first heartbeat is due, but no server starts with this URL.
+    node.settings["alerts"] = {"heartbeat_url": "ftp://example.org"}
+    node.write_config()
+    monkeypatch.setenv("WARBLER_ALERTS__HEARTBEAT_URL", "ftp://example.org")
+    node.cli("backup", "drill", "--config", str(node.config), "--recovery-file", key, "--work-dir", str(context.scratch), timeout=200)
+
+
+@pytest.mark.parametrize("setting", ["webhook_url", "heartbeat_url"])
+def test_invalid_url_stops_the_node_without_showing_the_url(context, setting):
+    node = context.node("only", settings={"alerts": {setting: "ftp://example.org" + SECRET_PATH}})
     with pytest.raises(NotReady) as failure:
         node.start()
     assert failure.value.status == 78
-    assert "alerts.webhook_url" in node.log_text() and SECRET_PATH not in node.log_text()
+    assert f"alerts.{setting}" in node.log_text() and SECRET_PATH not in node.log_text()

@@ -10,6 +10,7 @@ from pathlib import Path
 
 import pytest
 
+from harness.alerts import firing
 from harness.backups import backup_status, control_leader, restore, wait_for_backup
 from harness.cluster import Cluster
 from harness.defaults import FEW
@@ -239,6 +240,7 @@ def test_recovery_during_a_network_partition_is_refused_and_raises_alarms_if_for
         assert node.metric("warbler_split_brain") == 1
         assert "degraded: split brain" in node.cli("status").stdout
         assert "Split brain" in cluster.status(node)["next_step"]
+        eventually(lambda: "split_brain" in dict(firing(node)), "the built-in alert fires")
 
     for node in (a, b):
         node.kill()
