@@ -209,7 +209,7 @@ extension Change {
         case .keysDestroyed, .tokensRevoked, .deactivated, .locked, .media, .user(_, .memberships):
             true
         case .role, .initialOwner, .profile, .partitionReplaced: true
-        case .ipRules, .pendingIPRuleChange, .integrations: true
+        case .ipRules, .pendingIPRuleChange, .accessReplaced, .integrations: true
         default: false
         }
     }
@@ -357,7 +357,8 @@ extension ChangeFeed {
                 guard let id = subscriptionIDs[userID] else { break }
                 notify(subscription: id, &woken)
             case .partitionReplaced: forgetChanges(of: partition, upTo: applied, &woken)
-            case .ipRules, .pendingIPRuleChange, .integrations, .deliveryCursor, .delayedEvent:
+            case .ipRules, .pendingIPRuleChange, .accessReplaced, .integrations, .deliveryCursor,
+                .delayedEvent:
                 break
             case .messagesDropped(let count): messagesDropped += count
             case .outbox, .keyBlock, .keysDestroyed, .media, .role, .initialOwner, .profile: break

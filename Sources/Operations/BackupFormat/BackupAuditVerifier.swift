@@ -1,6 +1,8 @@
 import AuditLog
 package import Homeserver
 package import MessageLog
+import Projections
+import RaftSnapshots
 
 /// A verifier that compares the audit entries in a backup with the checkpoint in its manifest.
 struct BackupAuditVerifier {
@@ -8,6 +10,15 @@ struct BackupAuditVerifier {
     private var tree = MerkleTree()
 
     init(checkpoint note: String) { checkpoint = Checkpoint(note: note) }
+
+    /// Processes the next chunk of the audit partition's Raft snapshot.
+    mutating func take(chunk: [UInt8]) throws {
+        guard let checkpoint else { return }
+        try snapshotRows(in: chunk) { table, _, value in
+            guard table == .auditEntry, tree.size < checkpoint.size else { return }
+            tree.append(MerkleTree.hash(ofRow: Array(value)))
+        }
+    }
 
     /// Processes the next log entries of the audit partition.
     mutating func take(_ entries: [LogEntry]) throws {

@@ -13,16 +13,23 @@ extension BackupManifest {
     /// A manifest does not record the times of log objects. The period of a lost one therefore
     /// extends from the base backup before it to the next one.
     ///
-    /// - Parameter beginning: The time of the cluster's first log entry.
-    package func gaps(notBefore beginning: WallTime) -> [BackupGap] {
+    /// - Parameter beginning: The time of the cluster's first log entry, if it is known.
+    package func gaps(notBefore beginning: WallTime?) -> [BackupGap] {
         let written = restorableTimes(after: BackupCheckState())
         guard let first = written.ranges.first?.lowerBound else { return [] }
-        let history = Self.times(from: max(first, beginning), to: state.clock.wallTime)
+        let history = Self.times(from: start(first, notBefore: beginning), to: state.clock.wallTime)
         let interrupted = history.subtracting(written)
         let damaged = history.intersection(written).subtracting(restorableTimes(after: check))
         var gaps = interrupted.ranges.map { BackupGap(period: $0, isDamage: false) }
         gaps += damaged.ranges.map { BackupGap(period: $0, isDamage: true) }
         return gaps.sorted { $0.period.lowerBound < $1.period.lowerBound }
+    }
+
+    /// Returns the time to show for the earliest restorable time, which is zero if the backup has
+    /// the whole history. If the cluster's `beginning` is unknown, the first base backup stands in.
+    package func start(_ earliest: WallTime, notBefore beginning: WallTime?) -> WallTime {
+        if let beginning { return max(earliest, beginning) }
+        return earliest > .zero ? earliest : timelines.first?.bases.first?.takenAt ?? .zero
     }
 
     private static func times(from start: WallTime, to end: WallTime) -> RangeSet<WallTime> {

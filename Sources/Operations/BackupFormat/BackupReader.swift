@@ -352,6 +352,9 @@ package struct BackupReader: RestoreSource {
         }
         if case .records(.audit, let entries) = item { try auditVerifier.take(entries) }
         if case .raftSnapshotChunk(_, _, let bytes) = item { try files.take(chunk: bytes) }
+        if case .raftSnapshotChunk(.audit, _, let bytes) = item {
+            try auditVerifier.take(chunk: bytes)
+        }
         gapFiller.note(item)
         try loss.noteKeyOwners(in: item)
         return item

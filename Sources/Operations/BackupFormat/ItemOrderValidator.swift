@@ -36,7 +36,7 @@ package struct ItemOrderValidator {
             }
         case .raftSnapshot(let snapshot):
             let partition = snapshot.partition
-            guard partition != .control, partition.raw <= partitions, !snapshot.chunks.isEmpty,
+            guard partition.raw <= partitions || partition == .audit, !snapshot.chunks.isEmpty,
                 ends[partition] == nil, incomplete[partition] == nil
             else { return false }
             incomplete[partition] = (snapshot, 0)

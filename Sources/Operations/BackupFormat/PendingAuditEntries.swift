@@ -35,6 +35,9 @@ package struct PendingAuditEntries {
         case .outboxRow:
             guard key.u16() == PartitionID.audit.raw, let sequence = key.u64() else { return }
             add(Array(value), numbered: sequence, of: partition)
+        case .inboxSequence where partition == .audit:
+            guard let source = key.u16() else { return }
+            received[PartitionID(source)] = try Counter(Array(value)).value
         case .outboxNext, .outboxFloor:
             guard table == .outboxFloor || key.u16() == PartitionID.audit.raw else { return }
             let last = max(sources[partition]?.last ?? 0, try Counter(Array(value)).value)

@@ -32,7 +32,7 @@ extension Simulation {
             let hasLostData = lastNodeWithLoss.map { nodes[$0].id } == node.id
             try observer.levels.checkLogs(of: node, hasLostData: hasLostData)
         }
-        for slot in slots.data {
+        for slot in slots.withSnapshots {
             let (base, last) = (node.disk.durable[slot].base, node.disk.durable[slot].last)
             let index = node.disk.durable[slot].snapshots.index
             guard base <= index.raw, index <= last else {
@@ -69,7 +69,7 @@ extension Simulation {
     /// that stores other chunks. It is nil if there is no such replica.
     var snapshotProblem: String? {
         for node in present.map({ nodes[$0] }) {
-            for slot in slots.data {
+            for slot in slots.withSnapshots {
                 let (log, due) = (node.disk.durable[slot], references[slot].lastSnapshotDue)
                 guard log.base != due.raw || log.snapshots.hasOtherChunks else { continue }
                 return "the last Raft snapshot of \(slots.partitions[slot]) was due at \(due), but "
@@ -83,7 +83,7 @@ extension Simulation {
     /// Checks that every node can read its current Raft snapshots and its logs at the end of a run.
     func checkStoredLogs() throws {
         for node in present.map({ nodes[$0] }) {
-            for partition in map.all {
+            for partition in map.shipped {
                 let snapshots = RaftSnapshotStore(node.disk.log)
                 if let snapshot = try snapshots.current(partition) {
                     for number in snapshot.chunks.indices {

@@ -204,7 +204,7 @@ package final class Simulation {
         histories = slots.partitions.map { ReplicaHistory($0) }
         let layouts = [Release.current, options.upgrades?.next].compactMap { $0?.layout }
         references = slots.partitions.map { [map] in
-            ReferenceLog($0, layouts: map.all.contains($0) ? layouts : [])
+            ReferenceLog($0, layouts: map.shipped.contains($0) ? layouts : [])
         }
         try bootstrap()
     }
@@ -279,7 +279,7 @@ package final class Simulation {
         try delivery.checkAcknowledged()
         report.nanoseconds = trueTime.now
         report.leaderChanges = histories.reduce(0) { $0 + $1.leaderChanges }
-        report.snapshots = references.reduce(0) { $0 + $1.snapshotCount }
+        report.snapshots = slots.data.reduce(0) { $0 + references[$1].snapshotCount }
         report.dataEntries = slots.data.reduce(0) { $0 + references[$1].entries.count }
         report.expiredEvents = retention.expired.count
         report.delayedEvents = delayed.sent.count

@@ -8,7 +8,7 @@ package enum LogFamilies {
     package static let records = ColumnFamily(id: 1, name: "records")
     /// The hard state, base and accepted losses of each partition, and the node's clock floor.
     package static let meta = ColumnFamily(id: 2, name: "meta")
-    /// The Raft snapshots of the data partitions. See `RaftSnapshotStore`.
+    /// The Raft snapshots of the partitions. See `RaftSnapshotStore`.
     package static let snapshots = ColumnFamily(id: 3, name: "snapshots")
 
     package static let all = [records, meta, snapshots]

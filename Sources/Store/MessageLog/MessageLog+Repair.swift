@@ -147,7 +147,7 @@ extension MessageLog {
     /// Returns the entry that replaces the lost entry after `before`.
     private func placeholder(following before: LogTail, _ identity: LogIdentity?) -> LogEntry {
         let index = before.index.next
-        // The membership of a truncated data partition is in its Raft snapshot.
+        // A Raft snapshot contains the membership of its partition.
         let isBeginning = index == firstIndex && (base.index == .zero || partition == .keys)
         let beginning = isBeginning ? identity?.beginning : nil
         return LogEntry(

@@ -3,7 +3,7 @@ package import MessageLog
 package import Primitives
 package import Projections
 
-/// The description of a Raft snapshot: a copy of all rows of a data partition at one log entry.
+/// The description of a Raft snapshot: a copy of all rows of a partition at one log entry.
 ///
 /// The rows are stored in chunks. The description lists the digest of every chunk, so each chunk
 /// can be verified on its own, wherever it comes from.
@@ -32,7 +32,7 @@ package struct RaftSnapshot: Versioned {
 
     package var index: LogIndex { tail.index }
 
-    package var requiredLevel: FeatureLevel { layout.level }
+    package var requiredLevel: FeatureLevel { max(layout.level, partition.raftSnapshotLevel) }
 
     /// Throws unless a node whose rows have the layout `own` can load this snapshot.
     package func checkLayout(against own: RowLayout) throws(UnsupportedFormat) {
@@ -79,6 +79,11 @@ package struct RaftSnapshot: Versioned {
 }
 
 extension PartitionID {
-    /// Whether the partition takes Raft snapshots, which only the data partitions do.
-    package var hasRaftSnapshots: Bool { self != .control && self != .keys && self != .audit }
+    /// Whether the partition takes Raft snapshots. The key partition truncates its log without them.
+    package var hasRaftSnapshots: Bool { self != .keys }
+
+    /// The feature level from which the partition takes Raft snapshots.
+    package var raftSnapshotLevel: FeatureLevel {
+        self == .control || self == .audit ? .integrations : .first
+    }
 }

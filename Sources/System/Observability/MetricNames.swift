@@ -385,7 +385,7 @@ extension MetricName {
         .gauge,
         "warbler_partition_compacted_index",
         labels: ["partition"],
-        "Index up to which the log of a data partition has been truncated and removed from this "
+        "Index up to which the log of a partition has been truncated and removed from this "
             + "node's disk. It stays below the snapshot index while truncation waits for a backup "
             + "target or a replica."
     )

@@ -14,13 +14,18 @@ def data_partitions(node):
     return {int(one["partition"]): one for one in numbered if one["partition"] != "0"}
 
 
-def await_snapshots(node, seconds=120, earlier=None):
+def control_and_audit(node):
+    """Returns the status of the node's control and audit partitions, by name."""
+    return {one["partition"]: one for one in node.status()["partitions"] if one["partition"] in ("0", "audit")}
+
+
+def await_snapshots(node, seconds=120, earlier=None, partitions=data_partitions):
     """Waits until every entry that the node has now is in a Raft snapshot and has left the node's disk.
 
-    The node needs a short `testing.snapshot_interval_seconds`. Returns the status of its data partitions.
-    With `earlier`, a previous result of `data_partitions`, the function waits only for the entries of that time.
+    The node needs a short `testing.snapshot_interval_seconds`. Returns the status of its `partitions`.
+    With `earlier`, a previous result of `partitions`, the function waits only for the entries of that time.
     """
-    ends = {number: one["last_index"] for number, one in (earlier or data_partitions(node)).items()}
+    ends = {number: one["last_index"] for number, one in (earlier or partitions(node)).items()}
 
     def is_done(one, end):
         # The entry that seals the last snapshot of an idle partition remains in the log.
@@ -28,8 +33,8 @@ def await_snapshots(node, seconds=120, earlier=None):
         return is_idle or one["compacted_index"] >= end
 
     return eventually(
-        lambda: data_partitions(node),
-        "every data partition is truncated and compacted",
+        lambda: partitions(node),
+        "every partition is truncated and compacted",
         seconds,
         until=lambda seen: all(number in seen and is_done(seen[number], end) for number, end in ends.items()),
         interval=0.2,

@@ -1,6 +1,7 @@
 import Homeserver
 import MatrixModel
 import Primitives
+import Projections
 import TestLiterals
 import Testing
 
@@ -98,6 +99,21 @@ struct RestoreRuleTests {
             )
             #expect(isListed, "Facts.md needs a row that begins with \(row)")
             #expect(isExplained, "Facts.md does not explain the rule \(rule)")
+        }
+    }
+
+    @Test("A later Raft snapshot stops the agents only if they are stopped in it")
+    func laterControlRows() throws {
+        let stop = Fact.agentsStopSet(AgentsStopSet(isStopped: true))
+        // The row with the longer key records an earlier stop.
+        for keyBytes in [0, 8] {
+            var changes = RestoredChanges()
+            changes.require(.integrations)
+            try [UInt8](repeating: 0, count: keyBytes + 1).withUnsafeBytes { bytes in
+                var key = KeyParser(bytes, skipping: 1)
+                try changes.recordLater(rowOf: .agentsStopped, &key, [], of: .control)
+            }
+            #expect(changes.control.contains(stop) == (keyBytes == 0))
         }
     }
 

@@ -24,6 +24,7 @@ package final class IPRuleCache: Sendable {
                     lists = IPRules(list.isUnrestricted ? others : others + [list])
                 }
             case .pendingIPRuleChange(let trial): self?.known.withLock { $0.pending = trial }
+            case .accessReplaced(_, let rules): self?.known.withLock { $0 = rules }
             default: break
             }
         }

@@ -42,6 +42,12 @@ package final class RoleCache: Sendable {
                 known.withLock { $0.changeRole(of: user) { $0.given[user] = role } }
             case .initialOwner(let user):
                 known.withLock { $0.changeRole(of: user) { $0.founders.insert(user) } }
+            case .accessReplaced(let roles, _):
+                known.withLock { known in
+                    for user in Set(known.given.keys).union(roles.keys) {
+                        known.changeRole(of: user) { $0.given[user] = roles[user] }
+                    }
+                }
             default: break
             }
         }

@@ -142,7 +142,7 @@ extension Node {
                 settings: bounds,
                 into: &rows
             )
-        if seeded == nil, map.all.contains(partition) {
+        if seeded == nil, partition.hasRaftSnapshots {
             RaftSnapshotStore.removeAll(of: partition, into: &rows)
         }
         let space = try shared.leases.changingGenerations {

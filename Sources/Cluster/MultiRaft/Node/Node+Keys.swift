@@ -119,7 +119,11 @@ extension Node {
     /// node's data, and the node would report it to its peers as this cluster's.
     func checkKeyRing(against log: MessageLog?) throws {
         // An unreadable entry is reported by the log check instead.
-        guard let log, let group = try? ReplicaGroup(beginning: log) else { return }
+        guard let log else { return }
+        let found =
+            try? log.base.index == .zero
+            ? ReplicaGroup(beginning: log) : storedLogs.group(of: .control)
+        guard let group = found else { return }
         let (cluster, ring) = (group.timeline.cluster, ClusterID(bytes: keys.ring.clusterID))
         guard cluster != ring else { return }
         throw KeyError(

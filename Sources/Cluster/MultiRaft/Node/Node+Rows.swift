@@ -82,7 +82,7 @@ extension Node {
     }
 
     /// Like `dropOldRows`, for the generations that have become obsolete since the last call,
-    /// through Raft snapshots, new replicas of the data partitions or finalization.
+    /// through Raft snapshots, new replicas or finalization.
     package func dropReplacedRows() throws {
         if !snapshotsPaused, shared.leases.hasOtherLayouts.exchange(false, ordering: .relaxed) {
             shared.leases.noteOldRows()

@@ -10,11 +10,11 @@ extension Node {
     /// The layout of this node's rows.
     package var layout: RowLayout { settings.layout }
 
-    /// Whether the node neither takes Raft snapshots nor truncates the logs of the data partitions,
+    /// Whether the node neither takes Raft snapshots nor truncates the logs behind them,
     /// because it has a new row layout and the upgrade has not been finalized.
     package var snapshotsPaused: Bool { layout.level > featureLevel }
 
-    /// Returns the rows of a data partition that the node keeps for a rollback, if there are any.
+    /// Returns the rows of a partition that the node keeps for a rollback, if there are any.
     package func rollbackRows(
         of partition: PartitionID
     ) throws -> (rows: StateReader, layout: RowLayout)? {
@@ -36,7 +36,7 @@ extension Node {
         return !layouts.contains(layout) && layouts.contains { $0 != .incomplete }
     }
 
-    /// Reports, for each data partition, the last index that no backup target needs any more. All
+    /// Reports, for each partition, the last index that no backup target needs any more. All
     /// nodes keep the later entries, for a limited time. Repeat the call every few seconds, because
     /// the message to the other nodes can be lost.
     package func reportShipped(_ ends: [PartitionID: LogIndex]) {
@@ -49,7 +49,7 @@ extension Node {
         try ignoringCorruption { try RaftSnapshotStore(logStore).current(partition) }
     }
 
-    /// Loads the rows of each data partition whose log alone cannot bring its rows up to date.
+    /// Loads the rows of each partition whose log alone cannot bring its rows up to date.
     ///
     /// A partition with a corrupt snapshot is left as it is, and the check of its log then reports
     /// it as lost.
@@ -57,7 +57,7 @@ extension Node {
     /// - Parameter usesThreads: Whether to load several partitions at once.
     /// - Throws: `UnsupportedFormat`, before any row is changed.
     func loadRowsFromSnapshots(usesThreads: Bool, _ progress: (String) -> Void) throws {
-        let partitions = try map.all.filter(needsRowsFromSnapshot)
+        let partitions = try map.shipped.filter(needsRowsFromSnapshot)
         guard !partitions.isEmpty else { return }
         progress("loading \(partitions.count) partitions from their Raft snapshots")
         let spaces = try assignRowSpaces(partitions) { _ in }
@@ -115,7 +115,7 @@ extension Node {
     /// stopped.
     func discardIncompleteSnapshots() throws {
         var batch = WriteBatch()
-        for partition in map.all {
+        for partition in map.shipped {
             _ = try ignoringCorruption {
                 try RaftSnapshotStore(logStore).discardIncomplete(of: partition, into: &batch)
                 return true

@@ -66,18 +66,19 @@ extension Node {
         try cutLogs(map.groups, at: HybridTimestamp(.max), applied: nil)
     }
 
-    private var stored: LogRecovery<Store, Store> {
+    /// The logs and rows as they are on disk.
+    var storedLogs: LogRecovery<Store, Store> {
         LogRecovery(log: logStore, rows: stateStore, watermark: nil, release: settings.release)
     }
 
     /// Returns the applied index of a partition, even if it is out of service. The partition's log
     /// once reached at least this index.
     package func storedAppliedIndex(_ partition: PartitionID) throws -> LogIndex {
-        max(applied(partition), try stored.applied(partition))
+        max(applied(partition), try storedLogs.applied(partition))
     }
 
     /// Returns a reconstruction of the first entry's payload, for a log that has lost that entry.
     package func beginning(of partition: PartitionID) throws -> [UInt8]? {
-        try stored.identity(of: partition)?.beginning
+        try storedLogs.identity(of: partition)?.beginning
     }
 }

@@ -1,4 +1,5 @@
 import Encryption
+import Homeserver
 import KeyValue
 import MessageLog
 import Partitions
@@ -191,6 +192,13 @@ struct SnapshotReceiver<Store: KeyValueStore> {
         guard let done = loading[partition], let replica = downloads[partition]?.demand.replica
         else { return }
         try node.stateStore.write(try done.loader.finish(), sync: false)
+        let level = try StateReader(done.lease.space, node.stateStore).featureLevel()
+        guard level <= node.release.levels.upperBound else {
+            throw UnsupportedFormat(
+                "The Raft snapshot of partition \(partition) raises the cluster to feature level "
+                    + "\(level), which release \(node.release.version) does not support"
+            )
+        }
         let loaded = try LoadedSnapshot(
             done.snapshot,
             in: done.lease.space,

@@ -217,6 +217,7 @@ package struct ReplicaScheduler: Sendable {
         }
         awaiting = stillAwaiting
         if !awaiting.isEmpty, !unwritten.isEmpty { output.needsAnotherIteration = true }
+        if !output.installed.isEmpty { membership.clusterMembers = nil }
         try trimLogs(&log, &batch, &output)
         giveUpAbandonedRequests(about: seen, &output)
         settleRetired(&output)

@@ -1,6 +1,5 @@
 import Homeserver
 import KeyValue
-import MatrixModel
 import MessageLog
 package import Primitives
 package import Projections
@@ -53,11 +52,14 @@ package final class LoadedSnapshot: Sendable {
             applied: applied,
             layout: factory.layout
         )
-        // The role cache cannot read these itself, because the partition may be out of service.
+        // The caches cannot read these themselves, because the partition may be out of service.
         var changes = [Change.partitionReplaced(space.partition)]
         try rows.accounts { user, account in
             if account.isAdministrator { changes.append(.initialOwner(userID: user)) }
             return true
+        }
+        if space.partition == .control {
+            changes.append(.accessReplaced(try rows.assignedRoles(), try rows.ipRules()))
         }
         self.changes = changes
     }

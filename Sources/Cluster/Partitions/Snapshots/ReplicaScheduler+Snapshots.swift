@@ -5,7 +5,7 @@ import Projections
 import Raft
 import RaftSnapshots
 
-/// Takes Raft snapshots of the data partitions.
+/// Takes Raft snapshots of all partitions except the key partition.
 ///
 /// 1. The leader proposes `SnapshotDue`.
 /// 2. Each replica that applies the entry writes its rows to the log database and reads them back.
@@ -27,7 +27,10 @@ extension ReplicaScheduler {
     private static var reportTicks: UInt64 { 10 }
     private static var reportLifetimeTicks: UInt64 { 30 }
 
-    var dataPartitions: [PartitionID] { partitions.filter(\.hasRaftSnapshots) }
+    /// The partitions that take Raft snapshots at the cluster's feature level.
+    var snapshotPartitions: [PartitionID] {
+        partitions.filter { $0.hasRaftSnapshots && $0.raftSnapshotLevel <= featureLevel }
+    }
 
     /// Whether the previous release could not read a snapshot of this node's rows. A rollback then
     /// needs the current snapshots and the logs after them.
@@ -163,7 +166,7 @@ extension ReplicaScheduler {
         var progress: [PartitionID: SnapshotReport.Replica] = [:]
         let peers = peerTracker
         let reports = peers.nodes.compactMap { snapshots.reports[$0]?.report }
-        for id in dataPartitions {
+        for id in snapshotPartitions {
             try with(id) { [tick] replica in
                 try replica.refreshSnapshotRows(tick)
                 replica.finishSnapshot(into: &log)
@@ -207,7 +210,7 @@ extension ReplicaScheduler {
         let recent = known.filter { tick - $0.tick < Self.reportLifetimeTicks }.map(
             \.report.replicas
         )
-        let ids = dataPartitions
+        let ids = snapshotPartitions
         // A node with another layout could not take the snapshot.
         var mayStart =
             space != .critical && !snapshotsPaused

@@ -28,7 +28,7 @@ extension ReplicaScheduler {
         _ log: inout LogBatch,
         _ reading: ClockReading
     ) throws {
-        let pending = dataPartitions.filter { id in
+        let pending = snapshotPartitions.filter { id in
             with(id) { replica in
                 if replica.snapshotting.truncation == nil {
                     replica.snapshotting.truncation = RaftSnapshotStore(stores.log).truncation(
@@ -79,7 +79,7 @@ extension ReplicaScheduler {
         snapshots.nextCompactionTick = tick + Self.compactionTicks
         var plan = SnapshotCoordinator.Compaction()
         var gapBytes: UInt64 = 0
-        for id in dataPartitions {
+        for id in snapshotPartitions {
             with(id) { [space] replica in
                 if space != .enough, replica.snapshotting.hasExpiredRows {
                     replica.snapshotting.hasExpiredRows = false

@@ -2,8 +2,8 @@ package import Encryption
 package import MessageLog
 package import Primitives
 
-/// The context of a Raft `snapshot` message in a data partition. It identifies the leader's Raft
-/// snapshot, whose rows the follower must download before it processes the message.
+/// The context of a Raft `snapshot` message outside the key partition. It identifies the leader's
+/// Raft snapshot, whose rows the follower must download before it processes the message.
 package struct SnapshotOffer: Versioned {
     /// The last log entry that the snapshot covers.
     package var tail: LogTail

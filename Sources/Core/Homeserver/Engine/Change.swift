@@ -34,6 +34,8 @@ package enum Change: Sendable, Hashable {
     /// confirmation.
     indirect case ipRules(IPRuleSet)
     indirect case pendingIPRuleChange(PendingRuleChange)
+    /// A Raft snapshot replaced all assigned roles and IP rules.
+    indirect case accessReplaced([UserID: Role], IPRules)
     /// A delayed event was scheduled or restarted, or was removed if the timing is nil.
     case delayedEvent(DelayedEventID, DelayTiming?)
     /// An integration was added, changed or removed, or all agents were stopped or resumed.

@@ -136,8 +136,8 @@ extension BackupKeepRequest {
 extension BackupManifest {
     /// Returns the earliest time that can be restored, in milliseconds since the Unix epoch.
     ///
-    /// - Parameter beginning: The time of the cluster's first log entry.
-    func historyStart(notBefore beginning: HybridTimestamp) -> Int64? {
-        earliestClock.map { Int64(max($0, beginning).milliseconds) }
+    /// - Parameter beginning: The time of the cluster's first log entry, if it is known.
+    func historyStart(notBefore beginning: HybridTimestamp?) -> Int64? {
+        earliestClock.map { Int64(start($0.wallTime, notBefore: beginning?.wallTime).milliseconds) }
     }
 }

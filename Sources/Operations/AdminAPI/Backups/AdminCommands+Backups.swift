@@ -239,9 +239,9 @@ extension AdminCommands {
     private func gapRows(
         _ target: String,
         _ found: TargetCheck,
-        notBefore beginning: HybridTimestamp
+        notBefore beginning: HybridTimestamp?
     ) -> [BackupStatusResponse.Gap] {
-        (found.newest?.gaps(notBefore: beginning.wallTime) ?? []).map { gap in
+        (found.newest?.gaps(notBefore: beginning?.wallTime) ?? []).map { gap in
             BackupStatusResponse.Gap(
                 target: target,
                 startsAt: Int64(clamping: gap.period.lowerBound.milliseconds),

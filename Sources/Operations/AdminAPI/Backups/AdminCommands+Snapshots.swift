@@ -57,7 +57,7 @@ extension AdminCommands {
                     )
                 }
                 let end = HybridTimestamp(time, counter: .max)
-                guard end >= (try source.beginning()) else {
+                guard end >= (try source.beginning() ?? .zero) else {
                     throw AdminFailure(
                         .restoreTime,
                         "The server did not exist yet at \(timeText). Specify a later "

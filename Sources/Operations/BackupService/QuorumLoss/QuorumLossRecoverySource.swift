@@ -69,7 +69,7 @@ struct QuorumLossRecoverySource: RestoreSource {
         let stored = source.node.storedView()
         let all = try source.node.cutForSalvage()
         var snapshots: [PartitionID: SurvivingSnapshot] = [:]
-        for partition in source.node.map.all {
+        for partition in source.node.map.shipped {
             let rows = stored.reader(partition)
             snapshots[partition] = try SurvivingSnapshot(
                 of: partition,

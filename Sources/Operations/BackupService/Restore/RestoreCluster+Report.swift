@@ -53,6 +53,12 @@ extension RestoreCluster {
 extension RestoredLogs {
     /// Prints the later changes, and throws if the administrator has selected some that do not exist.
     func reportLaterChanges() throws {
+        if partitionsWithGaps.contains(.control) {
+            writeError(
+                "Warning: the backup lacks entries of the control partition, so any integrations "
+                    + "are paused. Review them with `warbler integration list`."
+            )
+        }
         // After an attack, the later changes are normally all untrusted and have their own list.
         if isPointInTime, changes.confirmations == nil || !changes.summary.groups.isEmpty {
             writeError(LaterChangeReport(changes.summary).text)

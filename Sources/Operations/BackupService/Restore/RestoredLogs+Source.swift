@@ -1,6 +1,8 @@
 import BackupFormat
 import Homeserver
+import MessageLog
 import Primitives
+import RaftSnapshots
 
 /// The reading of a restore source.
 extension RestoredLogs {
@@ -32,28 +34,40 @@ extension RestoredLogs {
             case .records(let partition, let entries):
                 if partition != .audit { try take(entries, of: partition) }
                 if later == nil { try takeAudit(from: entries, of: partition) }
-            case .raftSnapshot(let snapshot): try take(snapshot)
+            case .raftSnapshot(let snapshot):
+                if snapshot.partition != .audit || later == nil { try take(snapshot) }
             case .raftSnapshotChunk(let partition, let number, let bytes):
-                try take(chunk: number, bytes, of: partition)
-                if later == nil { try takeAudit(fromChunk: bytes, of: partition) }
+                if partition != .audit { try take(chunk: number, bytes, of: partition) }
+                if later == nil { try takeAudit(chunk: number, bytes, of: partition) }
             case .blob, .manifest, .end: break
             }
             try observe(item, reader.progress)
         }
         let (firstLaterKey, gaps) = (reader.manifest.nextKeyID, reader.partitionsWithGaps)
         partitionsWithGaps = gaps
+        // Control entries from before the restore point would narrow the roles, so they are read
+        // only after a later Raft snapshot.
+        var reread = gaps.subtracting([.control, .audit])
         while let item = try later?.next() {
             switch item {
             case .keys(let keys): try take(keys.filter { $0.id >= firstLaterKey })
             case .records(let partition, let entries):
-                try takeAudit(from: entries, of: partition)
-                if gaps.contains(partition), partition != .control {
-                    try noteLater(entries, of: partition)
+                // The audit log cannot continue after an interruption that no base backup has ended.
+                if later?.isReadingLaterHistory == false {
+                    try takeAudit(from: entries, of: partition)
                 }
-            case .raftSnapshotChunk(let partition, _, let bytes):
-                try takeAudit(fromChunk: bytes, of: partition)
-                if gaps.contains(partition) { try noteLater(chunk: bytes, of: partition) }
-            case .raftSnapshot, .blob, .manifest, .end: break
+                if reread.contains(partition) { try noteLater(entries, of: partition) }
+            case .raftSnapshot(let snapshot):
+                if snapshot.partition == .audit { try take(snapshot) }
+                if snapshot.partition == .control, gaps.contains(.control),
+                    snapshot.tail.clock > end
+                {
+                    reread.insert(.control)
+                }
+            case .raftSnapshotChunk(let partition, let number, let bytes):
+                try takeAudit(chunk: number, bytes, of: partition)
+                if reread.contains(partition) { try noteLater(chunk: bytes, of: partition) }
+            case .blob, .manifest, .end: break
             }
         }
         mayLackHolds = reader.isSnapshotFile

@@ -43,7 +43,7 @@ struct RestoredLogs {
     /// The Raft snapshots whose chunks are being copied.
     private var snapshots: [PartitionID: RaftSnapshot] = [:]
     var changes = RestoredChanges(drawnBy: Entropy.bytes)
-    private let end: HybridTimestamp
+    let end: HybridTimestamp
     private(set) var records: UInt64 = 0
     /// The feature level of the restored data. It is lower than the source's if the restore point
     /// precedes a finalization.
@@ -171,7 +171,7 @@ struct RestoredLogs {
     mutating func take(_ snapshot: RaftSnapshot) throws {
         try ArchiveError.checkSupported(snapshot.layout)
         changes.require(snapshot.requiredLevel)
-        guard snapshot.tail.clock <= end else {
+        guard snapshot.tail.clock <= end || snapshot.partition == .audit else {
             throw StartFailure(
                 .restoreTime,
                 "Cannot restore to \(utc(end)), because the source contains no history before "
@@ -197,12 +197,14 @@ struct RestoredLogs {
         if batch.byteSize > Self.batchBytes { try write() }
     }
 
-    /// Collects the pending audit entries in a chunk of the newest timeline.
-    mutating func takeAudit(fromChunk bytes: [UInt8], of partition: PartitionID) throws {
+    /// Copies a chunk of the audit partition, and collects the pending audit entries in any chunk.
+    /// The chunk must be from the newest timeline.
+    mutating func takeAudit(chunk number: Int, _ bytes: [UInt8], of partition: PartitionID) throws {
+        if partition == .audit { try take(chunk: number, bytes, of: partition) }
         try snapshotRows(in: bytes) { try audit.pending.take(rowOf: $0, &$1, $2, of: partition) }
     }
 
-    /// Collects from a chunk of the newest base backup the legal holds and account changes that were
+    /// Collects from a chunk of the newest base backup the legal holds and revocations that were
     /// made in missing entries. The caller must then pass the entries after it to `noteLater`.
     mutating func noteLater(chunk bytes: [UInt8], of partition: PartitionID) throws {
         try snapshotRows(in: bytes) { try changes.recordLater(rowOf: $0, &$1, $2, of: partition) }

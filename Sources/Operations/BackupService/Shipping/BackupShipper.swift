@@ -325,7 +325,7 @@ package final class BackupShipper: @unchecked Sendable {
         }
         guard !all.isEmpty else { return }
         var ends: [PartitionID: LogIndex] = [:]
-        for partition in source.node.map.all {
+        for partition in source.node.map.shipped {
             ends[partition] = all.map { $0[partition] ?? .zero }.min()
         }
         source.node.reportShipped(ends)

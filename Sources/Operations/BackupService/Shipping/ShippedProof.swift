@@ -1,12 +1,14 @@
 package import BackupFormat
 import Homeserver
 import KeyValue
+import MessageLog
 package import MultiRaft
 import NodeStorage
 import Partitions
 import Platform
 import Primitives
 import Projections
+import RaftSnapshots
 package import RocksKeyValue
 
 /// The check that a server has everything in a backup before it continues that backup. If the
@@ -71,7 +73,7 @@ extension BackupManifest {
     /// is one.
     mutating func noteCheckpoint(in cut: LogCut<RocksView>, behind searched: LogIndex) {
         var index = ends[.audit] ?? .zero
-        while index > searched {
+        while index > max(searched, cut.base(of: .audit).index) {
             index = index.previous
             // An entry that became corrupt locally after it was shipped must not stall the backup.
             let facts = try? cut.entries(of: .audit, after: index, maxBytes: 1).first?.facts
@@ -80,5 +82,16 @@ extension BackupManifest {
                 return
             }
         }
+        guard index > searched, let snapshot = try? cut.snapshot(of: .audit),
+            snapshot.index <= ends[.audit] ?? .zero
+        else { return }
+        // The row of the checkpoint follows those of the entries.
+        var note: String?
+        for number in snapshot.chunks.indices.reversed() where note == nil {
+            try? snapshotRows(in: cut.chunk(number, of: snapshot)) { table, _, value in
+                if table == .auditCheckpoint { note = String(decoding: value, as: UTF8.self) }
+            }
+        }
+        checkpoint = note ?? checkpoint
     }
 }

@@ -71,11 +71,11 @@ package struct SnapshotSource: Sendable {
         return stall.describe(since: manifest.state.clock, regions: regions.sorted())
     }
 
-    /// Returns the timestamp of the cluster's first log entry.
-    package func beginning() throws -> HybridTimestamp {
+    /// Returns the timestamp of the cluster's first log entry, or nil if it has been truncated.
+    package func beginning() throws -> HybridTimestamp? {
         let view = node.logStore.view()
         let log = try MessageLog.recover(.control, from: view, watermark: nil).log
-        return try log.tail(at: log.firstIndex).clock
+        return log.base.index > .zero ? nil : try log.tail(at: log.firstIndex).clock
     }
 
     /// Returns the restores in this cluster's history.

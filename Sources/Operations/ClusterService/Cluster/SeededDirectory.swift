@@ -57,7 +57,7 @@ package struct SeededDirectory {
         }
         while let item = try reader.next() {
             if batch.byteSize > Self.batchBytes { try write() }
-            if case .raftSnapshot(let snapshot) = item {
+            if case .raftSnapshot(let snapshot) = item, !ended.contains(snapshot.partition) {
                 try ArchiveError.checkSupported(snapshot.layout)
                 var log = begin(snapshot.partition)
                 log.setHardState(term: snapshot.tail.term, vote: .none, into: &batch)

@@ -55,11 +55,11 @@ package final class ExpiryService<Store: KeyValueStore>: @unchecked Sendable {
     private func runPass(_ run: JobRun) {
         nextPass = MonotonicTime.now.adding(milliseconds: intervalMilliseconds)
         let dataPartitions = Set(node.map.all)
-        let led = node.partitions().filter(\.isLeader).map(\.partition)
-            .filter(dataPartitions.contains)
-        guard !led.isEmpty else { return }
+        let swept = node.partitions().filter(\.isLeader).map(\.partition).filter { $0 != .keys }
+        let led = swept.filter(dataPartitions.contains)
+        guard !swept.isEmpty else { return }
         run.attempt { try expireMessages(in: led, run) }
-        for partition in led { run.attempt { try sweep(partition, run) } }
+        for partition in swept { run.attempt { try sweep(partition, run) } }
         for partition in led { run.attempt { try endGracePeriods(in: partition) } }
         // A pass that works through a backlog uses up the interval, and the next one continues.
         run.runAgain(after: .milliseconds(max(nextPass.milliseconds(since: .now), 1_000)))

@@ -67,7 +67,7 @@ extension LogRecovery where Log: KeyValueStore {
             stored.noteCommitted(index)
             _ = stored.storeCommitted(into: &batch)
             try log.write(batch, sync: true)
-            level = max(level, rowLayout.level)
+            level = max(level, writer.snapshot.requiredLevel)
         }
         return level
     }

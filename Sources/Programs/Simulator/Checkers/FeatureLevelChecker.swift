@@ -74,7 +74,7 @@ struct FeatureLevelChecker {
                     "the replica of \(name), which runs \(node.release.version), was replaced"
                 )
             }
-            guard node.disk.slots.map.all.contains(partition) else { continue }
+            guard partition.hasRaftSnapshots else { continue }
             if let snapshot = node.disk.durable[slot].snapshots.current {
                 try check(snapshot.requiredLevel, of: "the Raft snapshot of \(name)")
             }

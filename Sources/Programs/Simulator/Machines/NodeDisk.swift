@@ -158,6 +158,9 @@ struct PartitionSlots: Sendable {
     /// The slots of the data partitions.
     var data: [Int] { map.all.map { self[$0] } }
 
+    /// The slots of the partitions that take Raft snapshots.
+    var withSnapshots: [Int] { map.shipped.map { self[$0] } }
+
     subscript(_ partition: PartitionID) -> Int {
         partition == .keys ? 0 : partition == .audit ? count - 1 : Int(partition.raw) + 1
     }

@@ -37,8 +37,7 @@ package struct SignCheckpoint: CommandPayload {
     }
 }
 
-/// A fact that records a signed checkpoint. Every node keeps all checkpoints in its log, and the
-/// latest one in the state store.
+/// A fact that records a signed checkpoint. The state store keeps the latest one.
 package struct CheckpointSigned: FactPayload {
     package static var kind: UInt8 { 121 }
     package static var introduced: FeatureLevel { .first }

@@ -131,7 +131,7 @@ package struct PendingRuleChange: Row, Hashable {
 }
 
 /// All IP rule sets of the server. A request must pass every rule set whose scope matches it.
-package struct IPRules: Sendable {
+package struct IPRules: Sendable, Hashable {
     package var permanent: [IPRuleSet]
     /// The change that is pending confirmation. It may have expired.
     package var pending: PendingRuleChange?

@@ -35,6 +35,8 @@ package struct RestoredChanges {
     private var ipRules = RestoredIPRules()
     private var integrations = RestoredIntegrations()
     private var backupTargets: Set<ByteString> = []
+    /// The discarded facts of the control partition, which a later Raft snapshot must not repeat.
+    private var discardedControlFacts: Set<Fact> = []
     private var rooms = RestoredRooms()
     /// The files that were quarantined after the restore point and not released again.
     private var laterQuarantines: [PartitionID: Set<ByteString>] = [:]
@@ -76,6 +78,9 @@ package struct RestoredChanges {
         _ value: ArraySlice<UInt8>,
         of partition: PartitionID
     ) throws {
+        if let fact = try Fact(controlRowOf: table, &key, value) {
+            return recordRestored(fact, of: partition)
+        }
         switch table {
         case .account:
             guard let user = key.last(as: UserID.self) else { return }
@@ -136,7 +141,7 @@ package struct RestoredChanges {
 
     // MARK: After the restore point
 
-    /// Processes a row of a later Raft snapshot, which shows the legal holds and account changes of
+    /// Processes a row of a later Raft snapshot, which shows the legal holds and revocations of
     /// missing entries.
     package mutating func recordLater(
         rowOf table: Table,
@@ -147,6 +152,8 @@ package struct RestoredChanges {
         if table == .legalHold, let room = key.last(as: RoomID.self) {
             let hold = try LegalHoldRow(Array(value))
             laterHolds[partition, default: [:]][room] = LegalHoldSet(roomID: room, hold: hold)
+        } else if let fact = try Fact(controlRowOf: table, &key, value) {
+            if !discardedControlFacts.contains(fact) { keep(fact, of: partition) }
         } else {
             try sessions[partition]?.recordLater(rowOf: table, &key, value)
         }
@@ -205,6 +212,9 @@ package struct RestoredChanges {
         guard let main = effects.first(where: { $0.change.kind == kind }) else { return }
         let isChosen = isDiscarded(main.change)
         let result = isChosen ? .discarded : outcome(of: main.change, main.fact, in: partition)
+        if isChosen, partition == .control {
+            discardedControlFacts.formUnion(effects.map { $0.fact })
+        }
         // Credentials that another kind of change has revoked stay revoked. A reactivation only
         // records that the deactivation has deleted them.
         let keepsCredentials = kind != .credentials && kind != .reactivation

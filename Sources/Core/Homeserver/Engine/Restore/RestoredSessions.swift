@@ -56,8 +56,8 @@ struct RestoredSessions {
             if let user = key.last(as: UserID.self) { openIDUsers.insert(user) }
         // `RestoredChanges` reads these rows itself.
         case .account, .roomByID, .timeline, .membership: break
-        // Only data partitions have Raft snapshots. Handle one of their tables above if a restore
-        // must revoke what its rows grant, because the log no longer has the facts that wrote them.
+        // Handle a table above, or in `Fact.init(controlRowOf:_:_:)`, if a restore must revoke what
+        // its rows grant, because the log no longer has the facts that wrote them.
         case .generations, .applied, .outboxRow, .outboxNext, .inboxSequence, .keyBlock,
             .commandResult, .outboxFloor, .group, .snapshot, .roomHead, .eventByID,
             .currentState, .stateHistory, .stateLog, .receiptLog, .receipt, .publicRoom, .relation,

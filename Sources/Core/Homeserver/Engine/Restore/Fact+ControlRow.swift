@@ -1,0 +1,31 @@
+import MatrixModel
+import Primitives
+import Projections
+
+extension Fact {
+    /// Creates the fact that wrote a row of the control partition, so that its restore rule also
+    /// applies to a Raft snapshot. Fails if no restore rule depends on the row.
+    init?(controlRowOf table: Table, _ key: inout KeyParser, _ value: ArraySlice<UInt8>) throws {
+        switch table {
+        case .role:
+            guard let user = key.last(as: UserID.self) else { return nil }
+            self = .roleSet(RoleSet(userID: user, row: try RoleRow(Array(value))))
+        case .approval:
+            guard let id = key.last() else { return nil }
+            self = .approvalSet(ApprovalSet(id: id, row: try ApprovalRow(Array(value))))
+        case .ipRuleSet: self = .ipRulesChanged(IPRulesChanged(try IPRuleSet(Array(value))))
+        case .integration: self = .integrationSet(IntegrationSet(try IntegrationRow(Array(value))))
+        case .agentsStopped:
+            // A longer key records the last stop, and remains after the agents are resumed.
+            guard key.rest().isEmpty else { return nil }
+            self = .agentsStopSet(AgentsStopSet(isStopped: true))
+        case .backupPlan:
+            guard let target = key.last() else { return nil }
+            let plan = try BackupPlanRow(Array(value)).plan
+            self = .backupPlanSet(BackupPlanSet(target: target, plan: plan))
+        case .featureLevel:
+            self = .featureLevelSet(FeatureLevelSet(try FeatureLevelRow(Array(value)).level))
+        default: return nil
+        }
+    }
+}
