@@ -81,7 +81,11 @@ package struct ServingTable: Sendable {
     ) -> Degradation? {
         let available = reports.keys.filter { isAlternative($0) && isAvailable($0, now: now) }
         let best = available.min { severity(of: $0) < severity(of: $1) }
-        return best.flatMap { degradation(of: node, comparedWith: $0) }
+        let cause = best.flatMap { degradation(of: node, comparedWith: $0) }
+        guard cause == .outOfSpace else { return cause }
+        // The load balancer does not know the first larger nodes that join a full cluster yet.
+        let full = available.count { problems(of: $0).contains(.outOfSpace) }
+        return 2 * full < available.count ? cause : nil
     }
 
     private func severity(of node: NodeID) -> UInt8 {

@@ -58,15 +58,22 @@ struct ServingTableTests {
     @Test("A node is not degraded once the only better peer is stopping, silent or excluded")
     func betterPeerLeaves() {
         var node = Observer()
-        let full = report(.outOfSpace)
+        let faulty = report(.faultyReplica)
         let stopping = ServingReport(isAvailable: false, isCurrent: true, problems: [])
-        node.run(own: full, peers: [full, stopping])
+        node.run(own: faulty, peers: [faulty, stopping])
         #expect(node.causes[0] == nil)
-        node.run(own: full, peers: [full, report()])
+        node.run(own: faulty, peers: [faulty, report()])
         let inRegion = node.table.degradation(of: NodeID(1), now: node.now) { $0 != NodeID(3) }
-        #expect(node.causes[0] == .outOfSpace && inRegion == nil)
-        node.run(4, own: full, peers: [full])
+        #expect(node.causes[0] == .faultyReplica && inRegion == nil)
+        node.run(4, own: faulty, peers: [faulty])
         #expect(node.causes[0] == nil)
+    }
+
+    @Test("A node with free space does not degrade a full majority")
+    func fullMajority() {
+        var node = Observer()
+        node.run(own: report(.outOfSpace), peers: [report(.outOfSpace), report()])
+        #expect(node.causes == [nil, nil, nil])
     }
 
     @Test("A node that receives no reports stays degraded for ten seconds")
