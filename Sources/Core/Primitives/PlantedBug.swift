@@ -46,6 +46,8 @@ package enum PlantedBug: String, CaseIterable, Sendable {
     case majorityFinalizes = "majority-finalizes"
     /// The rows of a Raft snapshot with an older layout are loaded without conversion.
     case snapshotNotConverted = "snapshot-not-converted"
+    /// An impaired leader does not count followers as possible successors, so it never hands over.
+    case slowLeaderStays = "slow-leader-stays"
 
     /// The enabled bug. Only the simulator sets it, before anything else runs.
     package nonisolated(unsafe) static var active: PlantedBug?

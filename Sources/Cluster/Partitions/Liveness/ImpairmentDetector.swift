@@ -23,10 +23,23 @@ package struct ImpairmentDetector: Sendable {
     private struct Peer: Sendable {
         var report: LatencyReport
         var receivedAt: MonotonicTime
-        var delays = DelayWindow()
+        var expectedGapMilliseconds: UInt64 = 0
+        var delays = DelayBucket()
 
-        /// The delays of both directions of the link.
-        var linkMilliseconds: UInt64 { delays.milliseconds &+ report.linkMilliseconds }
+        /// Returns the delays as if the next report arrived now, which includes a current silence.
+        func delays(at now: MonotonicTime) -> DelayBucket {
+            var bucket = delays
+            bucket.record(
+                gap: now.milliseconds(since: receivedAt),
+                expected: expectedGapMilliseconds
+            )
+            return bucket
+        }
+
+        /// Returns the delays of the worse direction of the link.
+        func linkMilliseconds(at now: MonotonicTime) -> UInt64 {
+            max(delays(at: now).milliseconds, report.linkMilliseconds)
+        }
     }
 
     private static let roundMilliseconds: UInt64 = 200
@@ -34,24 +47,23 @@ package struct ImpairmentDetector: Sendable {
     private static let ratio: UInt64 = 4
     /// The lowest measurements that count as slow, however fast the peers are.
     private static let slowDiskMilliseconds: UInt64 = 150
-    private static let slowProcessMilliseconds: UInt64 = 1_600
-    private static let slowLinkMilliseconds: UInt64 = 1_700
+    private static let slowDelaysMilliseconds: UInt64 = 1_700
     /// The amount of evidence at which this node is persistently slow.
     private static let evidenceMillisecondsMax: UInt64 = 3_000
     /// The time without symptoms that ends an impairment. It doubles with each relapse.
     private static let recoveryRange: ClosedRange<UInt64> = 10_000...160_000
     /// An impairment that begins within this time after the previous one is a relapse.
     private static let relapseMilliseconds: UInt64 = 600_000
-    /// The age up to which the measurements in a report are used.
+    /// The age up to which a report describes the disk and the process of its sender.
     private static let recentMilliseconds: UInt64 = 6_000
     /// The silence after which a peer is forgotten. A lossy link can take long to reconnect.
-    private static let forgetMilliseconds: UInt64 = 30_000
+    private static let forgetMilliseconds: UInt64 = 60_000
 
     private var own: LatencyReport
     private var nodes: [NodeID] = []
     private var voters: [NodeID] = []
     private var peers: [NodeID: Peer] = [:]
-    private var stalls = DelayWindow()
+    private var stalls = DelayBucket()
     private var lastRound: MonotonicTime?
     /// A leaky bucket that fills while this node has a symptom.
     private var evidenceMilliseconds: UInt64 = 0
@@ -91,21 +103,19 @@ package struct ImpairmentDetector: Sendable {
         guard now >= due || nodes.isEmpty else { return [] }
         let elapsed = lastRound.map { now.milliseconds(since: $0) } ?? 0
         lastRound = nodes.isEmpty ? nil : now
-        stalls.advance()
-        stalls.record(milliseconds: elapsed - min(elapsed, Self.roundMilliseconds))
+        stalls.record(gap: elapsed, expected: Self.roundMilliseconds)
         own.stallMilliseconds = stalls.milliseconds
         own.diskMilliseconds = diskMilliseconds
         peers = peers.filter {
             nodes.contains($0.key)
                 && now.milliseconds(since: $0.value.receivedAt) < Self.forgetMilliseconds
         }
-        for node in nodes { peers[node]?.delays.advance() }
         let recent = peers.values.filter {
             now.milliseconds(since: $0.receivedAt) < Self.recentMilliseconds
         }
-        judge(recent, elapsed: min(elapsed, DelayWindow.delayMillisecondsMax), now)
+        judge(recent, elapsed: min(elapsed, DelayBucket.delayMillisecondsMax), now)
         updateVerdict(recent)
-        return nodes.map { (to: $0, report: report(for: $0, recent)) }
+        return nodes.map { (to: $0, report: report(for: $0, now)) }
     }
 
     private mutating func record(
@@ -115,28 +125,26 @@ package struct ImpairmentDetector: Sendable {
     ) {
         var peer = peers.removeValue(forKey: report.from) ?? Peer(report: report, receivedAt: now)
         // On a long link, the repair of an occasional lost packet takes up to two round trips.
-        let gap = now.milliseconds(since: peer.receivedAt)
-        peer.delays.record(milliseconds: gap - min(gap, Self.roundMilliseconds + 2 * roundTrip))
+        peer.expectedGapMilliseconds = Self.roundMilliseconds + 2 * roundTrip
+        peer.delays = peer.delays(at: now)
         peer.report = report
         peer.receivedAt = now
         peers[report.from] = peer
     }
 
-    private func report(for node: NodeID, _ recent: [Peer]) -> LatencyReport {
+    private func report(for node: NodeID, _ now: MonotonicTime) -> LatencyReport {
         var report = own
-        report.linkMilliseconds = peers[node]?.delays.milliseconds ?? 0
-        let others = recent.filter { $0.report.from != node }.map(\.delays.milliseconds)
+        report.linkMilliseconds = peers[node]?.delays(at: now).milliseconds ?? 0
+        let others = peers.filter { $0.key != node }.map { $0.value.delays(at: now).milliseconds }
         report.otherLinkMilliseconds = others.min() ?? report.linkMilliseconds
         return report
     }
 
     /// Begins or ends this node's impairment.
     private mutating func judge(_ recent: [Peer], elapsed: UInt64, _ now: MonotonicTime) {
-        let found = symptom(comparedWith: recent)
-        if let found {
-            // The other measurements already cover several seconds.
-            let added = found == .disk ? elapsed : 3 * elapsed
-            evidenceMilliseconds = min(evidenceMilliseconds + added, Self.evidenceMillisecondsMax)
+        let found = symptom(comparedWith: recent, now)
+        if found != nil {
+            evidenceMilliseconds = min(evidenceMilliseconds + elapsed, Self.evidenceMillisecondsMax)
         } else {
             evidenceMilliseconds -= min(evidenceMilliseconds, elapsed)
         }
@@ -157,9 +165,7 @@ package struct ImpairmentDetector: Sendable {
             own.impairment = nil
             recoveredAt = now
         } else if own.isSlow, let found {
-            // A process that is stopped repeatedly also measures slow syncs and slow links.
-            own.impairment =
-                stalls.milliseconds >= Self.slowProcessMilliseconds / 2 ? .process : found
+            own.impairment = found
             guard let recovered = recoveredAt else { return }
             recoveredAt = nil
             recoveryMilliseconds =
@@ -170,8 +176,9 @@ package struct ImpairmentDetector: Sendable {
     }
 
     /// Returns a measurement that is slow at present, and much worse than that of a majority.
-    private func symptom(comparedWith recent: [Peer]) -> Impairment? {
-        if own.stallMilliseconds >= Self.slowProcessMilliseconds,
+    private func symptom(comparedWith recent: [Peer], _ now: MonotonicTime) -> Impairment? {
+        // A process that is stopped repeatedly also measures slow syncs and slow links.
+        if own.stallMilliseconds >= Self.slowDelaysMilliseconds,
             isMajority(
                 recent,
                 where: { $0.report.stallMilliseconds <= own.stallMilliseconds / Self.ratio }
@@ -184,12 +191,14 @@ package struct ImpairmentDetector: Sendable {
         {
             return .disk
         }
-        // The delays of a lossy link vary widely, so an impaired node has a lower limit. One good
+        // Heavy loss silences a connection for many seconds, so older reports count too. One good
         // link shows that the fault is elsewhere, for example between two regions.
-        let limit = Self.slowLinkMilliseconds / (own.impairment == .network ? 2 : 1)
-        guard recent.allSatisfy({ $0.linkMilliseconds >= limit }) else { return nil }
-        let hasWorstLinks = isMajority(recent) {
-            $0.report.otherLinkMilliseconds <= $0.linkMilliseconds / 2 / Self.ratio
+        let links = peers.values.map { $0.linkMilliseconds(at: now) }
+        guard let best = links.min(), let worst = links.max(),
+            worst >= Self.slowDelaysMilliseconds, best >= Self.slowDelaysMilliseconds / Self.ratio
+        else { return nil }
+        let hasWorstLinks = isMajority(Array(peers.values)) {
+            $0.report.otherLinkMilliseconds <= $0.linkMilliseconds(at: now) / Self.ratio
         }
         return hasWorstLinks ? .network : nil
     }
@@ -201,7 +210,7 @@ package struct ImpairmentDetector: Sendable {
     private mutating func updateVerdict(_ recent: [Peer]) {
         var impairments: [NodeID: Impairment] = [:]
         impairments[own.from] = own.impairment
-        for peer in recent { impairments[peer.report.from] = peer.report.impairment }
+        for (node, peer) in peers { impairments[node] = peer.report.impairment }
         // Nodes that became impaired simultaneously withdraw in their next round.
         let healthy = (nodes + [own.from]).filter { impairments[$0] == nil }
         verdict.impairments = isMajority(healthy) ? impairments : [:]

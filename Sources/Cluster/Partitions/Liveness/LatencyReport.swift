@@ -24,11 +24,11 @@ package struct LatencyReport: PeerPayload {
     package var from: NodeID
     /// The duration of the last log sync, or of the current write if that is longer.
     package var diskMilliseconds: UInt64 = 0
-    /// The sum of the recent delays of the sender's own timer.
+    /// The level of the `DelayBucket` for the sender's own timer.
     package var stallMilliseconds: UInt64 = 0
-    /// The sum of the recent delays of the receiver's reports.
+    /// The level of the `DelayBucket` for the receiver's reports.
     package var linkMilliseconds: UInt64 = 0
-    /// The lowest such sum among the sender's other peers, or `linkMilliseconds` without any.
+    /// The lowest such level among the sender's other peers, or `linkMilliseconds` without any.
     package var otherLinkMilliseconds: UInt64 = 0
     /// Whether the sender is persistently slow. It is impaired only if its peers can replace it.
     package var isSlow = false

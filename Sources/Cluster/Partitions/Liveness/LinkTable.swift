@@ -30,6 +30,8 @@ struct LinkTable: Sendable {
     private var confirmedBroken: [NodeID: UInt64] = [:]
     /// The broken links that each peer last reported.
     private(set) var reportedBroken: [NodeID: [NodeID]] = [:]
+    /// The steady links that each peer last reported.
+    private(set) var reportedSteady: [NodeID: [NodeID]] = [:]
 
     mutating func note(_ support: NodeSupport, now: MonotonicTime, tick: UInt64) {
         for grant in support.received where grant.endsNanoseconds > now {
@@ -50,6 +52,7 @@ struct LinkTable: Sendable {
         tick: UInt64
     ) {
         reportedBroken[heartbeat.from] = heartbeat.unreached
+        reportedSteady[heartbeat.from] = heartbeat.reached
         guard let earliest, isSteady(heartbeat.from, tick) else { return }
         for node in heartbeat.reached where peers.contains(node) {
             guard earliest >= (contacts[node]?.until ?? 0) + Self.confirmationTicks else {

@@ -11,15 +11,19 @@ extension ReplicaScheduler {
     /// without it. A slow leader is better than none.
     mutating func yieldsToFasterPeers() -> Bool {
         guard let own = peerTracker.own, peerTracker.isImpaired(own) else { return false }
+        // On a lossy network, this node is rarely in contact with all peers at once.
+        let running = peerTracker.nodes.filter(peerTracker.isLive).flatMap {
+            [$0] + peerTracker.links.reportedSteady[$0, default: []]
+        }
         var able: [PartitionID: [ReplicaID]] = [:]
-        for node in peerTracker.nodes {
-            guard peerTracker.isStaying(node), !peerTracker.isImpaired(node),
+        for node in peerTracker.nodes where running.contains(node) {
+            guard !peerTracker.stopping.contains(node), !peerTracker.isImpaired(node),
                 (peerTracker.spaces[node] ?? .critical).rawValue <= space.rawValue,
                 unreached(by: node).allSatisfy(peerTracker.isImpaired)
             else { continue }
             for other in peerTracker.lastHeartbeats[node] ?? [] where other.state != .gone {
                 #if PLANTED_BUGS
-                if PlantedBug.levelAssumed.isActive, other.state != .leader { continue }
+                if PlantedBug.slowLeaderStays.isActive, other.state != .leader { continue }
                 #endif
                 able[other.partition, default: []].append(other.replica)
             }

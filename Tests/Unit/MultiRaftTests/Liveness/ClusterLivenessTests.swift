@@ -43,6 +43,21 @@ struct ClusterLivenessTests {
         }
     }
 
+    @Test("Other nodes take over within 400 ms when they learn that the leader has exited")
+    func exited() throws {
+        for seed in 1...3 as ClosedRange<UInt64> {
+            let cluster = try settled(seed)
+            let leader = try #require(cluster.leader(of: PartitionID(1)))
+            let others = [0, 1, 2].filter { $0 != leader }
+            cluster.crash(leader)
+            try cluster.run(milliseconds: 50)
+            for machine in cluster.machines {
+                machine.node?.recordExit(of: cluster.machines[leader].id)
+            }
+            #expect(try cluster.run(atMost: 400) { cluster.hasLeaders(among: others) } != nil)
+        }
+    }
+
     @Test("A scheduler that is blocked for 4 s does not cost its node support")
     func slowScheduler() throws {
         let cluster = try settled()
