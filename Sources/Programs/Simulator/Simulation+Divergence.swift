@@ -39,12 +39,12 @@ extension NodeDisk {
 extension Simulation {
     func changeRow(_ fault: Fault, at number: Int) throws {
         // The same bits select the leader that the fault seeks.
-        let slot = Int(fault.choice >> 32) % histories.count
+        let sought = Int(fault.choice >> 32) % histories.count
+        let slot = slots.data.contains(sought) ? sought : slots.data[0]
         let (node, partition) = (nodes[number], slots.partitions[slot])
-        // Replicas are compared through Raft snapshots, which pause during an upgrade.
-        guard slots.data.contains(slot), options.upgrades == nil,
-            histories[slot].members.voters.count > 1, node.process?.readPath != nil
-        else { return }
+        guard histories[slot].members.voters.count > 1, node.process?.readPath != nil else {
+            return
+        }
         var batch = WriteBatch()
         batch.put(try node.disk.changedKey(in: partition), [1], in: .state)
         try node.disk.state.write(batch, sync: false)

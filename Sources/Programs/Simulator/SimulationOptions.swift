@@ -85,10 +85,14 @@ package struct SimulationOptions: Sendable {
         snapshots.chunkBytes = random.one(of: [4_096, 16_384, 65_536])
         lifetimeMilliseconds = random.one(of: [nil, 3_000, 10_000])
         delaysEvents = random.happens(.perMille(333))
-        if !members.isOn, nodes > 1, random.happens(.perMille(300)) {
-            faults.kinds += [.changedRow, .changedRow, .changedRow]
-            snapshots.comparisonSeconds = 30
-        }
+    }
+
+    /// Turns the run into one in which about half of the faults change a row on one replica.
+    package mutating func useChangedRows() {
+        nodes = max(nodes, 3)
+        members.isOn = false
+        faults.kinds += Array(repeating: Fault.Kind.changedRow, count: faults.kinds.count)
+        snapshots.comparisonSeconds = 30
     }
 
     /// Enables or disables membership changes.

@@ -60,6 +60,9 @@ struct WarblerSim: ParsableCommand {
     @Flag(help: "Make nodes slow, and check that a healthy majority makes progress.")
     var slowNodes = false
 
+    @Flag(help: "Change rows on single replicas, and check that they are repaired.")
+    var changedRows = false
+
     @Option(
         parsing: .upToNextOption,
         help: ArgumentHelp("The numbers of the faults to omit.", valueName: "fault")
@@ -113,6 +116,11 @@ struct WarblerSim: ParsableCommand {
         guard !regions || (nodes == nil && members == nil) else {
             throw ValidationError("--regions cannot be combined with --nodes or --members")
         }
+        guard !changedRows || !(regions || upgrades || slowNodes) else {
+            throw ValidationError(
+                "--changed-rows cannot be combined with --regions, --upgrades or --slow-nodes"
+            )
+        }
         guard !slowNodes || (!regions && !upgrades && members == nil && nodes != 1) else {
             throw ValidationError(
                 "--slow-nodes cannot be combined with --regions, --upgrades, --members or --nodes 1"
@@ -162,6 +170,11 @@ struct WarblerSim: ParsableCommand {
         }
         let spent = processorTime() - began
         printLine(summary(of: total, seconds: spent))
+        if changedRows {
+            guard total.divergences == 0 else { return }
+            printLine("Too little activity: no replica diverged.")
+            throw ExitCode(2)
+        }
         if slowNodes {
             printLine("with slow nodes: \(total.slowNodeChecks) progress checks")
             guard total.slowNodeChecks < Int(seeds) else { return }
@@ -214,6 +227,7 @@ struct WarblerSim: ParsableCommand {
         if let members { options.changeMembers(members) }
         if regions { options.useRegions(layout.flatMap { RegionLayout(rawValue: $0) }) }
         if slowNodes { options.useSlowNodes() }
+        if changedRows { options.useChangedRows() }
         options.rotatesKeys = keyRotation
         if upgrades { options.useUpgrades() }
         return options
@@ -225,6 +239,7 @@ struct WarblerSim: ParsableCommand {
         if regions { text += " --regions" }
         if upgrades { text += " --upgrades" }
         if slowNodes { text += " --slow-nodes" }
+        if changedRows { text += " --changed-rows" }
         if keyRotation { text += " --key-rotation" }
         if let layout { text += " --layout \(layout)" }
         if let plant { text += " --plant \(plant)" }

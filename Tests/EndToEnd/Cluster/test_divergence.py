@@ -112,7 +112,7 @@ def test_control_and_audit_partitions_are_repaired(context, name, number):
     a, _, c = scene.nodes
     scene.change_row(c, "!wrong", number)
     # This writes to both partitions.
-    a.cli("alert", "test", check=False)
+    a.cli("cluster", "transfer-leadership", "2", check=False)
     eventually((c.data / f"divergence-{name}-discarded").exists, "the node discards its replica")
     eventually(lambda: c.metric("warbler_partitions_unavailable") == 0, "the node serves the partition again")
     scene.await_equal_rows()

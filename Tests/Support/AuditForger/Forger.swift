@@ -80,10 +80,13 @@ struct Forger: ParsableCommand {
                 path: "\(data)/\(name)",
                 families: families.map { RocksFamily($0) },
                 durability: durability,
-                encryption: .keys(
-                    current: keyRing.current(.data).epoch,
-                    table: Dictionary(uniqueKeysWithValues: table),
-                    storeID: keyRing.storeID
+                encryption: .keyring(
+                    try DataKeyring(
+                        storeID: keyRing.storeID,
+                        keys: Dictionary(uniqueKeysWithValues: table),
+                        current: keyRing.current(.data).epoch,
+                        authenticates: keyRing.authenticatedFiles == .all
+                    )
                 )
             )
         )
