@@ -8,12 +8,14 @@ import pytest
 
 from harness.browser import Browser
 from harness.cluster import Cluster
+from harness.console import LOGIN
 from harness.eventually import eventually
 from harness.ldap_server import ADA, BOB, USERS, LDAPServer
 from harness.matrix import Client, Refused
 from harness.node import binary
 from harness.oauth import App
 from harness.refusals import is_locked
+from harness.remote_cli import PUBLIC
 
 
 def _check(node, **settings):
@@ -207,3 +209,26 @@ def test_ldap_users_with_any_name_get_an_account_that_follows_the_directory(cont
         directory.rename("o'brien", "Miles O'Brien")
         miles = Client.login(node.port, "o'brien", "secret")
         assert miles.get(f"/_matrix/client/v3/profile/{miles.user}")["displayname"] == "Miles O'Brien"
+
+
+@pytest.mark.timeout(120)
+def test_administrator_with_a_new_display_name_signs_in_on_a_full_disk(context):
+    with LDAPServer(context.scratch / "directory", [ADA]) as directory:
+        node = context.node(settings={"ldap": directory.settings(), "partitions": {"count": 2}})
+        node.settings["server"] = {**PUBLIC, "mfa_required_for": "none"}
+
+        def start(reserve):
+            node.settings["storage"] = {"reserve_low_bytes": reserve, "reserve_critical_bytes": reserve}
+            node.write_config()
+            return node.start().port
+
+        Client.login(start(0), "ada", ADA["password"]).close()
+        node.cli("role", "assign", "ada", "owner")
+        node.stop()
+        directory.rename("ada", "Ada King")
+        browser = Browser([start(1 << 44)])
+        browser.open(LOGIN)
+        assert browser.fill(user="ada", password=ADA["password"]).status in (200, 303), browser.page.body
+        node.stop()
+        ada = Client.login(start(0), "ada", ADA["password"])
+        assert ada.get(f"/_matrix/client/v3/profile/{ada.user}")["displayname"] == "Ada King"

@@ -18,12 +18,17 @@ extension AccountService {
         as externalUser: ExternalUser
     ) async throws {
         let previous = try await gateway.account(user)?.factors().status(of: identity)
-        let name = externalUser.displayName ?? previous?.displayName
+        var name = externalUser.displayName ?? previous?.displayName
         // The LDAP sync needs no confirmations, so a routine LDAP login writes nothing.
         if identity.isLDAP, name == previous?.displayName { return }
         // A name that the user chose stays until the name at the provider changes.
-        if let name, let old = previous?.displayName, name != old {
-            try await setDisplayName(name, of: user)
+        if let changed = name, let old = previous?.displayName, changed != old {
+            do {
+                try await setDisplayName(changed, of: user)
+            } catch let error as MatrixError where error == .storageFull {
+                // Administrators must be able to sign in. A later login copies the name.
+                name = old
+            }
         }
         let status = IdentityStatus(
             of: identity,
