@@ -153,7 +153,8 @@ extension RetentionResponse {
         roomMax = policy.bounds.map { Lifetime.text($0.max) }
         guard isPaused else { return }
         nextStep =
-            "A restore paused expiry. Check the policy and the legal holds, then "
+            "A restore paused expiry. Check the policy, the legal holds and the retention in "
+            + "`warbler audit status`, which the restore did not undo. Then "
             + "run `warbler retention resume`."
     }
 }
