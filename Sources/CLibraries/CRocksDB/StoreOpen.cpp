@@ -165,6 +165,8 @@ rocksdb::DBOptions DatabaseOptions(const wdb_options& options, const wdb& store)
     result.atomic_flush = options.atomic_flush;
     result.allow_concurrent_memtable_write = !options.single_writer;
     result.recycle_log_file_num = 0;
+    // Preallocating a whole table could fill the disk before a compaction can be canceled.
+    result.allow_fallocate = false;
     result.allow_mmap_reads = false;
     result.allow_mmap_writes = false;
     result.use_direct_reads = false;

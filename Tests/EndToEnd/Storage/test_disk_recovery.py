@@ -23,7 +23,7 @@ from harness.retention import RETENTION_SETTINGS, message_bodies
 
 PAGE = Path(__file__).resolve().parents[3] / "Specs/HowTo/FreeDiskSpace.md"
 SETTINGS = {**RETENTION_SETTINGS, "storage": {"reserve_low_bytes": 96 << 20, "reserve_critical_bytes": 72 << 20}}
-#: Below the critical reserve, but enough for the temporary files of a compaction.
+#: Below the critical reserve. A node must cancel a compaction that needs more temporary space.
 FREE_BYTES = 62 << 20
 MESSAGES, MESSAGE_BYTES = 600, 60_000
 
@@ -109,6 +109,7 @@ def test_administrators_sign_in_and_free_space_by_shortening_retention(context):
         olga.cli(*shorten, "--yes")
 
         _wait_for_space(cluster)
+        assert cluster.running() == nodes, "a compaction has filled a disk"
         assert _can_send(anna, held) and message_bodies(anna, held) == {"kept", "new"}
     eventually(
         lambda: min(free_bytes(node.data) for node in nodes) - FREE_BYTES, "both copies have left the disks", 120,
