@@ -140,6 +140,10 @@ def test_restore_pauses_expiry_and_ignores_later_changes_of_the_policy(context):
     status = cli_json(new, "retention", "status")
     assert (status["default_lifetime"], status["paused"], status["deletes"]["messages"]) == ("30d", True, 1)
     assert message_bodies(anna, short) == {"wanted"}
-    assert not cli_json(new, "retention", "resume")["paused"]
+    new.cli("audit", "keep", "90d", "--shorten")
+    refused = new.cli("retention", "resume", input="no\n", check=False)
+    assert refused.returncode != 0 and "older than 90 days" in refused.stderr, refused.stderr
+    assert cli_json(new, "retention", "status")["paused"]
+    assert not cli_json(new, "retention", "resume", "--yes")["paused"]
     wait_for_expiry(anna, short)
     assert message_bodies(anna, room) == {"wanted"}

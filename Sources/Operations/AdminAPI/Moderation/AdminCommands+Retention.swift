@@ -19,7 +19,20 @@ extension AdminCommands {
     ) throws(AdminFailure) -> RetentionResponse {
         let (policy, isPaused) = try retention()
         var response = RetentionResponse(policy, isPaused: isPaused)
-        if isPaused { response.deletes = try deletion(under: policy, progress) }
+        guard isPaused else { return response }
+        response.deletes = try deletion(under: policy, progress)
+        let auditDays: UInt64? = try waiting { [node] in
+            try await node.readBarrier([.audit])
+            return try node.view().reader(.audit).auditRetentionDays()
+        }
+        if let auditDays {
+            response.shortens = true
+            response.nextStep = """
+                `warbler retention resume` permanently deletes audit entries older than \
+                \(auditDays) days. The restore did not undo this period; change it with \
+                `warbler audit keep`. Also check the policy and the legal holds.
+                """
+        }
         return response
     }
 

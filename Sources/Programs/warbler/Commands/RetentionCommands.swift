@@ -120,7 +120,17 @@ struct RetentionResume: ParsableCommand {
             """
     )
 
+    @Flag(help: "Do not ask for confirmation.") var yes = false
     @OptionGroup var node: NodeOptions
 
-    func run() throws { node.show(try node.call(\.retentionResume)) }
+    func run() throws {
+        let status = try node.call(\.retentionStatus)
+        if status.shortens == true, let warning = status.nextStep {
+            Terminal.note(warning + "\n")
+            if !yes {
+                try Terminal.confirm("Continue?", cancelled: "Cancelled. Expiry is still paused.")
+            }
+        }
+        node.show(try node.call(\.retentionResume))
+    }
 }
