@@ -66,6 +66,13 @@ struct AuditGrowthTests {
         #expect(counts == [400, 502])
     }
 
+    @Test("Omitted detections without an account are summarized above the allowance")
+    mutating func omittedDetections() throws {
+        try record(AuditEvent("detection.omit"), times: 150)
+        let counts = try summaries()
+        #expect(counts == [50])
+    }
+
     /// Adds one bundle of entries for each date, and a period of 90 days.
     private mutating func fill(_ days: [UInt64]) throws {
         for date in days {

@@ -30,7 +30,7 @@ package struct RetentionResponse: Codable, Sendable {
     package var roomMax: String?
     /// Whether a point-in-time restore has paused expiry.
     package var paused: Bool
-    /// Whether the policy shortens a lifetime. Only a preview has this field.
+    /// Whether the policy shortens a lifetime. In a status, whether resuming expires audit entries.
     package var shortens: Bool?
     /// The messages that are already older than the policy allows.
     package var deletes: RetentionDeletion?

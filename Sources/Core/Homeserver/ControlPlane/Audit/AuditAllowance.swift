@@ -31,7 +31,8 @@ extension AuditEntry {
     /// Whether a client can cause the entry without credentials. Such an entry must not be charged
     /// to the account that it names.
     fileprivate var isAnonymous: Bool {
-        ["login", "access.block", "cluster.join"].contains(action) && self["count"] != nil
+        if action == "detection.omit" { return !sealed.contains { $0.kind == .subject } }
+        return ["login", "access.block", "cluster.join"].contains(action) && self["count"] != nil
     }
 
     fileprivate var isPrivileged: Bool {
