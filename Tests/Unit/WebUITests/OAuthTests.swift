@@ -233,6 +233,8 @@ struct OAuthTests {
         try await TestServer.run {
             $0.rates[.other] = slow
         } _: { server in
+            // A server without accounts responds to every token with 503.
+            _ = try await server.user("alice")
             var responses: [Int] = []
             for _ in 0..<3 {
                 let body = form(["grant_type": "refresh_token", "refresh_token": "x"])
