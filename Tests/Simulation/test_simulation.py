@@ -81,7 +81,7 @@ def test_simulated_regions_keep_all_invariants(offset, seeds):
     ("offset", "seeds"),
     [
         # Together, these four seeds contain every kind of event that the simulator requires.
-        pytest.param(6, 4, marks=pytest.mark.ci),
+        pytest.param(0, 4, marks=pytest.mark.ci),
         *((10 + n * UPGRADE_SEEDS_PER_TEST, UPGRADE_SEEDS_PER_TEST) for n in range(4)),
     ],
 )
