@@ -211,6 +211,8 @@ def test_old_node_that_missed_a_truncation_catches_up_from_upgraded_nodes(contex
     *others, behind = cluster.running()
     anna = Client.register(others[0].port, "anna")
     room = anna.create_room()
+    # A node that stops during a snapshot has all of its entries, so it would never receive that snapshot.
+    _wait_for_truncation(cluster)
     behind.stop()
     _chat(anna, room, "truncated")
     _wait_for_truncation(cluster)
