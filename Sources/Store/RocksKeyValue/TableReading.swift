@@ -56,6 +56,8 @@ extension RocksKeyValueStore {
         after key: [UInt8]
     ) throws(StoreError) -> [UInt8]? {
         func isReadable(_ position: NumericKey) throws(StoreError) -> Bool {
+            // The numbers just after a key of 15 bytes map to that key again.
+            guard key.lexicographicallyPrecedes(position.key) else { return false }
             do throws(StoreError) { try scan(table, from: position.key) { _, _ in false } } catch {
                 guard error.code == .corruption else { throw error }
                 return false

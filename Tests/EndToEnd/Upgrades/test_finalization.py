@@ -237,7 +237,7 @@ def test_partition_that_the_upgrade_put_out_of_service_prevents_finalization(con
     anna = Client.register(node.port, "anna")
     room = anna.create_room()
     for number in range(60):
-        anna.send(room, f"t{number}", random.randbytes(2_000).hex())
+        anna.send(room, f"t{number}", random.randbytes(30_000).hex())
     await_snapshots(node)
     messages = read_messages(anna, room)
     node.stop()
@@ -257,7 +257,7 @@ def test_log_repair_that_needs_the_new_row_layout_ends_the_rollback(context):
     anna = Client.register(node.port, "anna")
     room = anna.create_room()
     for number in range(60):
-        anna.send(room, f"t{number}", random.randbytes(2_000).hex())
+        anna.send(room, f"t{number}", random.randbytes(30_000).hex())
     await_snapshots(node)
     messages = read_messages(anna, room)
     node.stop()

@@ -21,7 +21,11 @@ def flip_bit_in_file(path, byte):
 
 
 def corrupt_snapshot(node):
-    """Flips a bit in the largest table of a truncated log, which holds the snapshot. Returns the table."""
+    """Flips a bit in the largest table of a truncated log, which holds the snapshot. Returns the table.
+
+    The first chunk shares a block with the control partition's snapshot. To damage only the data partition, store
+    more than two chunks.
+    """
     table = max((node.data / "log").glob("*.sst"), key=lambda path: path.stat().st_size)
     content = bytearray(table.read_bytes())
     content[len(content) // 2] ^= 1
