@@ -65,7 +65,7 @@ extension Simulation {
         if now - operation.submittedAt < Self.fastWriteTime { progress.lastFastWrite = now }
     }
 
-    /// Checks the verdicts, and the progress of the healthy nodes if they are a majority.
+    /// Checks which nodes are reported as impaired, and that a healthy majority makes progress.
     func checkProgress() throws(Violation) {
         guard !isHealed else { return }
         events.add(.checkProgress, at: now + Span.milliseconds(500))
@@ -77,7 +77,7 @@ extension Simulation {
             progress.disturbedAt = now
             progress.hasLostMajority = true
         }
-        try checkVerdicts()
+        try checkImpairments()
         for number in present where !healthy.contains(number) { progress.lastReads[number] = now }
         guard now - progress.disturbedAt >= Self.reactionTime else { return }
         if !progress.slowPeriods.isEmpty { report.slowNodeChecks += 1 }
@@ -101,7 +101,7 @@ extension Simulation {
         )
     }
 
-    private func checkVerdicts() throws(Violation) {
+    private func checkImpairments() throws(Violation) {
         for node in nodes {
             let impaired = node.process?.node.impairments.keys.sorted() ?? []
             let hadFaults = impaired.allSatisfy { progress.faultyUntil[Int($0.raw) - 1] != nil }

@@ -117,7 +117,7 @@ package struct SimulationOptions: Sendable {
         members.isOn = false
         // All nodes keep their votes, so a majority of the nodes is a quorum.
         awaySeconds = 600
-        // A node is not judged for its network while the links between its peers are lossy too.
+        // A node detects no network impairment while the links between its peers are lossy too.
         network.lost = .perMille(min(network.lost.perMille, 2))
         faults.kinds = Fault.Kind.slowness + Fault.Kind.slowness
         faults.kinds += [.crash, .isolation, .pause, .hungDisk]

@@ -165,7 +165,7 @@ def test_busy_machine_causes_no_handover_and_no_loss_of_readiness(context):
     end = now() + 600
 
     def observe():
-        # A node that is judged to be slow, and therefore hands over, has a problem in its report.
+        # A node that transfers its leaderships because it is impaired also reports a problem.
         _assert_never_degraded(cluster)
         return now() > end
 

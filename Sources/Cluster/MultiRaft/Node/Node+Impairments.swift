@@ -2,7 +2,7 @@ package import Partitions
 package import Primitives
 import Synchronization
 
-/// The verdict of `ImpairmentDetector`. Reading it waits neither for the scheduler nor for a disk.
+/// The results of gray failure detection. Reads wait neither for the scheduler nor for a disk.
 extension Node {
     /// The running nodes that are persistently much slower than their peers, including this node.
     /// They are never a majority.

@@ -61,8 +61,8 @@ struct LivenessLoop {
         /// Returns the current latency of the log's disk.
         let diskNanoseconds: @Sendable () -> UInt64
         let featureLevel: @Sendable () -> FeatureLevel
-        /// Publishes a changed verdict, and passes it to the scheduler.
-        let updateVerdict: @Sendable (ImpairmentVerdict) -> Void
+        /// Publishes a change of the detector's status, and passes the status to the scheduler.
+        let updateImpairments: @Sendable (ImpairmentStatus) -> Void
     }
 
     private let bootEpoch: UInt64
@@ -128,14 +128,14 @@ struct LivenessLoop {
     }
 
     private mutating func detectImpairments(_ inputs: [LivenessInput]) {
-        let previous = detector.verdict
+        let previous = detector.status
         let reports = detector.run(
             inputs,
             now: time.monotonic(),
             diskMilliseconds: effects.diskNanoseconds() / 1_000_000
         ) { [liveness] in liveness.roundTripNanoseconds(to: $0) / 1_000_000 }
-        if detector.verdict != previous { effects.updateVerdict(detector.verdict) }
-        liveness.waitsForDisk = !detector.verdict.areMostDisksSlow
+        if detector.status != previous { effects.updateImpairments(detector.status) }
+        liveness.waitsForDisk = !detector.status.areMostDisksSlow
         guard !reports.isEmpty, effects.featureLevel() >= LatencyReport.introduced else { return }
         effects.send(reports.map { ($0.to, .latency($0.report)) })
     }
@@ -158,9 +158,9 @@ extension Node {
                 storage.timer.withLock { $0.latestNanoseconds(now: time.monotonic()) }
             },
             featureLevel: { [shared] in shared.featureLevel },
-            updateVerdict: { [liveness, scheduler] verdict in
-                liveness.impairments.withLock { $0 = verdict.impairments }
-                scheduler.inbox.put(.control { $0.setVerdict(verdict) })
+            updateImpairments: { [liveness, scheduler] status in
+                liveness.impairments.withLock { $0 = status.impairments }
+                scheduler.inbox.put(.control { $0.setImpairmentStatus(status) })
             }
         )
     }

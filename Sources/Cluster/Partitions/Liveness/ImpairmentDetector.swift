@@ -1,7 +1,7 @@
 package import Primitives
 
 /// The result of comparing the speed of the nodes. Leadership and readiness both follow it.
-package struct ImpairmentVerdict: Hashable, Sendable {
+package struct ImpairmentStatus: Hashable, Sendable {
     /// The impaired nodes, which can include this node. They are never a majority.
     package var impairments: [NodeID: Impairment] = [:]
     /// Whether this node's disk is slow, and most voters have no much faster disk. Giving up
@@ -14,8 +14,8 @@ package struct ImpairmentVerdict: Hashable, Sendable {
 /// A detector of gray failures, which decides whether this node is persistently much slower than
 /// its peers. It is a value type without a clock or I/O.
 ///
-/// Each node judges only itself, and its peers adopt the result, so all nodes have one verdict.
-/// Links are judged by the gaps between reports, which do not depend on distance or on clocks.
+/// Each node detects only its own impairment and announces it, so all nodes agree on the result.
+/// Link quality is measured by the gaps between reports, regardless of distance and clock skew.
 ///
 /// - SeeAlso: `Specs/Explanation/FailureDetection.md`.
 package struct ImpairmentDetector: Sendable {
@@ -70,7 +70,7 @@ package struct ImpairmentDetector: Sendable {
     private var recoveryMilliseconds = ImpairmentDetector.recoveryRange.lowerBound
     private var lastSymptomAt = MonotonicTime.zero
     private var recoveredAt: MonotonicTime?
-    package private(set) var verdict = ImpairmentVerdict()
+    package private(set) var status = ImpairmentStatus()
 
     package init(_ node: NodeID) { own = LatencyReport(from: node) }
 
@@ -80,7 +80,7 @@ package struct ImpairmentDetector: Sendable {
         return lastRound?.adding(milliseconds: Self.roundMilliseconds) ?? .zero
     }
 
-    /// Processes the inputs. If a round is due, updates `verdict` and returns the reports to send.
+    /// Processes the inputs. If a round is due, updates `status` and returns the reports to send.
     ///
     /// - Parameter diskMilliseconds: See `LatencyReport.diskMilliseconds`.
     /// - Parameter roundTripMilliseconds: Returns the lowest recent round-trip time to a peer.
@@ -113,8 +113,8 @@ package struct ImpairmentDetector: Sendable {
         let recent = peers.values.filter {
             now.milliseconds(since: $0.receivedAt) < Self.recentMilliseconds
         }
-        judge(recent, elapsed: min(elapsed, DelayBucket.delayMillisecondsMax), now)
-        updateVerdict(recent)
+        updateOwnImpairment(recent, elapsed: min(elapsed, DelayBucket.delayMillisecondsMax), now)
+        updateStatus(recent)
         return nodes.map { (to: $0, report: report(for: $0, now)) }
     }
 
@@ -141,7 +141,11 @@ package struct ImpairmentDetector: Sendable {
     }
 
     /// Begins or ends this node's impairment.
-    private mutating func judge(_ recent: [Peer], elapsed: UInt64, _ now: MonotonicTime) {
+    private mutating func updateOwnImpairment(
+        _ recent: [Peer],
+        elapsed: UInt64,
+        _ now: MonotonicTime
+    ) {
         let found = symptom(comparedWith: recent, now)
         if found != nil {
             evidenceMilliseconds = min(evidenceMilliseconds + elapsed, Self.evidenceMillisecondsMax)
@@ -207,14 +211,14 @@ package struct ImpairmentDetector: Sendable {
         peer.report.diskMilliseconds <= own.diskMilliseconds / Self.ratio
     }
 
-    private mutating func updateVerdict(_ recent: [Peer]) {
+    private mutating func updateStatus(_ recent: [Peer]) {
         var impairments: [NodeID: Impairment] = [:]
         impairments[own.from] = own.impairment
         for (node, peer) in peers { impairments[node] = peer.report.impairment }
         // Nodes that became impaired simultaneously withdraw in their next round.
         let healthy = (nodes + [own.from]).filter { impairments[$0] == nil }
-        verdict.impairments = isMajority(healthy) ? impairments : [:]
-        verdict.areMostDisksSlow =
+        status.impairments = isMajority(healthy) ? impairments : [:]
+        status.areMostDisksSlow =
             own.diskMilliseconds >= Self.slowDiskMilliseconds
             && isMajority(recent.filter { !hasFasterDisk($0) }.map(\.report.from) + [own.from])
     }

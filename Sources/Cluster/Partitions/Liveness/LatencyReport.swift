@@ -10,7 +10,7 @@ package enum Impairment: String, Sendable {
     case network
 }
 
-/// A node's measurements and its verdict about itself, which it sends to each peer five times a
+/// A node's measurements and its impairment, if any, which it sends to each peer five times a
 /// second. Unlike a support request, a report does not wait for the disk.
 package struct LatencyReport: PeerPayload {
     package static var kind: UInt8 { 60 }

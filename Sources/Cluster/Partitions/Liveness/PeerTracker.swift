@@ -48,7 +48,7 @@ struct PeerTracker: Sendable {
     var unreachablePartitions: Set<PartitionID> = []
     /// The partitions whose replica is known to lack committed entries.
     var partitionsBehind: Set<PartitionID> = []
-    var verdict = ImpairmentVerdict()
+    var impairmentStatus = ImpairmentStatus()
     /// Whether this node must not lead: it is impaired, its disk is stalled or its clock is skewed.
     var isUnfit = false
     /// Whether the local clock disagrees with the majority.
@@ -102,7 +102,7 @@ struct PeerTracker: Sendable {
             && spaces[node].map { $0.rawValue < space.rawValue } == true
     }
 
-    func isImpaired(_ node: NodeID) -> Bool { verdict.impairments[node] != nil }
+    func isImpaired(_ node: NodeID) -> Bool { impairmentStatus.impairments[node] != nil }
 
     /// Returns whether `node` is live and is not about to stop.
     func isStaying(_ node: NodeID) -> Bool { isLive(node) && !stopping.contains(node) }

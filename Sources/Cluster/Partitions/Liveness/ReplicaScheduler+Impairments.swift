@@ -4,8 +4,10 @@ import Raft
 
 /// Keeps leaderships away from the nodes that `ImpairmentDetector` finds slow.
 extension ReplicaScheduler {
-    /// Sets the verdict, which takes effect with the next heartbeats.
-    package mutating func setVerdict(_ verdict: ImpairmentVerdict) { peerTracker.verdict = verdict }
+    /// Records which nodes are impaired. The change takes effect with the next heartbeats.
+    package mutating func setImpairmentStatus(_ status: ImpairmentStatus) {
+        peerTracker.impairmentStatus = status
+    }
 
     /// Returns whether this node is impaired, and its peers can elect leaders and accept writes
     /// without it. A slow leader is better than none.

@@ -171,7 +171,8 @@ extension ReplicaScheduler {
         let wasUnfit = peerTracker.isUnfit
         peerTracker.isUnfit =
             (peerTracker.isClockSkewed && isSpare(reading))
-            || (diskWaitTicks >= settings.stalledTicks && !peerTracker.verdict.areMostDisksSlow)
+            || (diskWaitTicks >= settings.stalledTicks
+                && !peerTracker.impairmentStatus.areMostDisksSlow)
             || yieldsToFasterPeers()
         guard peerTracker.isUnfit else { return transferLeadershipForSpace() }
         if !wasUnfit {

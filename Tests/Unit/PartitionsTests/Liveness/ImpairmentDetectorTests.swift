@@ -2,7 +2,7 @@ import Partitions
 import Primitives
 import Testing
 
-/// Tests of the verdict about slow nodes.
+/// Tests of the detection of slow nodes.
 @Suite("Impairment detection")
 struct ImpairmentDetectorTests {
     /// Voters that exchange reports. Nodes are numbered from 0, and times are in milliseconds.
@@ -51,11 +51,11 @@ struct ImpairmentDetectorTests {
                 roundTrip
             }
             inFlight += sent.map { (Int($0.to.raw), time + roundTrip / 2, $0.report) }
-            hasFired = hasFired || !detectors[node].verdict.impairments.isEmpty
+            hasFired = hasFired || !detectors[node].status.impairments.isEmpty
         }
 
         func agrees(on impairments: [NodeID: Impairment]) -> Bool {
-            detectors.allSatisfy { $0.verdict.impairments == impairments }
+            detectors.allSatisfy { $0.status.impairments == impairments }
         }
     }
 
@@ -79,7 +79,7 @@ struct ImpairmentDetectorTests {
         let world = World()
         world.isStalled = { $0.contains(0) && $1 != 3_200 }
         world.run(seconds: 20)
-        #expect(world.detectors[0].verdict.impairments == [NodeID(0): .network])
+        #expect(world.detectors[0].status.impairments == [NodeID(0): .network])
     }
 
     @Test("Slowness that most nodes share impairs no node", arguments: [2, 3])
@@ -92,7 +92,7 @@ struct ImpairmentDetectorTests {
             world.run(seconds: 30)
             #expect(!world.hasFired)
         }
-        #expect(disks.detectors[0].verdict.areMostDisksSlow)
+        #expect(disks.detectors[0].status.areMostDisksSlow)
     }
 
     @Test("One outage, short stalls, distance and a bad line between regions impair no node")
@@ -135,6 +135,6 @@ struct ImpairmentDetectorTests {
         world.run(seconds: 1)
         world.step(1, [.ended(NodeID(2))])
         world.run(seconds: 1)
-        #expect(world.detectors[0].verdict.impairments.isEmpty)
+        #expect(world.detectors[0].status.impairments.isEmpty)
     }
 }
