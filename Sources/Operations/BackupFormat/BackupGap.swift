@@ -26,7 +26,8 @@ extension BackupManifest {
     }
 
     /// Returns the time to show for the earliest restorable time, which is zero if the backup has
-    /// the whole history. If the cluster's `beginning` is unknown, the first base backup stands in.
+    /// the whole history. If the cluster's `beginning` is unknown, the time of the first base
+    /// backup replaces it.
     package func start(_ earliest: WallTime, notBefore beginning: WallTime?) -> WallTime {
         if let beginning { return max(earliest, beginning) }
         return earliest > .zero ? earliest : timelines.first?.bases.first?.takenAt ?? .zero

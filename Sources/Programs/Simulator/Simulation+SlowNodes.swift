@@ -10,7 +10,7 @@ struct ProgressHistory {
     var slowPeriods: [Int: Range<UInt64>] = [:]
     /// The time at which the last fault began, or at which there was last no healthy majority.
     var disturbedAt: UInt64 = 0
-    /// Without a healthy majority, a node cannot tell whether its own links are at fault.
+    /// Without a healthy majority, a node cannot determine whether its own links are at fault.
     var hasLostMajority = false
     var lastFastWrite: UInt64 = 0
     /// The time of the last confirmed read of each machine.

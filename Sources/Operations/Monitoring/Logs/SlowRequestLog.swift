@@ -17,7 +17,7 @@ package final class SlowRequestLog: Sendable {
 
     package init(_ logger: Logger) { self.logger = logger }
 
-    /// Queues the record if its handler was slow or failed. It does not block.
+    /// Queues a log line if the request was slow or failed. It does not block.
     package func add(_ record: AccessRecord) {
         guard let stages = record.stages,
             stages.isSlow || (record.status >= 500 && !Self.probes.contains(record.template))
