@@ -284,7 +284,10 @@ let package = Package(
         plugin("Programs/EmbedCatalogues"),
         pure("Programs/Simulator", ["Credentials", "Detectors", "Queries"]),
         program("Programs/warbler-sim", ["ArgumentParser", "Simulator"]),
-        program("Programs/warbler", ["ArgumentParser", "AuditTrail", "BackupFormat", "Doctor"]),
+        program(
+            "Programs/warbler",
+            ["ArgumentParser", "AuditTrail", "BackupFormat", "ClusterReports", "Doctor"]
+        ),
         program(
             "Programs/warblerd",
             ["ArgumentParser", "ClientAPI", "Console", "PeerCatalogue", "PushDelivery"]

@@ -22,6 +22,9 @@ package enum Degradation: UInt8, Sendable, CaseIterable {
         }
     }
 
+    /// Returns the problem that has this `name`, or nil if there is none.
+    package static func named(_ name: String) -> Degradation? { allCases.first { $0.name == name } }
+
     /// A clause that describes the problem after the node has been named.
     package var text: String {
         switch self {

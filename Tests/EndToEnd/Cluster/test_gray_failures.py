@@ -94,7 +94,7 @@ def test_slow_notifier_is_reported_with_its_cause(context):
         text = f"Node {name} is degraded: its disk is slow."
         eventually(lambda: any(text in body["text"] for body in webhook.accepted), "the alert names the cause")
         assert alert_list(healthy).get("notifying_node") != name
-        assert "not ready: the disk is slow" in slow.cli("status").stdout
+        assert "not ready: its disk is slow" in slow.cli("status").stdout
         assert f"node {name} degraded" in healthy.cli("status").stdout
         status = healthy.cli("cluster", "status").stdout
         assert text in status and "slow_disk" in status

@@ -1,5 +1,6 @@
 import AdminProtocol
 import ArgumentParser
+import ClusterReports
 import MatrixModel
 import Platform
 
@@ -79,7 +80,9 @@ struct StatusSummary {
             return "not ready: " + status.reasons.map(describe).joined(separator: "; ")
         }
         var problems = status.splitBrain == true ? ["split brain"] : []
-        problems += (status.problems ?? []).filter { $0 != "faulty_replica" }.map(describe)
+        problems += (status.problems ?? []).filter { $0 != Degradation.faultyReplica.name }.map(
+            describe
+        )
         if let cluster = status.cluster {
             problems += (cluster.degradedPeers ?? []).map { "node \($0) degraded" }
             let down = cluster.nodes - cluster.nodesUp
@@ -111,14 +114,8 @@ struct StatusSummary {
         case "joining": "joining the cluster"
         case "no_quorum": "no quorum"
         case "storage_failure": "storage failure"
-        case "out_of_space": "the disk is nearly full"
-        case "faulty_replica": "a replica is out of service"
-        case "stale_data": "the data is too old to verify sessions"
-        case "slow_network": "the network is slow or loses packets"
-        case "stalled_process": "the process stalls"
-        case "slow_disk": "the disk is slow"
         case "draining": "shutting down"
-        default: reason
+        default: Degradation.named(reason)?.text ?? reason
         }
     }
 
