@@ -25,6 +25,23 @@ def test_cluster_page_shows_resources_and_no_values_of_a_dead_node(context):
     console.look(window, "resources")
 
 
+def test_cluster_page_shows_the_problem_and_the_drain_of_a_degraded_node(context):
+    console = ConsoleCluster(context)
+    window = console.window(console.sign_in("owner"), "cluster")
+    full = console.nodes["c"]
+    full.stop()
+    full.settings = {**full.settings, "storage": {**full.settings.get("storage", {}), "reserve_low_bytes": 1 << 44}}
+    full.write_config()
+    full.launch()
+
+    def state():
+        return " ".join(window.run("document.querySelector('.nodes tbody').rows[2].cells[1].innerText").split())
+
+    eventually(state, "the page names the problem", until=lambda seen: seen == "Degraded Disk nearly full")
+    console.node.cli("cluster", "drain", "c")
+    eventually(state, "the page shows the drain", until=lambda seen: seen == "Drained Disk nearly full")
+
+
 def test_times_and_date_filters_use_the_time_zone_of_the_browser(context):
     console = ConsoleCluster(context, nodes=1)
     owner = console.sign_in("owner")

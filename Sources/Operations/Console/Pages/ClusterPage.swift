@@ -1,4 +1,5 @@
 import AdminProtocol
+import ClusterReports
 import Localization
 import MatrixModel
 import WebUI
@@ -166,15 +167,25 @@ private struct ClusterPage {
 
     private func state(of node: NodeResponse) -> HTML {
         guard node.up else { return c.badge(c.t("Down"), .bad) }
-        if let reason = node.degraded {
-            return "\(c.badge(c.t("Degraded"), .warning))\(c.hint(reason))"
+        let problem = c.hint(node.degraded.map { label(ofProblem: $0) } ?? "")
+        if node.state == "draining" {
+            let progress = node.leaderCount == 0 ? c.t("Drained") : c.t("Draining")
+            return "\(c.badge(progress, .warning))\(problem)"
         }
-        guard node.state == "draining" else {
-            return c.badge(c.t("Running"), .good)
+        guard node.degraded != nil else { return c.badge(c.t("Running"), .good) }
+        return "\(c.badge(c.t("Degraded"), .warning))\(problem)"
+    }
+
+    private func label(ofProblem name: String) -> String {
+        switch Degradation.named(name) {
+        case .outOfSpace: c.t("Disk nearly full")
+        case .faultyReplica: c.t("Partition unavailable")
+        case .staleData: c.t("Stale data")
+        case .slowNetwork: c.t("Slow network")
+        case .stalledProcess: c.t("Stalled process")
+        case .slowDisk: c.t("Slow disk")
+        case nil: name
         }
-        return node.leaderCount == 0
-            ? c.badge(c.t("Drained"), .warning)
-            : c.badge(c.t("Draining"), .warning)
     }
 
     private func disk(of node: NodeResponse) -> HTML {
