@@ -44,9 +44,8 @@ extension AlertObservation {
         }
         for node in nodes {
             let name = node.name
-            // A node that loses packets alternates between up and down. A full disk has its own
-            // alert.
-            if let cause = node.degradation, !node.isBelowReserve {
+            // A node that loses packets alternates between up and down.
+            if let cause = node.degradation {
                 add(.nodeDegraded, name, "Node \(name) is degraded: \(cause).")
             } else if !node.isUp {
                 skip(.nodeDegraded, name)

@@ -89,6 +89,15 @@ struct AlertRuleTests {
         #expect(found.isClear(AlertKey(.splitBrain, "removed")))
     }
 
+    @Test("A nearly full disk does not suppress the alert for another problem of the node")
+    func degradedAndFull() {
+        let found = observe { nodes in
+            nodes[1].degradation = "its disk is slow"
+            nodes[1].isBelowReserve = true
+        }
+        #expect(summary(found).contains("node_degraded b warning"))
+    }
+
     @Test("A kind that the previous release cannot decode is unknown until the finalization")
     func featureLevels() {
         var found = observe { nodes in

@@ -27,7 +27,8 @@ struct ClusterSnapshot: Sendable {
         nodes = cluster.nodes.map { member in
             var node = NodeFacts(name: member.name)
             node.isUp = member.isUp
-            node.degradation = member.degradation?.text
+            // A full disk has its own alert.
+            if member.degradation != .outOfSpace { node.degradation = member.degradation?.text }
             node.isBelowReserve = member.isDiskLow
             node.disk = member.report.map { ($0.diskFreeBytes, $0.diskTotalBytes) }
             node.certificateExpiresAt = member.report?.certificateExpiresAt
