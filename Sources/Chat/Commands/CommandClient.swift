@@ -48,6 +48,9 @@ package final class CommandClient: Sendable {
         self.mayUseReserve = mayUseReserve
         self.report = report
         executor = RequestExecutor(pool)
+        reading.whenPartitionReplaced { [weak self] partition in
+            if partition == .audit { self?.cachedMonthKeys.withLock { $0 = nil } }
+        }
     }
 
     /// The cluster's agreed time. Use it for every instant that other nodes also compare.

@@ -312,8 +312,8 @@ package final class ReadService: Sendable {
         }
     }
 
-    /// Calls `body` when a Raft snapshot has replaced the rows of a partition. The other observers
-    /// are not called for the changes that the snapshot contains, such as revoked tokens.
+    /// Calls `body` when a Raft snapshot or a new replica has replaced the rows of a partition. The
+    /// other observers are not called for the differences, such as revoked tokens.
     package func whenPartitionReplaced(_ body: @escaping @Sendable (PartitionID) -> Void) {
         feed.observe { change in
             #if PLANTED_BUGS

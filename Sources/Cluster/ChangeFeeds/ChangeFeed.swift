@@ -208,7 +208,7 @@ extension Change {
         switch self {
         case .keysDestroyed, .tokensRevoked, .deactivated, .locked, .media, .user(_, .memberships):
             true
-        case .role, .initialOwner, .profile, .partitionReplaced: true
+        case .role, .initialOwner, .initialOwnersReplaced, .profile, .partitionReplaced: true
         case .ipRules, .pendingIPRuleChange, .accessReplaced, .integrations: true
         default: false
         }
@@ -358,7 +358,7 @@ extension ChangeFeed {
                 notify(subscription: id, &woken)
             case .partitionReplaced: forgetChanges(of: partition, upTo: applied, &woken)
             case .ipRules, .pendingIPRuleChange, .accessReplaced, .integrations, .deliveryCursor,
-                .delayedEvent:
+                .delayedEvent, .initialOwnersReplaced:
                 break
             case .messagesDropped(let count): messagesDropped += count
             case .outbox, .keyBlock, .keysDestroyed, .media, .role, .initialOwner, .profile: break

@@ -303,6 +303,20 @@ final class Service: Sendable {
         metrics.observeLatencies(in: &settings)
         settings.recordDivergence = { [divergence] in divergence.record($0) }
         settings.isSeeded = SeededDirectory.isSeeded(files.directory)
+        let publish: @Sendable (AppliedChanges) -> Void = { [keysErased, replicator] batch in
+            feed.publish(batch.changes, partition: batch.partition, applied: batch.applied)
+            if batch.partition == .control { cluster.membersMayHaveChanged() }
+            for case .keysDestroyed in batch.changes { keysErased.withLock { $0 }() }
+            if batch.changes.contains(where: \.mayAffectMedia) {
+                replicator.withLock { $0 }?.partitionChanged(at: batch.partition)
+            }
+        }
+        // A log replay does not report the removal of a row that only the previous replica had.
+        settings.observeNewReplica = { [self] rows, index in
+            do { publish(try AppliedChanges(replacementBy: rows, at: index)) } catch {
+                fatal(error)
+            }
+        }
         return RocksNode(
             settings: settings,
             log: files.log,
@@ -311,16 +325,7 @@ final class Service: Sendable {
             entropy: Entropy.bytes,
             writeWatermark: { try files.watermark.save($0) },
             send: { cluster.send($0) },
-            publish: { [keysErased, replicator] applied in
-                for one in applied {
-                    feed.publish(one.changes, partition: one.partition, applied: one.applied)
-                    if one.partition == .control { cluster.membersMayHaveChanged() }
-                    for case .keysDestroyed in one.changes { keysErased.withLock { $0 }() }
-                    if one.changes.contains(where: \.mayAffectMedia) {
-                        replicator.withLock { $0 }?.partitionChanged(at: one.partition)
-                    }
-                }
-            },
+            publish: { $0.forEach(publish) },
             onTyping: { feed.receive($0, now: WallTime.now) },
             failed: { [self] error in
                 if let disks = error as? RolledBackDisks {

@@ -31,11 +31,15 @@ class Scene:
         self.sent = []
 
     def change_row(self, node, room, partition=1):
-        """Points the alias to another room on one node, which then runs the current release."""
+        """Points the alias to another room on one node."""
+        self.forge(node, "alias", str(partition), "--room", room)
+
+    def forge(self, node, *arguments):
+        """Changes the rows of one node, which then runs the current release."""
         assert self.resolve(node) == self.room
         node.stop()
         forger = [binary("audit-forger"), node.data, node.key, SERVER_NAME]
-        subprocess.run([*forger, "alias", str(partition), "--room", room], check=True, timeout=60)
+        subprocess.run([*forger, *arguments], check=True, timeout=60)
         node.release = Release.CURRENT
         self.cluster.revive(node)
 
@@ -119,6 +123,37 @@ def test_control_and_audit_partitions_are_repaired(context, name, number):
     assert json.loads(c.cli("rebuild", "--json").stdout)["equal"]
     scene.anna.clone(c.port).send(scene.room, "last", "after the repair")
     assert [node.metric(REPAIRS) for node in scene.nodes] == [0, 0, 1]
+
+
+@pytest.mark.timeout(240)
+@pytest.mark.parametrize("repair", ["snapshot", "replay"])
+def test_repair_corrects_the_cached_roles_and_ip_rules(context, repair):
+    scene = Scene(context, truncation_wait_seconds=3_600 if repair == "replay" else 0)
+    a, _, c = scene.nodes
+    a.cli("user", "create", "olga", "--admin", input="a long password\n")
+    if repair == "replay":
+        # The other nodes keep their logs for a replica that is down.
+        scene.cluster.add("d").stop()
+    scene.forge(c, "access", "1")
+
+    def roles():
+        return [json.loads(c.cli("user", "show", name, "--json").stdout)["role"] for name in ("anna", "olga")]
+
+    def status_from(address):
+        with c.connect() as connection:
+            connection.source = address
+            return connection.request("GET", "/_matrix/client/v3/login").status
+
+    assert (roles(), status_from("127.0.0.9")) == (["owner", "owner"], 403)
+    # This rule is large enough to cause a snapshot of the control partition.
+    networks = context.scratch / "networks"
+    networks.write_text("".join(f"2001:db8::{number:x}\n" for number in range(6_000)))
+    a.cli("access", "deny", "127.0.0.8", "--file", str(networks), "--listener", "client")
+    scene.cause_snapshot()
+    eventually(lambda: c.metric(REPAIRS) == 2, "the node discards both replicas")
+    eventually(lambda: c.metric("warbler_partitions_unavailable") == 0, "the node serves both partitions again")
+    assert (roles(), status_from("127.0.0.9"), status_from("127.0.0.8")) == (["user", "owner"], 200, 403)
+    assert bool(c.metric("warbler_raft_snapshots_installed_total")) == (repair == "snapshot")
 
 
 @pytest.mark.timeout(240)

@@ -27,6 +27,8 @@ struct Forger: ParsableCommand {
         case truncate
         /// Points the alias `#changed` to `--room`, only in the rows of one partition.
         case alias
+        /// Makes `@anna` of the given partition an owner and denies 127.0.0.9, only in the rows.
+        case access
     }
 
     @Argument(help: "The data folder.") var data: String
@@ -42,8 +44,8 @@ struct Forger: ParsableCommand {
         let keyRing = try KeyRingFile(directory: data + "/keys").load(root: root).ring
         let store = try open("log", LogFamilies.all, .synced, keyRing)
         let state = try open("state", [.state], .noWAL, keyRing)
-        guard forgery != .alias else {
-            try changeAlias(in: state)
+        if forgery == .alias || forgery == .access {
+            try forgery == .alias ? changeAlias(in: state) : changeAccess(in: state)
             try state.close()
             return try store.close()
         }
@@ -106,6 +108,19 @@ struct Forger: ParsableCommand {
             row.encoded,
             in: .state
         )
+        try state.write(batch, sync: false)
+    }
+
+    private func changeAccess(in state: RocksKeyValueStore) throws {
+        let rows = StateReader(try space(of: PartitionID(UInt16(line)), in: state), state)
+        let user = UserID(trusted: "@anna:\(server)")
+        guard var account = try rows.account(user) else { throw ValidationError("no such account") }
+        account.isAdministrator = true
+        let control = StateKeys(try space(of: .control, in: state))
+        let rule = IPRuleSet(IPRuleScope(), denied: Networks([IPNetwork("127.0.0.9")!]))
+        var batch = WriteBatch()
+        batch.put(rows.keys.account(user).bytes, account.encoded, in: .state)
+        batch.put(control.ipRuleSet(rule.scope).bytes, rule.encoded, in: .state)
         try state.write(batch, sync: false)
     }
 

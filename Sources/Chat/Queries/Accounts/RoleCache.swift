@@ -35,13 +35,20 @@ package final class RoleCache: Sendable {
 
     /// Loads the roles of all accounts and subscribes to their changes.
     package func follow(_ service: ReadService) throws {
-        service.feed.observe { [weak self] change in
+        service.feed.observe { [weak self, map = service.map] change in
             guard let self else { return }
             switch change {
             case .role(let user, let role):
                 known.withLock { $0.changeRole(of: user) { $0.given[user] = role } }
             case .initialOwner(let user):
                 known.withLock { $0.changeRole(of: user) { $0.founders.insert(user) } }
+            case .initialOwnersReplaced(let partition, let owners):
+                known.withLock { known in
+                    for user in owners { known.changeRole(of: user) { $0.founders.insert(user) } }
+                    known.founders = known.founders.filter {
+                        owners.contains($0) || map.partition(of: $0) != partition
+                    }
+                }
             case .accessReplaced(let roles, _):
                 known.withLock { known in
                     for user in Set(known.given.keys).union(roles.keys) {

@@ -159,11 +159,15 @@ extension Node {
             snapshot: seeded == nil ? nil : usableSnapshot(of: partition),
             seed: shared.random(32)
         )
-        let token = shared.register(read: { [shared, keys] _ in
+        let observe = settings.observeNewReplica
+        let token = shared.register(read: { [shared, keys, stateStore] index in
             // Until this point, keys are served from the previous replica's rows.
             if partition == .keys { keys.use(space) }
             shared.clearFault(partition)
             shared.leases.noteOldRows()
+            // There is no index if the node is stopping.
+            guard index != nil else { return }
+            observe?(StateReader(shared.spaces[partition], stateStore), shared.applied(partition))
         })
         scheduler.inbox.put(.input(.awaitReady([partition], token: token)))
         return (replica, rows)

@@ -1,5 +1,6 @@
 import Homeserver
 import KeyValue
+import MatrixModel
 import MessageLog
 package import Primitives
 package import Projections
@@ -52,15 +53,27 @@ package final class LoadedSnapshot: Sendable {
             applied: applied,
             layout: factory.layout
         )
+        changes = try AppliedChanges(replacementBy: rows, at: applied.index).changes
+    }
+}
+
+extension AppliedChanges {
+    /// Creates the changes that make every cache drop what it derived from a partition's earlier
+    /// rows. It scans the partition's accounts.
+    package init(replacementBy rows: StateReader, at applied: LogIndex) throws {
+        let partition = rows.partition
         // The caches cannot read these themselves, because the partition may be out of service.
-        var changes = [Change.partitionReplaced(space.partition)]
+        var owners: Set<UserID> = []
         try rows.accounts { user, account in
-            if account.isAdministrator { changes.append(.initialOwner(userID: user)) }
+            if account.isAdministrator { owners.insert(user) }
             return true
         }
-        if space.partition == .control {
+        var changes: [Change] = [
+            .partitionReplaced(partition), .initialOwnersReplaced(partition, owners),
+        ]
+        if partition == .control {
             changes.append(.accessReplaced(try rows.assignedRoles(), try rows.ipRules()))
         }
-        self.changes = changes
+        self.init(partition: partition, applied: applied, changes: changes)
     }
 }

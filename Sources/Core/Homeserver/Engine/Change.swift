@@ -34,7 +34,9 @@ package enum Change: Sendable, Hashable {
     /// confirmation.
     indirect case ipRules(IPRuleSet)
     indirect case pendingIPRuleChange(PendingRuleChange)
-    /// A Raft snapshot replaced all assigned roles and IP rules.
+    /// All initial owners in a partition whose rows were replaced.
+    indirect case initialOwnersReplaced(PartitionID, Set<UserID>)
+    /// All assigned roles and IP rules, after the rows of the control partition were replaced.
     indirect case accessReplaced([UserID: Role], IPRules)
     /// A delayed event was scheduled or restarted, or was removed if the timing is nil.
     case delayedEvent(DelayedEventID, DelayTiming?)
@@ -46,7 +48,7 @@ package enum Change: Sendable, Hashable {
     case keysDestroyed([UInt64])
     /// An uploaded file was stored, removed or quarantined.
     case media(mediaID: String)
-    /// A Raft snapshot replaced the partition's rows. The changes of the skipped entries are never
+    /// A Raft snapshot or a new replica replaced the partition's rows. The differences are never
     /// reported, so everything that was derived from the partition must be read again.
     case partitionReplaced(PartitionID)
 }
