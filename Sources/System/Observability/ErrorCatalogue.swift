@@ -130,9 +130,14 @@ package enum ErrorCatalogue {
             "The same operation is already running",
             """
             The command was not run. A node runs only one `warbler rebuild` or restore drill at a \
-            time, and only one quorum loss recovery.
+            time, and only one quorum loss recovery. Only one node of a cluster can hold the stop \
+            lease for a restart.
             """,
-            "Wait until the running operation has finished, and then repeat the command."
+            """
+            Wait until the running operation has finished, and then repeat the command. If the \
+            restart of the node with the stop lease was cancelled, run \
+            `warbler cluster can-stop NAME --release`.
+            """
         ),
         Entry(
             .adminUnknown,

@@ -164,6 +164,7 @@ def test_only_one_of_two_simultaneous_calls_gets_the_stop_lease(context):
     def assert_held_by(holder, other):
         result = nodes[other].cli(*CAN_STOP, "3", check=False)
         assert result.returncode == 1 and f"node {holder} holds the stop lease" in result.stderr, result
+        assert "E-ADMIN-BUSY" in result.stderr, result
 
     def release(name):
         return json.loads(nodes["a"].cli("cluster", "can-stop", name, "--release", "--json").stdout)["released"]

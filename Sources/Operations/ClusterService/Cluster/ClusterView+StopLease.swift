@@ -51,7 +51,7 @@ extension ClusterView {
             lease.isHeld(at: agreedTime, lastStart: reports.latest[holder.id]?.startedAt)
         else { return }
         throw AdminFailure(
-            .clusterQuorum,
+            .adminBusy,
             "Do not stop the node: node \(holder.name) holds the stop lease, which expires at "
                 + "\(utc(lease.expiresAt)). If its restart was cancelled, run "
                 + "`warbler cluster can-stop \(holder.name) --release`."

@@ -42,7 +42,9 @@ struct ClusterCanStop: ParsableCommand {
     /// The refusals that can end without a change to the command line. `M_UNKNOWN` reports a
     /// lost race for the lease, or a leader change.
     private static let temporaryCodes =
-        [ErrorCode.clusterQuorum, .clusterMedia, .nodeReplay].map(\.rawValue) + ["M_UNKNOWN"]
+        [ErrorCode.clusterQuorum, .clusterMedia, .nodeReplay, .adminBusy].map(\.rawValue) + [
+            "M_UNKNOWN"
+        ]
 
     func validate() throws {
         try require(wait || timeout == nil, "--timeout requires --wait.")
