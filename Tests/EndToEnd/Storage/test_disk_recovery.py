@@ -128,6 +128,7 @@ def test_full_nodes_are_replaced_with_larger_ones(context):
     anna.send(room, "1", "kept")
     _fill(full)
     assert not _can_send(anna, room)
+    cluster.wait_until(lambda status: f"Free disk space on nodes {', '.join(names)}." in status["next_step"])
 
     larger = [cluster.add(name) for name in "def"]
     _assert_full_and_ready(full)

@@ -276,10 +276,12 @@ package struct ClusterView: Sendable {
             return "Wait until this node has received its replicas. If it makes no progress, run "
                 + "`warbler cluster status` on another node."
         }
-        if let full = clusterStatus.nodes.first(where: isDiskLow),
-            let node = nodes.first(where: { $0.id == full.id })
-        {
-            return "Free disk space on node \(node.name). The node exits when its disk is full."
+        let fullIDs = clusterStatus.nodes.filter(isDiskLow).map(\.id)
+        let full = nodes.filter { fullIDs.contains($0.id) }.map(\.name)
+        if !full.isEmpty {
+            let names = (full.count == 1 ? "node " : "nodes ") + full.joined(separator: ", ")
+            return "Free disk space on \(names). A node exits when its disk is full. To delete old "
+                + "messages or move to larger nodes, see Specs/HowTo/FreeDiskSpace.md."
         }
         for node in nodes {
             guard let problem = degradation(of: node.id) else { continue }
