@@ -442,8 +442,11 @@ def test_heartbeat_follows_the_outbound_settings_and_stays_secret(context):
     _reconfigure(node, outbound={**outbound, "allowed_hosts": ["monitor.example"]})
     _await_heartbeats(webhook)
     assert "monitor.example" in proxy.requests[0][1]
+    assert alert_list(node)["heartbeat"].startswith("delivered at ")
     webhook.status = 404
     eventually(lambda: "HTTP status 404" in node.log_text(), "the failure is logged")
+    listed = node.cli("alert", "list").stdout
+    assert "HTTP status 404" in listed and SECRET_PATH not in listed
     settings = node.cli("cluster", "settings").stdout
     assert "alerts.heartbeat_url" in settings and SECRET_PATH not in settings + node.log_text()
 

@@ -50,7 +50,8 @@ extension AlertService {
                     error: pending > 0 ? engine.error(of: channel) : nil
                 )
             },
-            notifyingNode: engine.notifier.flatMap { cluster.names[$0] }
+            notifyingNode: engine.notifier.flatMap { cluster.names[$0] },
+            heartbeat: heartbeatState(cluster)
         )
     }
 

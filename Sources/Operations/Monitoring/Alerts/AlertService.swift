@@ -49,6 +49,7 @@ package final class AlertService: Sendable {
     private let watched = Mutex<[AlertKind: @Sendable () -> String?]>([:])
     private let webhook: AlertWebhook?
     private let heartbeat: AlertWebhook?
+    private let lastHeartbeat = Mutex("not sent yet")
     private let logger: Logger
     private let saved = Mutex(AlertLedger())
 
@@ -202,8 +203,24 @@ package final class AlertService: Sendable {
             "alert-heartbeat",
             every: .seconds(configuration.testing.alertHoldSeconds),
             on: .leader { [self] in isNotifierWithQuorum },
-            work: { _ in try receiver.send(.get) }
+            work: { [self] _ in
+                do {
+                    try receiver.send(.get)
+                    lastHeartbeat.withLock { $0 = "delivered at \(utc(WallTime.now))" }
+                } catch {
+                    lastHeartbeat.withLock { $0 = "failed at \(utc(WallTime.now)): \(error)" }
+                    throw error
+                }
+            }
         )
+    }
+
+    /// Describes what this node knows about the heartbeat, without its URL.
+    func heartbeatState(_ snapshot: ClusterSnapshot) -> String {
+        guard heartbeat != nil else { return "not configured" }
+        guard snapshot.hasQuorum != false else { return "paused without a quorum" }
+        return engine.withLock { $0.isNotifier }
+            ? lastHeartbeat.withLock { $0 } : "configured; the notifying node shows the last result"
     }
 
     private func job(for check: SlowCheck) -> Job {

@@ -40,6 +40,7 @@ struct AlertList: ParsableCommand {
         node.show(
             Delivery(
                 notifyingNode: response.notifyingNode,
+                heartbeat: response.heartbeat,
                 channels: response.channels,
                 silences: response.silences
             )
@@ -48,6 +49,7 @@ struct AlertList: ParsableCommand {
 
     private struct Delivery: Encodable {
         let notifyingNode: String?
+        let heartbeat: String?
         let channels: [AlertListResponse.Channel]
         let silences: [AlertSilenceResponse]
     }
