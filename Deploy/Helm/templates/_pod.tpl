@@ -112,8 +112,11 @@ spec:
         failureThreshold: 2
       lifecycle:
         # Proxies need a moment to stop sending requests to a terminating pod.
+        # A rolling update ignores the PodDisruptionBudget, so the pod then waits for the stop lease.
+        # The rest of the grace period is for the shutdown, which follows even if the command fails.
         preStop:
-          sleep: {seconds: 5}
+          exec:
+            command: [sh, -c, "sleep 5; warbler cluster can-stop --wait --timeout 30"]
       {{- include "warbler.container" . | nindent 6 }}
   volumes:
     # A mount with subPath would not receive changes to the list of seeds or to the join secret.

@@ -8,6 +8,7 @@ from pathlib import Path
 import pytest
 import yaml
 
+from harness.cluster import Cluster
 from harness.debian import package
 from harness.kubernetes import kubernetes_program
 from harness.node import binary
@@ -151,6 +152,16 @@ def test_startup_probe_runs_the_gate_only_until_a_new_version_has_passed_it(char
     assert probe("old") == (True, [])
     assert probe("new") == (True, ["check", "can-stop"])
     assert probe("new") == probe("newer", replicas=1) == probe("newest", upgrade={"observeSeconds": 0}) == (True, [])
+
+
+@pytest.mark.timeout(180)
+def test_terminating_pod_takes_the_stop_lease(chart, context):
+    (container,) = _render(chart, _MINIMAL)["StatefulSet", "warbler"]["spec"]["template"]["spec"]["containers"]
+    *shell, script = container["lifecycle"]["preStop"]["exec"]["command"]
+    nodes = Cluster(context, 3, {"partitions": {"count": 1}}).nodes
+    program = f'warbler() {{ "{binary("warbler")}" "$@" --config "{nodes["c"].config}"; }}; '
+    subprocess.run([*shell, program + script], check=True)
+    assert "node c holds the stop lease" in nodes["c"].cli("cluster", "can-stop", "b", check=False).stderr
 
 
 def test_only_changes_other_than_scaling_restart_the_pods(chart):

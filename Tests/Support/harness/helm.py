@@ -71,7 +71,7 @@ class HelmRelease:
     def scale(self, count):
         """Stops or starts pods without a change to the list of seeds, as failures do."""
         self.kubectl("scale", "statefulset/warbler", f"--replicas={count}")
-        eventually(lambda: len(self.pods()), f"{count} pods exist", until=lambda found: found == count, interval=1)
+        eventually(lambda: len(self.pods()), f"{count} pods exist", 120, until=lambda found: found == count, interval=1)
 
     def lose_volume(self, pod):
         def uids(*names):
