@@ -197,8 +197,13 @@ package struct BackupReader: RestoreSource {
 
     package func laterHistory() throws -> BackupReader? {
         guard isSuperseded || plan.isInterruptedLater else { return nil }
-        // At time zero, the reader returns as much of the newest history as is intact.
-        let plan = try BackupReadPlan(last, at: nil, avoiding: damagedBases)
+        return makeReader(for: try BackupReadPlan(last, at: nil, avoiding: damagedBases))
+    }
+
+    package func reopened() -> BackupReader? { makeReader(for: plan) }
+
+    private func makeReader(for plan: BackupReadPlan) -> BackupReader {
+        // At time zero, the reader returns as much of the history as is intact.
         var reader = BackupReader(
             target,
             with: credentials,

@@ -40,6 +40,8 @@ package protocol RestoreSource: ~Copyable {
     /// Returns a reader for the newest history if the cluster was restored after this one;
     /// otherwise nil.
     func laterHistory() throws -> BackupReader?
+    /// Returns another reader for the log entries of this history, if the source is a backup.
+    func reopened() -> BackupReader?
     /// Returns the pending audit entries that cannot be derived from the source's log entries.
     func pendingAuditEntries() throws -> PendingAuditEntries
     /// Adds the changes that followed the time as of which the source is read.
@@ -68,6 +70,7 @@ extension RestoreSource where Self: ~Copyable {
     package var auditError: String? { nil }
     package func collect(_ changes: inout UntrustedChanges) {}
     package func laterHistory() throws -> BackupReader? { nil }
+    package func reopened() -> BackupReader? { nil }
     package func pendingAuditEntries() throws -> PendingAuditEntries { PendingAuditEntries() }
     package var fileCount: Int { 0 }
     package func copyMedia(to directory: BlobDirectory) throws -> FileDamage {

@@ -6,7 +6,15 @@ import shutil
 import pytest
 
 from harness.audit_log import audit
-from harness.backups import backup_status, export_snapshot, restore, take_restore_point, verify_backup, wait_for_backup
+from harness.backups import (
+    backup_status,
+    export_snapshot,
+    restore,
+    take_restore_point,
+    verify_backup,
+    wait_for_backup,
+    wait_for_drill,
+)
 from harness.cluster import Cluster
 from harness.eventually import eventually
 from harness.matrix import Client, Refused
@@ -140,7 +148,9 @@ def test_restore_keeps_later_revocations_and_all_audit_entries(context, is_inter
     context.transport = Transport.TLS
     cluster = Cluster(context, 3, _settings(truncation_wait_seconds=15 if is_interrupted else 600, backup_retry_seconds=1))
     node = cluster.nodes["a"]
-    _populate(node)
+    room = _populate(node)["olga"].create_room(preset="public_chat")
+    for name in ("kept", "halted"):
+        node.cli("webhook", "add", name, "--room", room)
     key, target = context.scratch / "recovery", context.scratch / "target"
     _truncate(*cluster.running())
     node.cli("backup", "start", str(target), "--recovery-file", str(key))
@@ -150,12 +160,15 @@ def test_restore_keeps_later_revocations_and_all_audit_entries(context, is_inter
     wait_for_backup(node)
 
     if is_interrupted:
+        # The first drill would fail if its target disappeared.
+        wait_for_drill(node, "passed")
         away = target.rename(context.scratch / "away")
     node.cli("role", "assign", "adam", "moderator")
     node.cli("role", "assign", "mia", "administrator")
     node.cli("access", "clear")
     node.cli("access", "deny", DENIED[1])
     node.cli("integration", "remove", "builds", "--yes")
+    node.cli("integration", "pause", "halted")
     _truncate(*cluster.running())
     entries = _entries(node)
     if is_interrupted:
@@ -175,7 +188,7 @@ def test_restore_keeps_later_revocations_and_all_audit_entries(context, is_inter
         _check(new.start(), ROLES | {"adam": "moderator", "mia": mia}, entries)
         rules = new.cli("access", "list").stdout
         assert [network in rules for network in DENIED] == [bool(moment), True]
-        states = [one["state"] for one in _json(new, "integration", "list")["integrations"]]
-        assert states == (["paused"] if moment and is_interrupted else [])
+        states = {one["name"]: one["state"] for one in _json(new, "integration", "list")["integrations"]}
+        assert states == {"kept": "active", "halted": "paused"}
         assert not backup_status(new).get("targets")
         new.stop()

@@ -117,6 +117,25 @@ struct RestoreRuleTests {
         }
     }
 
+    @Test("An erasure stays open only if a later Raft snapshot has it", arguments: [false, true])
+    func laterDeletions(isOpen: Bool) throws {
+        var row = ApprovalRow(subject: ByteString(alice), requester: nil, requestedAt: 1)
+        row.isApproved = true
+        let requests = ["a", "b"].map { Fact.approvalSet(ApprovalSet(id: $0, row: row)) }
+        var changes = RestoredChanges()
+        changes.restore(requests[0])
+        changes.later(requests[1])
+        for id in ["a", "b"] where isOpen {
+            try Array(id.utf8).withUnsafeBytes { bytes in
+                var key = KeyParser(bytes, skipping: 0)
+                try changes.recordLater(rowOf: .approval, &key, row.encoded[...], of: .control)
+            }
+        }
+        changes.recordLaterDeletions()
+        let closed = [Fact.approvalSet(ApprovalSet(id: "a", row: nil))]
+        #expect(Set(changes.control) == Set(isOpen ? requests : closed))
+    }
+
     @Test("The list of media kinds has exactly the facts that declare a media rule")
     func mediaKinds() {
         var declared: Set<UInt8> = []

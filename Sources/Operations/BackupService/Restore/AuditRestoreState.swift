@@ -13,7 +13,25 @@ struct AuditRestoreState {
     var isOfLaterTimeline = false
     /// The reason why the audit log is incomplete, if it is.
     var problem: String?
+    /// The converter of the Raft snapshot, if the restore point precedes its feature level. The
+    /// audit partition then gets a new Raft log with the same audit entries.
+    var converter: AuditSnapshotConverter?
+    private var hasUndoneExpiry = false
     private let begunAt = WallTime.now
+
+    /// Returns whether the restore copies the next fact of the audit partition.
+    ///
+    /// - Parameter undoesExpiry: Whether the restored feature level has no expired entries.
+    mutating func keeps(_ fact: Fact, undoesExpiry: Bool) -> Bool {
+        if case .auditEntriesExpired = fact, undoesExpiry {
+            hasUndoneExpiry = true
+            return false
+        }
+        // The restored rows would not match the digest.
+        if case .snapshotSealed = fact, hasUndoneExpiry { return false }
+        if case .keepAuditLog = fact.restoreRule { return true }
+        return converter == nil
+    }
 
     /// Returns the audit entries that record the restore itself.
     func entries(of restored: ClusterRestored, isRecovery: Bool, keysRevived: Int) -> [Fact] {

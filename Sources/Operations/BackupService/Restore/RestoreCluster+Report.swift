@@ -56,7 +56,8 @@ extension RestoredLogs {
         if partitionsWithGaps.contains(.control) {
             writeError(
                 "Warning: the backup lacks entries of the control partition, so any integrations "
-                    + "are paused. Review them with `warbler integration list`."
+                    + "are paused, and closed erasure requests may be open again. Review them "
+                    + "with `warbler integration list` and `warbler approval list`."
             )
         }
         // After an attack, the later changes are normally all untrusted and have their own list.

@@ -43,11 +43,29 @@ extension RestoredLogs {
             }
             try observe(item, reader.progress)
         }
-        let (firstLaterKey, gaps) = (reader.manifest.nextKeyID, reader.partitionsWithGaps)
-        partitionsWithGaps = gaps
+        partitionsWithGaps = reader.partitionsWithGaps
+        try copy(later: &later, of: reader)
+        mayLackHolds = reader.isSnapshotFile
+        audit.problem = later == nil ? reader.auditError : later?.auditError
+        laterFacts = reader.laterPurges
+        try reportLaterChanges()
+        guard let confirmations = changes.confirmations else { return }
+        serverKeys.areStolen = true
+        try applyUntrustedChanges(of: reader, confirming: confirmations)
+    }
+
+    /// Copies the audit log of the newest history, and collects the changes of missing entries.
+    private mutating func copy<Source: RestoreSource & ~Copyable>(
+        later: inout BackupReader?,
+        of reader: borrowing Source
+    ) throws {
+        let (firstLaterKey, gaps) = (reader.manifest.nextKeyID, partitionsWithGaps)
         // Control entries from before the restore point would narrow the roles, so they are read
         // only after a later Raft snapshot.
         var reread = gaps.subtracting([.control, .audit])
+        // A row can be absent from another timeline although it was never deleted.
+        let isSameTimeline = !reader.isSuperseded
+        var lastControlChunk: Int?
         while let item = try later?.next() {
             switch item {
             case .keys(let keys): try take(keys.filter { $0.id >= firstLaterKey })
@@ -58,24 +76,31 @@ extension RestoredLogs {
                 }
                 if reread.contains(partition) { try noteLater(entries, of: partition) }
             case .raftSnapshot(let snapshot):
-                if snapshot.partition == .audit { try take(snapshot) }
+                if snapshot.partition == .audit {
+                    if level < snapshot.partition.raftSnapshotLevel {
+                        audit.converter = try AuditSnapshotConverter(for: reader)
+                    }
+                    if audit.converter == nil { try take(snapshot) }
+                }
                 if snapshot.partition == .control, gaps.contains(.control),
                     snapshot.tail.clock > end
                 {
                     reread.insert(.control)
+                    lastControlChunk = snapshot.chunks.indices.last
                 }
             case .raftSnapshotChunk(let partition, let number, let bytes):
                 try takeAudit(chunk: number, bytes, of: partition)
                 if reread.contains(partition) { try noteLater(chunk: bytes, of: partition) }
+                if isSameTimeline, partition == .control, number == lastControlChunk {
+                    changes.recordLaterDeletions()
+                }
             case .blob, .manifest, .end: break
             }
         }
-        mayLackHolds = reader.isSnapshotFile
-        audit.problem = later == nil ? reader.auditError : later?.auditError
-        laterFacts = reader.laterPurges
-        try reportLaterChanges()
-        guard let confirmations = changes.confirmations else { return }
-        serverKeys.areStolen = true
-        try applyUntrustedChanges(of: reader, confirming: confirmations)
+        if isSameTimeline, reread.contains(.control),
+            later?.partitionsWithGaps.contains(.control) == false
+        {
+            partitionsWithGaps.remove(.control)
+        }
     }
 }

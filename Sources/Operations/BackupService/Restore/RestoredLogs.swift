@@ -22,6 +22,8 @@ struct RestoredLogs {
     private static let lostEntriesMax = 1 << 20
     /// The maximum number of keys in one log entry.
     private static let keysMax = 128
+    /// The maximum number of facts in one entry of a converted audit log.
+    private static let convertedFactsMax = 64
     /// The kinds of facts with which most entries begin. These entries need not be decoded, because
     /// they never change accounts or devices.
     private static let bulkKinds = [
@@ -200,8 +202,26 @@ struct RestoredLogs {
     /// Copies a chunk of the audit partition, and collects the pending audit entries in any chunk.
     /// The chunk must be from the newest timeline.
     mutating func takeAudit(chunk number: Int, _ bytes: [UInt8], of partition: PartitionID) throws {
-        if partition == .audit { try take(chunk: number, bytes, of: partition) }
         try snapshotRows(in: bytes) { try audit.pending.take(rowOf: $0, &$1, $2, of: partition) }
+        guard partition == .audit else { return }
+        guard let facts = try audit.converter?.facts(in: bytes) else {
+            return try take(chunk: number, bytes, of: partition)
+        }
+        try appendConverted(facts)
+    }
+
+    /// Appends to the new Raft log that replaces the audit partition's Raft snapshot and log.
+    private mutating func appendConverted(_ facts: [Fact]) throws {
+        if logs[.audit] == nil {
+            logs[.audit] = restoration.begin(.audit, in: store, into: &batch)
+            // The first entry of a log must name its members.
+            try restoration.end(&logs[.audit]!, into: &batch)
+        }
+        for first in stride(from: 0, to: facts.count, by: Self.convertedFactsMax) {
+            let part = Array(facts[first...].prefix(Self.convertedFactsMax))
+            try restoration.append(facts: part, to: &logs[.audit]!, into: &batch)
+        }
+        if batch.byteSize > Self.batchBytes { try write() }
     }
 
     /// Collects from a chunk of the newest base backup the legal holds and revocations that were
@@ -225,13 +245,19 @@ struct RestoredLogs {
     /// It reads the newest timeline to its end.
     mutating func takeAudit(from entries: [LogEntry], of partition: PartitionID) throws {
         for entry in entries { try audit.pending.take(entry, of: partition) }
-        if partition == .audit {
-            try append(entries[...], to: partition)
+        guard partition == .audit else { return }
+        var (entries, facts) = (entries, [Fact]())
+        for index in entries.indices {
             // The audit log continues after the restore point, possibly at a higher level.
-            for entry in entries {
-                for fact in try entry.facts { changes.require(fact.requiredLevel) }
-            }
+            let undoesExpiry = entries[index].clock > end && level < AuditEntriesExpired.introduced
+            let written = try entries[index].facts
+            let kept = written.filter { audit.keeps($0, undoesExpiry: undoesExpiry) }
+            if kept.count < written.count { entries[index].body = EntryBody.encode(kept) }
+            facts += kept
         }
+        for fact in facts { changes.require(fact.requiredLevel) }
+        guard audit.converter == nil else { return try appendConverted(facts) }
+        try append(entries[...], to: partition)
         if batch.byteSize > Self.batchBytes { try write() }
     }
 

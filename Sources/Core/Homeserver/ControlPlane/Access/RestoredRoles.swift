@@ -36,6 +36,9 @@ struct RestoredRoles: Sendable {
         }
     }
 
+    /// The IDs of the requests that outlast the restore.
+    var lastingIDs: [ByteString] { Array(lasting.keys) }
+
     /// The users and rooms whose erasure is requested or in progress after the restore.
     var erasureSubjects: [ByteString] { lasting.values.map(\.subject) }
 

@@ -58,6 +58,10 @@ package struct ExpireAuditEntries: CommandPayload {
 /// not change, so every earlier checkpoint and proof stays valid. The next entry is the
 /// `ExpiryRecord`.
 package struct AuditEntriesExpired: FactPayload {
+    /// The names of the audit metadata that this fact writes.
+    static let countName = "expired"
+    static let recordName = "expiry record"
+
     package static var kind: UInt8 { 124 }
     package static var introduced: FeatureLevel { .integrations }
     package var restoreRule: RestoreRule { .keepAuditLog }
@@ -83,10 +87,10 @@ package struct AuditEntriesExpired: FactPayload {
 
 extension StateKeys {
     fileprivate var expiredAuditCount: RowKey<Counter> {
-        RowKey(key(.auditMetadata).last("expired"))
+        RowKey(key(.auditMetadata).last(AuditEntriesExpired.countName))
     }
     fileprivate var expiryRecordIndex: RowKey<Counter> {
-        RowKey(key(.auditMetadata).last("expiry record"))
+        RowKey(key(.auditMetadata).last(AuditEntriesExpired.recordName))
     }
 }
 

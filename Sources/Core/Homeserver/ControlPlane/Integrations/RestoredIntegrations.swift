@@ -11,6 +11,8 @@ struct RestoredIntegrations: Sendable {
     private var later: [IntegrationID: IntegrationSet] = [:]
     private var areAgentsStoppedLater = false
 
+    var ids: [IntegrationID] { Array(rows.keys) }
+
     mutating func recordRestored(_ change: IntegrationSet) { rows[change.id] = change.row }
 
     mutating func recordLater(_ change: IntegrationSet) {

@@ -37,6 +37,8 @@ package struct RestoredChanges {
     private var backupTargets: Set<ByteString> = []
     /// The discarded facts of the control partition, which a later Raft snapshot must not repeat.
     private var discardedControlFacts: Set<Fact> = []
+    /// The deletions that did not happen, because a later Raft snapshot contains their rows.
+    private var excludedDeletions: Set<Fact> = []
     private var rooms = RestoredRooms()
     /// The files that were quarantined after the restore point and not released again.
     private var laterQuarantines: [PartitionID: Set<ByteString>] = [:]
@@ -154,8 +156,26 @@ package struct RestoredChanges {
             laterHolds[partition, default: [:]][room] = LegalHoldSet(roomID: room, hold: hold)
         } else if let fact = try Fact(controlRowOf: table, &key, value) {
             if !discardedControlFacts.contains(fact) { keep(fact, of: partition) }
+            if case .approvalSet(let change) = fact {
+                excludedDeletions.insert(.approvalSet(ApprovalSet(id: change.id, row: nil)))
+            } else if case .integrationSet(let change) = fact {
+                excludedDeletions.insert(.integrationSet(IntegrationSet(removing: change.id)))
+            }
         } else {
             try sessions[partition]?.recordLater(rowOf: table, &key, value)
+        }
+    }
+
+    /// Removes the integrations and closes the requests that a later Raft snapshot of the control
+    /// partition lacks. Call it after the last row of a snapshot from the restored timeline.
+    package mutating func recordLaterDeletions() {
+        let requests = roles.lastingIDs + Array(laterErasures.keys)
+        var deletions = Set(requests.map { Fact.approvalSet(ApprovalSet(id: $0.raw, row: nil)) })
+        for id in integrations.ids {
+            deletions.insert(.integrationSet(IntegrationSet(removing: id)))
+        }
+        for fact in deletions.subtracting(excludedDeletions).subtracting(discardedControlFacts) {
+            keep(fact, of: .control)
         }
     }
 
