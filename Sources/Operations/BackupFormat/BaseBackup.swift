@@ -1,3 +1,4 @@
+import Platform
 package import Primitives
 
 /// A self-contained copy of all partitions in a backup target: each partition's Raft snapshot, if
@@ -59,6 +60,12 @@ package struct BackupInterruption: Hashable, Sendable {
     package var after: HybridTimestamp
     /// The partitions whose entries are missing. It is never empty.
     package var partitions: Set<PartitionID>
+
+    /// The error of a target whose interruption no base backup has ended yet.
+    package var message: String {
+        "the backup was interrupted at \(utc(after.wallTime)), and later changes cannot be "
+            + "restored yet; wait for the new base backup"
+    }
 
     package init(after: HybridTimestamp, partitions: Set<PartitionID>) {
         self.after = after

@@ -163,6 +163,24 @@ def test_interrupted_base_backup_keeps_its_objects_and_does_not_delay_messages(c
 
 
 @pytest.mark.timeout(240)
+def test_target_is_unhealthy_until_a_base_backup_ends_its_gap(context):
+    testing = {"backup_retry_seconds": 1, "snapshot_interval_seconds": 1}
+    node = context.node(settings={"partitions": {"count": 1}, "testing": testing}).start()
+    remote = start_webdav(context, delay=0.02)
+    _start_backup(context, node, remote)
+    wait_for_backup(node)
+    node.cli("backup", "stop", remote.target)
+    _fill(node, 3)
+    await_snapshots(node)
+    remote.proxy.bytes_per_second = 50_000
+    _start_backup(context, node, remote)
+    assert not _await_messages(node)["healthy"]
+    eventually(lambda: "wait for the new base backup" in node.log_text(), "the node reports the gap")
+    remote.proxy.bytes_per_second = None
+    wait_for_backup(node)
+
+
+@pytest.mark.timeout(240)
 def test_cycle_makes_the_documented_number_of_requests(context):
     node, remote = context.node(settings=FEW).start(), start_minio(context)
     anna = Client.register(node.port, "anna")

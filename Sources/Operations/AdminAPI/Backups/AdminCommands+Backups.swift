@@ -404,7 +404,8 @@ extension AdminCommands {
                 status.restorableUntil = Int64(newest.state.clock.milliseconds)
                 // After a restore, the target at first has only the backup of the earlier timeline.
                 let isOwn = newest.lineage == (try? source.lineage()) && found.newBaseBytes == nil
-                isCurrent = isOwn && max(seconds, fileSeconds) < Self.lagSecondsMax
+                isCurrent =
+                    isOwn && !newest.needsBase && max(seconds, fileSeconds) < Self.lagSecondsMax
             }
         }
         if !found.isRead {

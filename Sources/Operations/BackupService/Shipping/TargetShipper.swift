@@ -226,7 +226,7 @@ final class TargetShipper: @unchecked Sendable {
         if let baseFailure, base?.progress.uploaded.chain.last ?? 0 <= baseFailure.lastObject {
             return baseFailure.message
         }
-        return media?.failure ?? cleaner.workers.failure
+        return media?.failure ?? cleaner.workers.failure ?? stored?.interruption?.message
     }
 
     func checkNotStopped() throws {
