@@ -111,6 +111,8 @@ BackgroundErrorListener::BackgroundErrorListener(std::shared_ptr<Callbacks> call
 
 void BackgroundErrorListener::OnBackgroundError(rocksdb::BackgroundErrorReason,
                                         rocksdb::Status* status) {
+    // CompactionGuard has cleared the error of a canceled compaction.
+    if (status != nullptr && status->ok()) return;
     errors_.fetch_add(1);
     if (callbacks_->background_error && status != nullptr) {
         const std::string text = RedactKeys(status->ToString());

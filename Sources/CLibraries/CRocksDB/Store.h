@@ -16,6 +16,7 @@
 #include <unordered_set>
 #include <vector>
 
+#include "CompactionGuard.h"
 #include "EncryptedFileSystem.h"
 #include "FileCipher.h"
 #include "InfoLog.h"
@@ -41,6 +42,7 @@ struct wdb {
     std::shared_ptr<rocksdb::Cache> cache;
     std::shared_ptr<rocksdb::Statistics> statistics;
     std::shared_ptr<warbler::BackgroundErrorListener> error_listener;
+    std::shared_ptr<warbler::CompactionGuard> compaction_guard;
 
     std::unique_ptr<rocksdb::DB> db;
     std::vector<rocksdb::ColumnFamilyHandle*> families;   // by ID; null for an unused ID

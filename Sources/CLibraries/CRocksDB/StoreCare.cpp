@@ -1,12 +1,8 @@
 // The C API for maintenance and inspection.
 #include <rocksdb/sst_file_writer.h>
 #include <rocksdb/utilities/checkpoint.h>
-#include <sys/statvfs.h>
 
 #include <algorithm>
-#include <atomic>
-#include <chrono>
-#include <future>
 #include <map>
 #include <set>
 
@@ -28,20 +24,13 @@ Status NoFamily(uint32_t family) {
     return Status::InvalidArgument("unknown column family " + std::to_string(family));
 }
 
-// Returns the free space of the database's disk, or the largest value if it is unknown.
-uint64_t FreeBytes(const rocksdb::DB& db) {
-    struct statvfs disk;
-    if (statvfs(db.GetName().c_str(), &disk) != 0) return UINT64_MAX;
-    return uint64_t{disk.f_bavail} * disk.f_frsize;
-}
-
 // A compaction deletes its input files only after it has written all of its output. On a nearly
 // full disk, it must therefore proceed in smaller steps.
 Status LimitCompactionSize(rocksdb::DB& db, ColumnFamilyHandle* family) {
     constexpr uint64_t kDefaultFilesPerStep = 25;
     const rocksdb::Options options = db.GetOptions(family);
     const uint64_t file_bytes = options.target_file_size_base;
-    const uint64_t files = FreeBytes(db) / 2 / file_bytes;
+    const uint64_t files = warbler::FreeBytes(db.GetName()) / 2 / file_bytes;
     const uint64_t limit = std::clamp<uint64_t>(files, 1, kDefaultFilesPerStep) * file_bytes;
     if (limit == options.max_compaction_bytes) return Status::OK();
     return db.SetOptions(family, {{"max_compaction_bytes", std::to_string(limit)}});
@@ -53,29 +42,14 @@ Status Compact(wdb* store, ColumnFamilyHandle* family, const Slice* from, const 
     rocksdb::CompactRangeOptions options;
     options.allow_write_stall = true;
     options.exclusive_manual_compaction = false;
-    std::atomic<bool> canceled{false};
-    options.canceled = &canceled;
+    // Closing waits for calls in flight, and a compaction could block it for minutes.
+    options.canceled = &store->closed;
     options.bottommost_level_compaction =
         bottommost ? rocksdb::BottommostLevelCompaction::kForce
                    : rocksdb::BottommostLevelCompaction::kIfHaveCompactionFilter;
-
-    // A full disk stops the node, and the size of the output is unknown in advance.
-    rocksdb::DB& db = *store->db;
-    const uint64_t reserve = std::min<uint64_t>(16 << 20, FreeBytes(db) / 2);
-    auto compaction = std::async(std::launch::async, [&] {
-        return db.CompactRange(options, family, from, to);
-    });
-    while (compaction.wait_for(std::chrono::milliseconds(2)) != std::future_status::ready) {
-        // Closing waits for calls in flight, and a compaction could block it for minutes.
-        if (store->closed || FreeBytes(db) < reserve) canceled = true;
-    }
-    const Status status = compaction.get();
-    if (!status.IsManualCompactionPaused() || store->closed) return status;
-    // Enabling deletions makes RocksDB search for the abandoned output now instead of in hours.
-    if (db.DisableFileDeletions().ok()) db.EnableFileDeletions(false).PermitUncheckedError();
-    const char* const reason = "compaction canceled for lack of temporary space; enlarge the disk";
-    rocksdb::Error(db.GetDBOptions().info_log, "%s", reason);
-    return Status::Busy(reason);
+    const Status status = store->db->CompactRange(options, family, from, to);
+    return warbler::CompactionGuard::IsCancellation(status) ? Status::Busy(status.getState())
+                                                            : status;
 }
 
 }  // namespace

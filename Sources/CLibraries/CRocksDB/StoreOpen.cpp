@@ -126,7 +126,9 @@ ColumnFamilyOptions FamilyOptions(const wdb_options& options, const wdb_family& 
         family.level_zero_files == 0 ? 4 : std::min<uint32_t>(family.level_zero_files, 64));
     result.level0_file_num_compaction_trigger = files;
     result.level0_slowdown_writes_trigger = files + 16;
-    result.level0_stop_writes_trigger = files + 32;
+    // Writes slow down but never stop, because a compaction may be waiting for the disk space that
+    // only a write can free.
+    result.level0_stop_writes_trigger = 1 << 30;
     result.max_bytes_for_level_base =
         family.level_one_bytes == 0 ? 64 << 20 : family.level_one_bytes;
     result.target_file_size_base = family.table_bytes == 0 ? 16 << 20 : family.table_bytes;
@@ -134,7 +136,6 @@ ColumnFamilyOptions FamilyOptions(const wdb_options& options, const wdb_family& 
     if (family.disable_auto_compaction) {
         // Ingested files are expected to accumulate in such a family.
         result.level0_slowdown_writes_trigger = 1 << 30;
-        result.level0_stop_writes_trigger = 1 << 30;
         result.soft_pending_compaction_bytes_limit = 0;
         result.hard_pending_compaction_bytes_limit = 0;
     }
@@ -155,7 +156,7 @@ rocksdb::DBOptions DatabaseOptions(const wdb_options& options, const wdb& store)
         static_cast<rocksdb::InfoLogLevel>(std::min<uint8_t>(options.log_level, 3)));
     result.info_log_level = result.info_log->GetInfoLogLevel();
     result.statistics = store.statistics;
-    result.listeners.push_back(store.error_listener);
+    result.listeners = {store.compaction_guard, store.error_listener};
     // Never resume automatically. The caller handles a failed sync or a full disk by stopping.
     result.max_bgerror_resume_count = 0;
     result.max_open_files = std::max<int32_t>(options.max_open_files, 32);
@@ -166,6 +167,7 @@ rocksdb::DBOptions DatabaseOptions(const wdb_options& options, const wdb& store)
     result.allow_concurrent_memtable_write = !options.single_writer;
     result.recycle_log_file_num = 0;
     // Preallocating a whole table could fill the disk before a compaction can be canceled.
+    // WriteAheadFile does not depend on this option.
     result.allow_fallocate = false;
     result.allow_mmap_reads = false;
     result.allow_mmap_writes = false;
@@ -326,17 +328,17 @@ Status OpenStore(const wdb_options& options, wdb* store) {
     store->use_wal = options.use_wal;
     store->read_only = options.read_only;
     store->atomic_flush = options.atomic_flush;
-    const auto base = NoLinksFileSystem();
+    auto files = rocksdb::FileSystem::Default();
     if (options.keyring != nullptr) {
         store->keyring = options.keyring->ring;
         status = PrepareEncryptedDirectory(store->path, *store->keyring, options.read_only);
         if (!status.ok()) return status;
-        store->file_system = std::make_shared<EncryptedFileSystem>(base, store->keyring);
-        store->owned_env = rocksdb::NewCompositeEnv(store->file_system);
-        store->env = store->owned_env.get();
-    } else {
-        store->env = rocksdb::Env::Default();
+        files = store->file_system =
+            std::make_shared<EncryptedFileSystem>(NoLinksFileSystem(), store->keyring);
     }
+    store->owned_env = rocksdb::NewCompositeEnv(CompactionGuard::Wrap(files));
+    store->env = store->owned_env.get();
+    store->compaction_guard = std::make_shared<CompactionGuard>();
     // Two shard bits at 32 MiB. With more shards, none would be large enough for one big block.
     store->cache = rocksdb::NewLRUCache(std::max<uint64_t>(options.cache_bytes, 1 << 20), 2);
     store->statistics = rocksdb::CreateDBStatistics();
@@ -344,7 +346,9 @@ Status OpenStore(const wdb_options& options, wdb* store) {
     store->error_listener = std::make_shared<BackgroundErrorListener>(store->callbacks);
 
     status = OpenFamilies(options, DatabaseOptions(options, *store), store);
-    if (!status.ok()) {
+    if (status.ok()) {
+        store->compaction_guard->Start(store->db.get(), store->families);
+    } else {
         CloseStore(store, false).PermitUncheckedError();
         // RocksDB may have wrapped the cause in a less specific error.
         if (store->file_system) {
@@ -370,6 +374,7 @@ Status CloseStore(wdb* store, bool flush) {
     store->closed.store(true, std::memory_order_release);
     std::unique_lock lock(store->close_mutex);
     if (store->db == nullptr) return Status::OK();
+    store->compaction_guard->Stop();
     Status status;
     if (flush && store->failed.load()) {
         status = store->failure;
