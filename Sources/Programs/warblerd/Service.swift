@@ -221,6 +221,7 @@ final class Service: Sendable {
             node: node,
             feed: feed,
             disk: disk,
+            reports: view.reports,
             health: health,
             rotation: rotation,
             seal: files.keyRings.seal,

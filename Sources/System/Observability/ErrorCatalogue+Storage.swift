@@ -151,7 +151,7 @@ extension ErrorCatalogue {
             exit: 74,
             """
             The free space is below `storage.reserve_low_bytes`. The node rejects most writes \
-            with HTTP status 503, unless another node with free space can take over as leader. \
+            with HTTP status 503, unless a majority of the voters still have free space. \
             Reads, redactions, logouts and deletions still work. A restore drill, an upgrade or \
             `warbler cluster recover` also reports this code if it lacks temporary space.
             """,

@@ -110,7 +110,9 @@ def test_administrators_sign_in_and_free_space_by_shortening_retention(context):
 
         _wait_for_space(cluster)
         assert cluster.running() == nodes, "a compaction has filled a disk"
-        assert _can_send(anna, held) and message_bodies(anna, held) == {"kept", "new"}
+        # A leader applies the reports of its followers once per second.
+        eventually(lambda: _can_send(anna, held), "writes resume")
+        assert message_bodies(anna, held) == {"kept", "new"}
     eventually(
         lambda: min(free_bytes(node.data) for node in nodes) - FREE_BYTES, "both copies have left the disks", 120,
         until=lambda freed: freed > 1.7 * MESSAGES * MESSAGE_BYTES,
@@ -126,6 +128,10 @@ def test_full_nodes_are_replaced_with_larger_ones(context):
     anna = Client.register(full[0].port, "anna")
     room = anna.create_room()
     anna.send(room, "1", "kept")
+    # The node with space must not fill the disks of the majority.
+    _fill(full[1:])
+    eventually(lambda: "too few voters have disk space" in full[0].log_text(), "the node with space rejects writes")
+    assert not _can_send(anna, room)
     _fill(full)
     assert not _can_send(anna, room)
     cluster.wait_until(lambda status: f"Free disk space on nodes {', '.join(names)}." in status["next_step"])

@@ -236,6 +236,7 @@ final class TestNode: Sendable {
             node: other ?? node,
             feed: feed,
             disk: disk,
+            reports: view.reports,
             health: health,
             rotation: KeyRotation(configuration, files, node, logger),
             seal: files.keyRings.seal,

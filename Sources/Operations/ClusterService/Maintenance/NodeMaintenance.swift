@@ -1,4 +1,5 @@
 package import ChangeFeeds
+import ClusterReports
 import Dispatch
 import Homeserver
 package import KeyFiles
@@ -28,6 +29,9 @@ package final class NodeMaintenance: @unchecked Sendable {
     private let node: RocksNode
     private let feed: ChangeFeed
     private let disk: DiskReserve
+    private let reports: NodeReports
+    /// The level of disk space that the scheduler last received.
+    private var writableSpace = StorageSpace.enough
     private let health: Health
     private let rotation: KeyRotation
     private let clockCheckSeconds: Int
@@ -53,6 +57,7 @@ package final class NodeMaintenance: @unchecked Sendable {
         node: RocksNode,
         feed: ChangeFeed,
         disk: DiskReserve,
+        reports: NodeReports,
         health: Health,
         rotation: KeyRotation,
         seal: DirectorySeal,
@@ -65,6 +70,7 @@ package final class NodeMaintenance: @unchecked Sendable {
         self.node = node
         self.feed = feed
         self.disk = disk
+        self.reports = reports
         self.health = health
         self.rotation = rotation
         self.clockCheckSeconds = clockCheckSeconds
@@ -75,7 +81,6 @@ package final class NodeMaintenance: @unchecked Sendable {
 
     /// Reads the node's status for the first time, and returns the maintenance jobs.
     package func start() -> [Job] {
-        node.updateStorageSpace(disk.level)
         refreshStatus()
         logFaults()
         rotateKey(JobRun())
@@ -157,11 +162,32 @@ package final class NodeMaintenance: @unchecked Sendable {
         leaders.withLock { $0.observe(partitions) }
         let isMet = topology.policy == nil || cluster?.placementProblems(topology).isEmpty == true
         goalMet.withLock { $0 = isMet }
+        refreshDiskLevel()
+        var levels = reports.latest.mapValues(\.diskLevel)
+        if let cluster { levels[cluster.own] = disk.level }
+        setWritableSpace(cluster?.writableSpace(levels) ?? disk.level)
+    }
+
+    private func setWritableSpace(_ space: StorageSpace) {
+        guard space != writableSpace else { return }
+        writableSpace = space
+        node.updateStorageSpace(space)
+        if space == .enough {
+            logger.log(.notice, "disk space recovered; accepting writes")
+        } else if space != disk.level {
+            logger.log(
+                .error,
+                "too few voters have disk space; rejecting writes",
+                [.code: LogValue(space == .low ? ErrorCode.diskLow : .diskCritical)]
+            )
+        }
+    }
+
+    private func refreshDiskLevel() {
         let (changed, level) = disk.refresh()
         guard changed else { return }
-        node.updateStorageSpace(level)
         switch level {
-        case .enough: logger.log(.notice, "disk space recovered; accepting writes")
+        case .enough: break
         case .low:
             logger.log(
                 .error,

@@ -1,0 +1,28 @@
+package import Homeserver
+package import Partitions
+package import Primitives
+
+extension ClusterStatus {
+    /// Returns the level of disk space by which this node's leaders must accept writes.
+    ///
+    /// A follower stores every entry, and stops when its disk is full. The level is therefore no
+    /// better than that of a majority of the voters, in each partition in which this node votes.
+    ///
+    /// - Parameter levels: The level that each node last measured on its own disk.
+    package func writableSpace(_ levels: [NodeID: StorageSpace]) -> StorageSpace {
+        func level(_ node: NodeID) -> StorageSpace { levels[node] ?? .enough }
+        var space = level(own)
+        for voters in groups.map(\.voters) where voters.contains(own) {
+            let quorum = voters.count / 2 + 1
+            let running = voters.filter(isUp)
+            // An isolated node must not appear to have more space, which would attract leaderships.
+            let counted = running.count >= quorum ? running : voters
+            if counted.count(where: { level($0) != .critical }) < quorum { return .critical }
+            // A voter that is down counts here, so that a restart does not interrupt writes.
+            if space == .enough, voters.count(where: { level($0) == .enough }) < quorum {
+                space = .low
+            }
+        }
+        return space
+    }
+}
