@@ -179,7 +179,7 @@ struct ReadWriteTests {
         let under = try StoreUnderTest(kind)
         defer { under.remove() }
         let store = under.store
-        let unknown = ColumnFamily(id: 4, name: "stranger")
+        let unknown = ColumnFamily(id: 4, name: "unknown")
         var batch = WriteBatch.putting("a", "1", in: rooms)
         batch.put(bytes("a"), bytes("1"), in: unknown)
         #expect { try store.write(batch, sync: true) } throws: {

@@ -123,7 +123,7 @@ def notifications_whose_filter_matches_nothing(worker):
 def bans_of_non_members(worker):
     path = worker.world.path(worker.world.rooms[11], "ban")
     for iteration in worker.rounds():
-        worker.request("POST", path, {"user_id": f"@stranger{iteration}:warbler.test", "reason": "x" * 7_000})
+        worker.request("POST", path, {"user_id": f"@unknown{iteration}:warbler.test", "reason": "x" * 7_000})
 
 
 @messages()

@@ -40,7 +40,7 @@ ACCESS_BY_ADDRESS = {
     "support":       ("open chat commands", "open chat commands", ""),
     "user":          ("open chat",          "open chat",          ""),
     "bot":           ("open chat",          "open",               ""),
-    "stranger":      ("open",               "open",               ""),
+    "anonymous":     ("open",               "open",               ""),
 }  # fmt: skip
 #: Routes that IP rules never block.
 EVERYWHERE = re.compile(
@@ -119,7 +119,7 @@ class AccessFixture:
         cluster = Cluster(context, 3, {"partitions": {"count": 4}, "server": PUBLIC, "limits": limits})
         self.nodes = list(cluster.nodes.values())
         self.node_cycle = itertools.cycle(self.nodes)
-        self.table, self.chat_tokens, self.spare_tokens, self.remote_users = _table(), {"stranger": None}, {}, {}
+        self.table, self.chat_tokens, self.spare_tokens, self.remote_users = _table(), {"anonymous": None}, {}, {}
         for role in list(ACCESS_BY_ADDRESS)[:-1]:
             node = next(self.node_cycle)
             self.chat_tokens[role] = Client.register(node.port, role).token
@@ -165,12 +165,12 @@ class AccessFixture:
         for role, source, granted in self.cells():
             for name, method, paths in routes:
                 # A request to resolve an alias is public only if it has no token.
-                is_open = OPEN.fullmatch(name) and (role == "stranger" or not name.startswith("GET /directory/room/"))
+                is_open = OPEN.fullmatch(name) and (role == "anonymous" or not name.startswith("GET /directory/room/"))
                 if EVERYWHERE.fullmatch(name) or ("open" if is_open else "chat") in granted:
                     expected = "served"
                 else:
-                    expected = "unknown" if role == "stranger" and granted else "kept out"
-                leaves = name == "POST /logout" and role != "stranger"
+                    expected = "unknown" if role == "anonymous" and granted else "kept out"
+                leaves = name == "POST /logout" and role != "anonymous"
                 token = self.spare_tokens[role].pop() if leaves else self.chat_tokens[role]
                 yield expected, role, name, (next(self.node_cycle), token, source, method, next(paths))
 

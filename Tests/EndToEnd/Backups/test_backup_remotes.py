@@ -86,7 +86,7 @@ def test_backup_to_authenticated_s3_restores_the_server(context):
         }  # fmt: skip
         # With a wrong access key, the backup does not start.
         configure_remote(context, **{**settings, "secret_access_key": "wrong"})
-        node = context.node("stranger", settings=FEW).start()
+        node = context.node("unrelated", settings=FEW).start()
         arguments = ["backup", "start", "away:backups/x", "--recovery-file", str(context.scratch / "none")]
         result = node.cli(*arguments, check=False)
         assert result.returncode == 1 and "E-BACKUP-TARGET" in result.stderr, result

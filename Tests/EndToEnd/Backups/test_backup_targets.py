@@ -134,7 +134,7 @@ def test_command_waits_for_an_outage_but_not_for_wrong_credentials(context, star
     assert verify.returncode == 0, errors
 
     destroy_rclone_configuration(context)
-    key.write_text(key.read_text().replace(USER, "stranger"))
+    key.write_text(key.read_text().replace(USER, "unknown"))
     refused = verify_backup(key)
     assert refused.returncode and "rclone config" in refused.stderr and "Retrying" not in refused.stderr, refused
 

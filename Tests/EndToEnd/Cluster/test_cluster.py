@@ -79,7 +79,7 @@ def test_nodes_join_drain_and_leave_under_load_with_single_use_join_tokens(conte
     assert refused.returncode == 77 and "cannot connect to this machine at 127.0.0.2" in refused.stderr, refused
     assert cluster.join(node, token).returncode == 0
     assert cluster.join(node, token).returncode == 0
-    other_machine = context.node("stranger", settings=FEW)
+    other_machine = context.node("unrelated", settings=FEW)
     refused = cluster.join(other_machine, token)
     assert refused.returncode != 0 and "E-JOIN-REFUSED" in refused.stderr, refused.stderr
     changed = cluster.join(other_machine, token[:80] + token[81:])

@@ -255,9 +255,9 @@ def test_requests_from_other_sites_change_nothing(context):
         window.complaints.clear()
 
     # Visitors without a session learn nothing.
-    stranger = Session(console, owner.account, {})
+    anonymous = Session(console, owner.account, {})
     for address in [*PAGES, *ACTIONS, "none"]:
-        page = stranger.get(address)
+        page = anonymous.get(address)
         assert page.asks_for_login and not page.html, address
 
     window.open(f"{CONSOLE}/{path}")

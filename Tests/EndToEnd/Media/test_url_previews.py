@@ -97,12 +97,12 @@ def test_preview_has_text_and_an_image_and_never_follows_a_redirect_to_loopback(
     assert len(internet.requests) == 3, "the cache answers repeated requests"
     assert refusal(preview, anna, SITE + "/inward") == NO_PREVIEW
     assert set(internet.contacted) == {PUBLIC}
-    stranger = Client(node.port)
+    anonymous = Client(node.port)
     for request in (preview, legacy_preview):
-        assert refusal(request, stranger, SITE + "/short")[0] == 401
-    assert refusal(stranger.get, f"/_matrix/client/v1/media/download/{media_of(result)}")[0] == 401
+        assert refusal(request, anonymous, SITE + "/short")[0] == 401
+    assert refusal(anonymous.get, f"/_matrix/client/v1/media/download/{media_of(result)}")[0] == 401
     # As for uploaded files, the legacy path returns 404 without an access token.
-    assert refusal(stranger.get, f"/_matrix/media/v3/download/{media_of(result)}")[0] == 404
+    assert refusal(anonymous.get, f"/_matrix/media/v3/download/{media_of(result)}")[0] == 404
     node.stop()
 
 

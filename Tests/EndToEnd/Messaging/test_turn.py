@@ -100,7 +100,7 @@ def test_coturn_relays_only_with_valid_credentials_from_the_server(context):
     invalid = {
         "wrong password": {**valid, "password": old["password"]},
         "other user": {**valid, "username": valid["username"].replace("anna", "ben")},
-        "wrong secret": issue("stranger", secrets.token_hex(32)),
+        "wrong secret": issue("unrelated", secrets.token_hex(32)),
         "expired": issue("expired", secret, LIFETIME_SECONDS + 60),
     }
     for name, credentials in invalid.items():

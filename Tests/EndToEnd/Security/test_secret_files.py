@@ -10,7 +10,7 @@ import pytest
 from harness.node import binary
 from harness.prerequisites import needs_root
 
-SERVER, STRANGER, EXTRA_GROUP = 64_991, 64_992, 64_993
+SERVER, OTHER_ID, EXTRA_GROUP = 64_991, 64_992, 64_993
 
 #: A description, then the owner, group, mode and users with a read entry in the ACL, and whether the file is valid.
 CASES = [
@@ -21,8 +21,8 @@ CASES = [
     ("a Kubernetes Secret with the default mode", 0, EXTRA_GROUP, 0o644, [], False),
     ("a group that may write", 0, SERVER, 0o660, [], False),
     ("group access to a file that root does not own", SERVER, SERVER, 0o640, [], False),
-    ("an ACL with another user", 0, SERVER, 0o640, [STRANGER], False),
-    ("an ACL beside another group", 0, STRANGER, 0o440, [SERVER], False),
+    ("an ACL with another user", 0, SERVER, 0o640, [OTHER_ID], False),
+    ("an ACL beside another group", 0, OTHER_ID, 0o440, [SERVER], False),
 ]
 
 

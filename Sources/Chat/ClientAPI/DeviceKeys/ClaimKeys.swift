@@ -86,8 +86,8 @@ extension Call {
             if wait == nil, command.userID != user,
                 joinedRooms.isDisjoint(with: try view.rooms(of: command.userID))
             {
-                let strangers: ByteString = "strangers \(command.userID)"
-                wait = gateway.limiter.take(.keyClaim, strangers, cost: 0.5, now: .now)
+                let unrelated: ByteString = "unrelated \(command.userID)"
+                wait = gateway.limiter.take(.keyClaim, unrelated, cost: 0.5, now: .now)
             }
             command.isFallbackOnly = wait != nil
         } else {

@@ -85,8 +85,8 @@ struct DeviceKeyTests {
         }
     }
 
-    @Test("Strangers have a common claim limit, which does not affect the members of a shared room")
-    func strangers() async throws {
+    @Test("Users who share no room with the key owner have a common claim limit")
+    func commonLimit() async throws {
         try await TestServer.run { settings in
             settings.rates[.keyClaim] = GatewaySettings.Rate(perSecond: 0.001, burst: 1)
         } _: { server in
@@ -95,8 +95,8 @@ struct DeviceKeyTests {
             let fallback = #","fallback_keys":{"\#(keyAlgorithm):F":{"key":"f"}}"#
             try await alice.upload(["A", "B", "C"], more: fallback)
             for (name, key) in [("x", "A"), ("y", "B"), ("z", "F")] {
-                let stranger = try await server.user(name)
-                #expect(try await stranger.claim(device, of: alice.id) == "\(keyAlgorithm):\(key)")
+                let user = try await server.user(name)
+                #expect(try await user.claim(device, of: alice.id) == "\(keyAlgorithm):\(key)")
             }
             let created = try await alice.ask("POST", "/createRoom", #"{"preset":"public_chat"}"#)
             let room = try #require(created.expect(200)["room_id"]?.string)
