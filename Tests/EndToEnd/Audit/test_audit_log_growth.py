@@ -71,11 +71,15 @@ def test_excess_entries_of_an_account_are_summarized_and_survive_a_crash(context
 
 
 @pytest.mark.timeout(120)
-def test_shorter_audit_retention_needs_approval(context):
+def test_shorter_audit_retention_needs_two_owners(context):
     node = context.node(settings={**FEW, "server": PUBLIC}).start()
     olga, otto = (RemoteUser(context, node, name).create_with_role("owner").log_in() for name in ("olga", "otto"))
     assert "--shorten" in olga.cli("audit", "keep", "1y", check=False).stderr
-    otto.cli("approval", "approve", olga.json("audit", "keep", "1y", "--shorten")["id"], "audit-retention")
+    adam = RemoteUser(context, node, "adam").create_with_role("administrator").log_in()
+    assert "audit.manage" in adam.cli("audit", "keep", "1y", "--shorten", check=False).stderr
+    approve = ("approval", "approve", olga.json("audit", "keep", "1y", "--shorten")["id"], "audit-retention")
+    assert adam.cli(*approve, check=False).returncode != 0
+    otto.cli(*approve)
     assert olga.json("audit", "keep", "90d", "--shorten")["state"] == "pending"
     assert audit(node, "status")["retention"] == "forever"
     assert olga.json("audit", "keep", "1y", "--shorten")["retention"] == "365d"

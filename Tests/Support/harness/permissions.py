@@ -26,7 +26,7 @@ PERMISSIONS = {
     "rooms.moderate":   ("✓ ✓ - ✓ - -", "report list, report close, media list, media quarantine, media purge, "
                                         "room list, room show"),
     "rooms.erase":      ("2 2 - 2 - -", "keys shred-room"),
-    "retention.manage": ("✓ ✓ - - - -", "retention preview, retention set, retention resume, audit keep"),
+    "retention.manage": ("✓ ✓ - - - -", "retention preview, retention set, retention resume"),
     "integrations.read":   ("✓ ✓ ✓ - ✓ -", "integration list, integration show, appservice ping"),
     "integrations.stop":   ("✓ ✓ ✓ - - -", "integration pause, agent stop, agent revoke"),
     "integrations.manage": ("✓ ✓ - - - -", "integration resume, integration remove, agent resume, "
@@ -43,5 +43,6 @@ PERMISSIONS = {
     "ip_rules.manage":  ("✓ - - - - -", "access change, access confirm"),
     "security.read":    ("✓ ✓ - - ✓ -", "detection list"),
     "security.manage":  ("✓ ✓ - - - -", "detection dismiss"),
+    "audit.manage":     ("✓ - - - - -", "audit keep"),
     "audit.read":       ("✓ - - - ✓ -", "audit list, audit show, audit export, audit status"),
 }  # fmt: skip

@@ -11,7 +11,7 @@ extension AdminCommands {
     /// The permissions whose commands grant access, or export or destroy data.
     private static let sensitiveActions: [AccessAction] = [
         .assignRoles, .manageIPRules, .eraseUsers, .eraseRooms, .exportHolds, .manageRetention,
-        .stopBackups,
+        .stopBackups, .manageAudit,
     ]
     /// The commands with which an intruder keeps access or hides an attack.
     private static let sensitiveCommands = ["token.create", "alert.silence", "detection.dismiss"]

@@ -195,7 +195,7 @@ package struct CommandCatalogue: Sendable {
     package let auditStatus = AdminCommand<NoArguments, AuditStatusResponse>(
         "audit.status", .readAudit, .unaudited, effect: .readOnly)
     package let auditKeep = AdminCommand<AuditKeepRequest, Approvable<AuditKeepResponse>>(
-        "audit.keep", .manageRetention, .write(Text("Change audit log retention")),
+        "audit.keep", .manageAudit, .write(Text("Change audit log retention")),
         effect: .destroysContent { $0.flag("shorten") }, about: [.fixed("audit-retention")],
         audited: ["period", "shorten"])
     package let auditWitness = AdminCommand<AuditPageRequest, AuditPageResponse>(

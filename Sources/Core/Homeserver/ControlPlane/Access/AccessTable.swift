@@ -30,6 +30,7 @@ package enum AccessAction: String, CaseIterable, Sendable {
     case assignRoles = "roles.assign"
     case manageIPRules = "ip_rules.manage"
     case readAudit = "audit.read"
+    case manageAudit = "audit.manage"
     case readSecurity = "security.read"
     case manageSecurity = "security.manage"
     case readIntegrations = "integrations.read"
@@ -74,6 +75,7 @@ package enum AccessAction: String, CaseIterable, Sendable {
         case .assignRoles: .roles([.owner, .administrator])
         case .manageIPRules: .roles([.owner])
         case .readAudit: .roles([.owner, .auditor])
+        case .manageAudit: .roles([.owner])
         case .readSecurity: .roles([.owner, .administrator, .auditor])
         case .manageSecurity: .roles([.owner, .administrator])
         case .readIntegrations: .roles([.owner, .administrator, .operator, .auditor])
@@ -135,7 +137,7 @@ package enum AccessAction: String, CaseIterable, Sendable {
         case .eraseRooms:
             "Permanently erase the contents of a room by destroying its key."
         case .manageRetention:
-            "Set message and audit log retention, and resume expiry. Deleting needs approval."
+            "Set message retention and resume expiry. Deleting needs approval."
         case .readHolds:
             "List the rooms that are under a legal hold."
         case .manageHolds:
@@ -164,6 +166,8 @@ package enum AccessAction: String, CaseIterable, Sendable {
             "Pause an integration, and stop all AI agents."
         case .readAudit:
             "Search and export the audit log, and view its status."
+        case .manageAudit:
+            "Set how long audit entries are kept. Shortening the period needs approval."
         }
     }
 }

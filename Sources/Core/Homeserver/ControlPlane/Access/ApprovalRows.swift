@@ -15,6 +15,11 @@ package struct ApprovalRow: Row {
         /// command once. `assigning` is the role that the command would assign.
         case command(String, AccessAction, assigning: Role?)
 
+        /// Release 0.9.0 cannot decode a permission that it does not have.
+        var requiredLevel: FeatureLevel {
+            if case .command(_, .manageAudit, _) = self { .integrations } else { .first }
+        }
+
         func encode(into writer: inout ByteWriter) {
             switch self {
             case .erasure: writer.u8(1)
@@ -129,6 +134,7 @@ extension StateReader {
 package struct ApprovalSet: RowReplacement {
     package static var kind: UInt8 { 141 }
     package static var introduced: FeatureLevel { .first }
+    package var requiredLevel: FeatureLevel { row?.purpose.requiredLevel ?? .first }
     package var restoreRule: RestoreRule { .cancelApproval(self) }
     package var id: String
     /// The new state of the request, or nil to delete it.
