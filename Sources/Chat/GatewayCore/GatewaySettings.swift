@@ -183,6 +183,7 @@ extension TokenFreshnessLimits {
 
 extension GatewaySettings.Rates {
     fileprivate init(_ configuration: Configuration) {
+        let claims = GatewaySettings.Rate(configuration.rateLimits[RateKind.keyClaim.name])
         self.init { kind in
             switch kind {
             case .roomsPerDay: .init(perDay: configuration.limits.roomsPerUserPerDay)
@@ -194,6 +195,9 @@ extension GatewaySettings.Rates {
                 .init(perDay: configuration.limits.unknownNetworkLoginsPerUserPerDay)
             // The name is sent between nodes, so it differs from the name of the setting.
             case .unknownNetworkLogin: .init(configuration.rateLimits["unknown_network_login"])
+            case .reservedKeyClaim:
+                claims.isUnlimited
+                    ? claims : .init(perSecond: claims.perSecond / 1_000, burst: claims.burst)
             case .refused: .init(perSecond: 5, burst: 20)
             default: .init(configuration.rateLimits[kind.name])
             }

@@ -38,6 +38,9 @@ extension Endpoint {
 }
 
 extension Call {
+    /// Clients keep about 50 one-time keys on the server, so an online device stays above this count.
+    private static let reservedKeyCount = 40
+
     /// Returns one command per user, because users' keys are in different partitions.
     fileprivate func claims(_ wanted: JSONView) throws(MatrixError) -> [ClaimKeys] {
         var commands: [ClaimKeys] = []
@@ -74,6 +77,9 @@ extension Call {
     /// caller can then still encrypt, but cannot use up the one-time keys that other users need.
     /// All callers who share no room with the owner also have one common limit. It is twice as
     /// large, so that a single caller cannot use it up.
+    ///
+    /// These limits refill while a device is offline. A device without a fallback key would become
+    /// unreachable, so its last keys have a further limit that refills 1,000 times more slowly.
     fileprivate func claim(_ requested: ClaimKeys, joinedRooms: Set<RoomID>) async throws -> String
     {
         var command = requested
@@ -90,6 +96,14 @@ extension Call {
                 wait = gateway.limiter.take(.keyClaim, unrelated, cost: 0.5, now: .now)
             }
             command.isFallbackOnly = wait != nil
+            let reserved = try view.requests(of: command, withinReserve: Self.reservedKeyCount)
+            if wait == nil, !reserved.isEmpty,
+                gateway.limiter.take(.reservedKeyClaim, pair, now: .now) != nil
+            {
+                // Status 429 would make the client wait for days, even after an upload of keys.
+                command.requests.removeAll(where: reserved.contains)
+                if command.requests.isEmpty { return "{}" }
+            }
         } else {
             command.isFallbackOnly = true
         }

@@ -15,6 +15,8 @@ package enum RateKind: Int, Sendable, CaseIterable {
     case throttledGuess
     /// The other requests that a detection throttles.
     case throttledRequest
+    /// The claims of the last one-time keys of devices that have no fallback key.
+    case reservedKeyClaim
 
     /// The name in metrics and peer messages. It is also the key in `Configuration.RateLimits`,
     /// except for the daily limits and the cases that follow them.
@@ -47,6 +49,7 @@ package enum RateKind: Int, Sendable, CaseIterable {
         case .refused: "refused"
         case .throttledGuess: "throttledGuess"
         case .throttledRequest: "throttledRequest"
+        case .reservedKeyClaim: "reservedKeyClaim"
         }
     }
 
@@ -66,7 +69,7 @@ package enum RateKind: Int, Sendable, CaseIterable {
         switch self {
         case .registration, .loginPerAddress, .loginPerAccount, .failedLogin, .unknownNetworkLogin,
             .createRoom, .report, .keyClaim, .roomsPerDay, .invitesPerDay,
-            .unknownNetworkLoginsPerDay, .throttledGuess, .throttledRequest:
+            .unknownNetworkLoginsPerDay, .throttledGuess, .throttledRequest, .reservedKeyClaim:
             1
         case .bytesPerDay: 1_048_576
         case .message, .join, .invite, .profile, .deviceKeys, .typing, .upload, .download,

@@ -95,6 +95,22 @@ extension ReadView {
         }
     }
 
+    /// Returns the requests of a claim for devices that have no fallback key, and from 1 to
+    /// `reserve` one-time keys.
+    package func requests(
+        of claim: ClaimKeys,
+        withinReserve reserve: Int
+    ) throws -> Set<ClaimKeys.DeviceKeyRequest> {
+        let home = home(of: claim.userID)
+        return try Set(claim.requests).filter { request in
+            let counts = try home.deviceCounts(claim.userID, request.deviceID)
+            let count = counts.oneTime[request.algorithm] ?? 0
+            guard count > 0, count <= reserve else { return false }
+            let fallbacks = try home.deviceKeys(claim.userID, request.deviceID)?.fallbacks ?? []
+            return !fallbacks.contains { $0.algorithm == request.algorithm }
+        }
+    }
+
     /// Serves `GET /keys/changes`: the device list changes that syncs between two tokens would
     /// report.
     package func deviceLists(

@@ -105,6 +105,31 @@ struct DeviceKeyTests {
         }
     }
 
+    @Test("One user cannot claim the last keys of a device that has no fallback key")
+    func reserve() async throws {
+        try await TestServer.run { settings in
+            settings.rates[.keyClaim] = .unlimited
+            settings.rates[.reservedKeyClaim] = GatewaySettings.Rate(perSecond: 0.001, burst: 2)
+        } _: { server in
+            let (alice, bob) = (try await server.user("alice"), try await server.user("bob"))
+            let device = try await alice.device
+            try await alice.upload((0..<43).map { "\($0)" })
+            for _ in 0..<5 { #expect(try await bob.claim(device, of: alice.id) != nil) }
+            #expect(try await bob.claim(device, of: alice.id) == nil)
+            let carl = try await server.user("carl")
+            #expect(try await carl.claim(device, of: alice.id) == "\(keyAlgorithm):5")
+            // More keys, or a fallback key, make the device reachable for Bob again.
+            try await alice.upload(["A", "B", "C", "D"])
+            #expect(try await bob.claim(device, of: alice.id) == "\(keyAlgorithm):6")
+            #expect(try await bob.claim(device, of: alice.id) == nil)
+            try await alice.upload(
+                [],
+                more: #","fallback_keys":{"\#(keyAlgorithm):F":{"key":"f"}}"#
+            )
+            #expect(try await bob.claim(device, of: alice.id) == "\(keyAlgorithm):7")
+        }
+    }
+
     @Test("A request that maps a user to anything but an object is rejected")
     func userValues() async throws {
         try await TestServer.run { server in
