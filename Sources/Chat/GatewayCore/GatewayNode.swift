@@ -51,6 +51,8 @@ package struct GatewayNode: CommandTarget {
     /// grant no access.
     package let permanentKey: SecretKey
     package let pepper: SecretKey
+    /// The mark in the tokens that this installation issues to devices.
+    package let installationMark: InstallationMark
 
     /// The key for the stored MACs of tokens. A compromise of the server keys replaces it, which
     /// revokes all tokens at once. Do not keep a copy.
@@ -90,6 +92,7 @@ package struct GatewayNode: CommandTarget {
             generations: keyGenerations
         )
         permanentKey = node.serverSecret(.tokenMAC)
+        installationMark = InstallationMark(key: permanentKey)
         pepper = node.serverSecret(.pepper)
     }
 }

@@ -4,8 +4,11 @@ from urllib.parse import urlencode
 
 import pytest
 
+from harness.cluster import Cluster
 from harness.matrix import Client
+from harness.refusals import refusal, token_refusal
 from harness.remote_cli import PASSWORD, PREFIX, PUBLIC
+from harness.wire import Transport
 
 API = "/_matrix/client/v3"
 
@@ -36,6 +39,25 @@ def test_server_without_accounts_does_not_sign_clients_out(context):
     assert statuses() == [503] * 6
     node.cli("user", "create", "ben", "--generate-password")
     node.cli("user", "deactivate", "ben", "--erase", "--yes")
-    assert statuses() == [401, 401, 401, 401, 401, 400]
+    assert statuses() == [429, 429, 401, 401, 503, 503]
     node.stop()
-    assert node.log_text().count("this server has never had an account") == 1
+    assert node.log_text().count("a token of another installation") == 1
+
+
+@pytest.mark.timeout(180)
+def test_client_of_an_earlier_installation_is_not_signed_out_but_can_sign_in_again(context):
+    settings = {"partitions": {"count": 2}, "rate_limits": None, "limits": None}
+    earlier = context.node("earlier", settings=settings).start()
+    anna = Client.register(earlier.port, "anna")
+    earlier.stop()
+    first = context.node("a", settings=settings)
+    first.add_tls_listener(Transport.TLS)
+    nodes = Cluster(context, 3, settings, first_node=first.start()).running()
+    Client.register(first.port, "anna")
+    for node in nodes:
+        returning = anna.clone(node.port)
+        assert refusal(returning.sync).status == 429
+        assert returning.post(f"{API}/logout", {}) == {}
+        session = Client.login(node.port, "anna")
+        session.post(f"{API}/logout", {})
+        assert "soft_logout" not in token_refusal(session.sync)

@@ -11,7 +11,7 @@ extension Endpoint {
         "/logout",
         by: .userOrService,
         counts: .request,
-        options: [.whileLocked, .whileSuspended]
+        options: [.whileLocked, .whileSuspended, .endsSession]
     ) { call in
         try await call.perform(
             .removeDevices(RemoveDevices(userID: call.user, deviceIDs: [call.session.deviceID])),

@@ -147,6 +147,9 @@ extension Call {
     }
 
     private func response(to error: MatrixError) -> HTTPResponse {
+        if error == .otherInstallation, endpoint.descriptor.options.contains(.endsSession) {
+            return HTTPResponse(status: 200, json: Reply.empty.body)
+        }
         let error = gateway.emptyServerGuard.replacing(error, in: self)
         guard case .raw(_, let format) = endpoint.work else { return gateway.response(to: error) }
         return format(self, error)

@@ -31,6 +31,11 @@ extension Call {
                 guard !isRequired else { throw gateway.missingToken(in: request, to: endpoint) }
                 return admitAndStart(responder, at: time)
             }
+            // These clients keep retrying, and must not use up their network's limit on guesses.
+            if caller != .anyoneOrService, gateway.node.installationMark.issuer(of: token) == .other
+            {
+                throw .otherInstallation
+            }
             let mac = try? gateway.mac(of: token)
             if mac == nil, AppServiceRegistration.canBeToken(token) {
                 return admitService(withToken: token, responder)

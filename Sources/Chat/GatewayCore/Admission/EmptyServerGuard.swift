@@ -10,14 +10,15 @@ import Synchronization
 ///
 /// Such a server has issued no token, so a client that presents one probably belongs to a server
 /// whose volumes are missing. The client would delete its encryption keys after `M_UNKNOWN_TOKEN`.
+/// Once an account exists, only the tokens that identify another installation are protected.
 final class EmptyServerGuard: Sendable {
     /// The explanation for the server log.
     private struct Explanation: Error, CustomStringConvertible {
         let description = """
-            a client presented a token, but this server has never had an account; responding with \
-            503 so that clients keep their encryption keys. The data volumes are probably not \
-            mounted or were lost. Unless this is a new server, create no account: stop all nodes, \
-            and mount the volumes or restore a backup (Specs/HowTo/DisasterRecovery.md)
+            a client presented a token of another installation; asking it to retry so that it \
+            keeps its encryption keys. If the data volumes are not mounted or were lost, stop all \
+            nodes, and mount the volumes or restore a backup (Specs/HowTo/DisasterRecovery.md). If \
+            this is a new server, ask the users of the earlier server to sign out
             """
     }
 
@@ -29,7 +30,9 @@ final class EmptyServerGuard: Sendable {
 
     /// Returns the error that the client receives in place of `error`.
     func replacing(_ error: MatrixError, in call: Call) -> MatrixError {
-        guard error.code == .unknownToken, !hasAccounts.load(ordering: .relaxed) else {
+        let isForeign = error == .otherInstallation
+        if isForeign { logExplanation(for: call) }
+        guard isForeign || error.code == .unknownToken, !hasAccounts.load(ordering: .relaxed) else {
             return error
         }
         // No read barrier is needed, because a node that is behind only causes a retry.
@@ -40,15 +43,19 @@ final class EmptyServerGuard: Sendable {
             hasAccounts.store(true, ordering: .relaxed)
             return error
         }
+        logExplanation(for: call)
+        return .unavailable(
+            "This server has no accounts and may have started without its data. "
+                + "Stay signed in, and contact your server administrator."
+        )
+    }
+
+    private func logExplanation(for call: Call) {
         let isDue = nextLog.withLock { next in
             guard next <= MonotonicTime.now else { return false }
             next = MonotonicTime.now.adding(milliseconds: Self.logIntervalMilliseconds)
             return true
         }
         if isDue { call.gateway.reportError(Explanation(), call.request.template) }
-        return .unavailable(
-            "This server has no accounts and may have started without its data. "
-                + "Stay signed in, and contact your server administrator."
-        )
     }
 }

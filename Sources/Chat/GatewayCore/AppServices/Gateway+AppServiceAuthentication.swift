@@ -20,7 +20,7 @@ extension Gateway {
     ///
     /// The token names the service. The MAC covers that name, so the service cannot remove it.
     package func mintToken(for service: Integration, as user: UserID) -> (String, [UInt8]) {
-        let secret = node.random(AccessToken.secretCount)
+        let secret = node.installationMark.applied(to: node.random(AccessToken.secretCount))
         let inner = AccessToken.mint(.access, node.map.partition(of: user), secret: secret)
         let token = Self.loginTokenPrefix + AppServiceCredential(of: service).text + inner
         return (token, AccessToken.mac(token, key: node.tokenKey))

@@ -84,6 +84,9 @@ package struct EndpointDescriptor: Sendable {
         package static let localReads = Options(rawValue: 4)
         /// The response contains a token or a password, so it is not compressed.
         package static let returnsSecret = Options(rawValue: 8)
+        /// The endpoint only ends the caller's session, so it succeeds for a token of another
+        /// installation. Some clients offer a new login only after a successful logout.
+        package static let endsSession = Options(rawValue: 16)
     }
 
     let method: HTTPMethod

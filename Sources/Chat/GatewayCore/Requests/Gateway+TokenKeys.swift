@@ -32,12 +32,20 @@ extension Gateway {
         ofUnknown token: String,
         as kind: AccessToken.Kind
     ) async throws -> MatrixError {
+        let issuer = node.installationMark.issuer(of: token)
+        guard issuer != .other else { return .otherInstallation }
         guard let partition = AccessToken.partition(of: token, kind), storesAccounts(partition)
         else { return .unknownToken() }
         _ = try await reading.latest(in: PartitionID.keys)
         let generations = node.keyGenerations()
         guard let trusted = generations.trusted.indices.first else {
             return .awaitingServerKeys
+        }
+        // A refreshable token without a mark still has a tag that only its issuer can compute.
+        if issuer == .unknown, kind != .access,
+            generations.allSatisfy({ RefreshTokens(key: $0.secret).read(token, kind) == nil })
+        {
+            return .otherInstallation
         }
         guard trusted > 0 else { return .unknownToken() }
         let view = try await reading.latest(in: partition)
@@ -54,6 +62,17 @@ extension Gateway {
 }
 
 extension MatrixError {
+    /// The error for a token that another installation issued.
+    ///
+    /// A soft logout is not safe, because OAuth has none and some clients ignore it. Status 503
+    /// would let any client raise the server's error rate, which blocks upgrades.
+    static let otherInstallation = MatrixError(
+        .limitExceeded,
+        "This session belongs to an earlier installation of the server. Stay signed in, and ask "
+            + "your server administrator whether the data will be restored. If not, sign out.",
+        fields: [JSONValue.Member("retry_after_ms", .integer(10_000))]
+    )
+
     static let awaitingServerKeys = unavailable(
         "This node has not received the new server keys yet. Try again later."
     )

@@ -5,9 +5,9 @@ package import Primitives
 /// The format of the tokens that clients hold: `wbt_<partition>_<secret>`.
 ///
 /// The partition is the account's partition in base 62, so any node can route the lookup. The
-/// secret is 32 random bytes in base64url. The server stores only an HMAC of the whole token, so
-/// stored data cannot be used to log in. Refreshable tokens contain additional fields (see
-/// `RefreshTokens`).
+/// secret is 32 bytes in base64url, which are random apart from any `InstallationMark`. The server
+/// stores only an HMAC of the whole token, so stored data cannot be used to log in. Refreshable
+/// tokens contain additional fields (see `RefreshTokens`).
 package enum AccessToken {
     /// The kind of a token. The raw value is the token's prefix.
     package enum Kind: String, Sendable {

@@ -47,9 +47,11 @@ package final class RequestMeter: Sendable {
     /// another server, or an upload that has not finished.
     package static let serverErrorStatuses = [500, 503]
     /// The routes on which one client can cause status 503 on a healthy node, with a sync token from
-    /// the future or by filling the queue for password hashing. Such a client must not be able to
-    /// block an upgrade.
-    private static let provokableRoutes = ["/sync", "/login", "/register"]
+    /// the future, a refresh token of another installation, or by filling the queue for password
+    /// hashing. Such a client must not be able to block an upgrade.
+    private static let provokableRoutes = [
+        "/sync", "/login", "/register", "/refresh", "/warbler/token",
+    ]
 
     /// Returns the number of Matrix API responses since the start, and of the server errors among
     /// them. Requests that arrive before the API has started are not included.

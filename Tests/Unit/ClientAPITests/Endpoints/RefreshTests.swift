@@ -299,6 +299,38 @@ struct RefreshTests {
         }
     }
 
+    @Test(
+        "A token without a session causes a logout only if this installation issued it",
+        arguments: [true, false],
+        [true, false]
+    )
+    func otherInstallation(isOwn: Bool, isMarked: Bool) async throws {
+        try await TestServer.run { server in
+            _ = try await server.user("alice")
+            let random = [UInt8](repeating: 7, count: 32)
+            let key = isOwn ? server.gateway.node.tokenKey : server.gateway.node.pepper
+            func mint(_ kind: AccessToken.Kind) -> String {
+                RefreshTokens(key: key).mint(
+                    kind,
+                    // Another installation can have more partitions.
+                    PartitionID(isMarked && !isOwn ? 500 : 1),
+                    secret: isMarked ? InstallationMark(key: key).applied(to: random) : random,
+                    generation: 0,
+                    expiresAt: .distantFuture
+                )
+            }
+            let (api, token) = ("/_matrix/client/v3", mint(.expiring))
+            let statuses = try await [
+                server.ask("GET", api + "/sync", token: token).status,
+                server.ask("POST", api + "/refresh", #"{"refresh_token":"\#(mint(.refresh))"}"#)
+                    .status,
+                server.ask("POST", api + "/logout", "{}", token: token).status,
+            ]
+            #expect(statuses == (isOwn ? [401, 401, 401] : [429, 503, 200]))
+            #expect(server.internalErrors.take().count == (isOwn ? 0 : 1))
+        }
+    }
+
     @Test("Only a token's MAC and refresh generation are stored, never its secret")
     func stored() async throws {
         try await TestServer.run { server in
