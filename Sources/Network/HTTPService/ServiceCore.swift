@@ -30,6 +30,8 @@ final class ServiceCore: Sendable {
     let allowsKeepAlive = Atomic<Bool>(true)
     let isKeepAlivePaused = Atomic<Bool>(false)
     private let bodies: ByteBudget
+    /// The HTTP/1 connections that wait for a request body. Each counts as one byte.
+    private let bodyConnections: ByteBudget
     private let responses: ByteBudget
     private let hasWarnedAboutProxy = Atomic(false)
     /// The Unix time of the last warning about rejected connections, or 0 if there was none.
@@ -57,6 +59,10 @@ final class ServiceCore: Sendable {
         bodies = ByteBudget(
             totalMax: settings.bodyBytesInFlightMax,
             shareMax: settings.bodyBytesPerAddressMax
+        )
+        bodyConnections = ByteBudget(
+            totalMax: .max,
+            shareMax: settings.limits.connectionsPerAddress
         )
         responses = ByteBudget(
             totalMax: settings.responseBytesInFlightMax,
@@ -200,10 +206,20 @@ final class ServiceCore: Sendable {
         bodies.reserve(bytes, for: address, hasShare: hasShare(address))
     }
 
+    /// Counts a connection that waits for a body. Returns false if the client has too many.
+    ///
+    /// `ConnectionLimiter` sees only the address of a proxy. One client of the proxy could otherwise
+    /// occupy all connections, which also fails the proxy's health checks.
+    func reserveBodyConnection(from address: IPAddress) -> Bool {
+        bodyConnections.reserve(1, for: address, hasShare: hasShare(address))
+    }
+
     /// Releases the memory reserved for a body and aborts the body if it is incomplete.
     func releaseBody(_ intake: RequestBodyReader) {
         // The reservation is released before the handler can observe the abort.
         bodies.release(intake.takeReserved(), for: intake.request.remoteAddress)
+        if intake.holdsConnection { bodyConnections.release(1, for: intake.request.remoteAddress) }
+        intake.holdsConnection = false
         intake.abort()
     }
 

@@ -1,5 +1,8 @@
 """HAProxy in front of a cluster, configured as the reverse proxy guide describes."""
 
+import select
+import socket
+
 import pytest
 
 from harness.cluster import Cluster
@@ -25,3 +28,26 @@ def test_documented_haproxy_configuration_skips_a_node_that_is_down(context):
             cluster.wait_until(lambda status: status["failure_tolerance"] == 1)
         finish(cluster, senders, accounts, room, history)
         context.note(f"{history.acknowledged} writes acknowledged through HAProxy")
+
+
+@pytest.mark.timeout(120)
+def test_unfinished_requests_of_one_client_do_not_occupy_all_connections(context):
+    limits = {"connections": 30, "connections_per_address": 2, "body_grace_seconds": 60}
+    cluster = Cluster(context, 3, {"partitions": {"count": 1}, "limits": limits})
+    head = "POST /_matrix/client/v3/{} HTTP/1.1\r\nHost: a\r\nX-Forwarded-For: 203.0.113.9\r\nContent-Length: 2\r\n\r\n"
+    with Balancer(context, cluster.nodes.values(), free_port()) as balancer:
+        cluster.wait_until(lambda _: balancer.responds())
+        # The second round also shows that finished requests no longer count.
+        for path, status in (("login", b"400"), ("unknown", b"404")):
+            waiting = []
+            for _ in range(100):
+                waiting.append(context.cleanup.enter_context(socket.create_connection(("127.0.0.1", balancer.port), 10)))
+                waiting[-1].sendall(head.format(path).encode())
+                if len(waiting) > 3 * limits["connections_per_address"]:
+                    rejected, _, _ = select.select(waiting, [], [], 10)
+                    assert rejected and b"retry-after" in rejected[0].recv(4096).lower()
+                    waiting.remove(rejected[0])
+            assert balancer.responds()
+            for connection in waiting:
+                connection.sendall(b"{}")
+                assert connection.recv(4096).split()[1] == status

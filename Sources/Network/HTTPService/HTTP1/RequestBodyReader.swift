@@ -23,6 +23,8 @@ final class RequestBodyReader {
     private(set) var received = 0
     /// The number of bytes reserved for this body with `ServiceCore.reserveBody`.
     private(set) var reserved = 0
+    /// Whether `ServiceCore.reserveBodyConnection` has counted this body.
+    var holdsConnection = false
     private(set) var transferRate: MinimumTransferRate
 
     private enum Framing {
@@ -69,6 +71,11 @@ final class RequestBodyReader {
         let held = body.count
         let isFramingComplete = try takeFramed(bytes, at: &index, service.settings)
         let isComplete = isLast ?? isFramingComplete
+        // An HTTP/2 stream, which sets `isLast`, does not occupy a connection.
+        if !isComplete, isLast == nil, !holdsConnection {
+            holdsConnection = service.reserveBodyConnection(from: request.remoteAddress)
+            guard holdsConnection else { throw .overloaded }
+        }
         let growth = body.count - held
         received += growth
         transferRate.recordProgress(
