@@ -44,9 +44,11 @@ package struct ServingTable: Sendable {
         reports = reports.filter {
             now.milliseconds(since: $0.value.time) < Self.retentionMilliseconds
         }
-        // During an election or an outage, the probes of all nodes fail.
+        // During an election or an outage, the probes of all nodes fail. A peer with a faulty
+        // replica does not probe that partition, which may be the one without a quorum.
         let isPeerCurrent = reports.contains {
             $0.key != node && $0.value.report.isAvailable && $0.value.report.isCurrent
+                && $0.value.report.severity & Degradation.faultyReplica.rawValue == 0
                 && now.milliseconds(since: $0.value.time) < Self.silenceMilliseconds
         }
         let change = !state.isCurrent && isPeerCurrent ? 1 : -1

@@ -100,6 +100,13 @@ struct ServingTableTests {
         #expect(node.causes[0] == nil)
     }
 
+    @Test("The probes of a peer with a faulty replica do not degrade an intact node")
+    func faultyPeer() {
+        var node = Observer()
+        node.run(20, own: report(isCurrent: false), peers: [report(.faultyReplica)])
+        #expect(node.causes == [nil, .faultyReplica, nil])
+    }
+
     @Test("A slow peer is degraded even if it does not report")
     func observed() {
         var node = Observer()
