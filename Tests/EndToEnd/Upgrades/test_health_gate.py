@@ -176,6 +176,8 @@ def test_only_one_of_two_simultaneous_calls_gets_the_stop_lease(context):
     assert set(statuses) == {0, 1}
     winner, loser = statuses[0], statuses[1]
     assert nodes[loser].cli("cluster", "can-stop", check=False).returncode == 1
+    result = nodes["a"].cli("cluster", "remove", loser, "--yes", check=False)
+    assert result.returncode == 1 and f"node {winner} holds the stop lease" in result.stderr, result
 
     # The holder can repeat the command, and the lease survives the restart of another node.
     assert json.loads(nodes["a"].cli(*CAN_STOP, "50", winner).stdout)["lease_expires_at"]

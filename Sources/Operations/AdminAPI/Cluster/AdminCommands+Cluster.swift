@@ -286,7 +286,12 @@ extension AdminCommands {
                     + "would have no quorum. Start the nodes that are down, or add a node first."
             )
         }
-        if !request.compromised { try checkGoal(without: found, clusterState) }
+        if !request.compromised {
+            try checkGoal(without: found, clusterState)
+            // The holder of the stop lease relies on the votes of the other nodes.
+            try waiting { [node] in try await node.readBarrier([.control]) }
+            try view.checkStopLease(without: found.id, clusterState)
+        }
         if !request.force,
             let files = try view.filesBehind(without: found.id, clusterState, isPermanent: true)
         {

@@ -24,7 +24,7 @@ extension ClusterView {
             )
         }
         let members = try nodes(clusterStatus).filter { $0.row?.state.isRemoved != true }
-        try checkStopLease(of: members.filter { $0.id != node.id })
+        try checkStopLease(without: node.id, clusterStatus)
         let requiresHealth = request.requireHealthy == true
         if requiresHealth, let problem = problem(of: members, without: node.id, clusterStatus) {
             throw AdminFailure(

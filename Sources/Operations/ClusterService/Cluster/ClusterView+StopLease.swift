@@ -4,7 +4,7 @@ package import Homeserver
 import MultiRaft
 package import Partitions
 import Platform
-import Primitives
+package import Primitives
 
 /// Reads and evaluates the stop lease.
 extension ClusterView {
@@ -44,15 +44,21 @@ extension ClusterView {
         )
     }
 
-    /// Throws if one of `others` holds the stop lease.
-    func checkStopLease(of others: [KnownNode]) throws(AdminFailure) {
+    /// Throws if a member other than `leaving` holds the stop lease.
+    package func checkStopLease(
+        without leaving: NodeID,
+        _ status: ClusterStatus
+    ) throws(AdminFailure) {
+        let others = try nodes(status).filter {
+            $0.id != leaving && $0.row?.state.isRemoved != true
+        }
         guard let lease = try stopLease(),
             let holder = others.first(where: { $0.id == lease.node }),
             lease.isHeld(at: agreedTime, lastStart: reports.latest[holder.id]?.startedAt)
         else { return }
         throw AdminFailure(
             .adminBusy,
-            "Do not stop the node: node \(holder.name) holds the stop lease, which expires at "
+            "Keep the node running: node \(holder.name) holds the stop lease, which expires at "
                 + "\(utc(lease.expiresAt)). If its restart was cancelled, run "
                 + "`warbler cluster can-stop \(holder.name) --release`."
         )
