@@ -48,10 +48,7 @@ struct BoundaryTests {
     func fileLengths() throws {
         for module in ModuleTable.modules {
             for file in SourceTree.swiftFiles(under: module.path) {
-                let lines = try SourceTree.read(file).split(
-                    separator: "\n",
-                    omittingEmptySubsequences: false
-                ).count
+                let lines = try SourceTree.read(file).lines.count
                 #expect(lines <= 600, "\(file) has \(lines) lines")
             }
         }
@@ -150,8 +147,10 @@ struct BoundaryRulesTests {
 
 /// The checks that find forbidden imports and side effects in a source file.
 enum BoundaryRules {
+    private static let graph = ModuleGraph(ModuleTable.modules)
+
     static func importViolations(_ source: String, in module: ModuleTable.Module) -> [String] {
-        let allowed = ModuleGraph(ModuleTable.modules).reachable(from: Set(module.dependencies))
+        let allowed = graph.reachable(from: Set(module.dependencies))
             .union(module.dependencies + module.system + ["Swift", module.name])
         return SourceScanner.imports(SourceScanner.codeLines(source))
             .filter { !allowed.contains($0.module) }

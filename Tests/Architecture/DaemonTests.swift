@@ -50,7 +50,7 @@ struct DaemonTests {
     func jobTests() throws {
         let tests = ["../Tests/Unit", "../Tests/Support"].flatMap(SourceTree.swiftFiles)
         let tested = try SourceTree.words(#"\b([A-Z]\w+)"#, in: tests)
-        let types = try SourceTree.swiftFiles(under: ".")
+        let types = try SourceTree.files(under: ".", containing: "Job(")
             .filter { try !SourceTree.words(#"\b(Job)\("#, in: [$0]).isEmpty }
             .map { String(URL(filePath: $0).lastPathComponent.prefix { $0 != "." && $0 != "+" }) }
         // The tests reach this type through `AuditService`.
@@ -65,7 +65,7 @@ struct DaemonTests {
         }
         #expect(others.count > 100)
         for file in others {
-            let hasTimer = try SourceTree.read(file).contains("makeTimerSource")
+            let hasTimer = try SourceTree.read(file).containsBytes(of: "makeTimerSource")
             #expect(!hasTimer, "\(file) must declare its periodic work as a `Job`.")
         }
     }

@@ -6,7 +6,7 @@ import Testing
 struct GatewayExtensionTests {
     @Test("Only GatewayCore extends Gateway")
     func onlyGatewayCoreExtendsGateway() throws {
-        let files = try SourceTree.modules().flatMap { SourceTree.swiftFiles(under: $0) }
+        let files = try SourceTree.files(under: ".", containing: "extension Gateway")
         let extending = try files.filter {
             try !SourceTree.words(#"\bextension (?:GatewayCore\.)?(Gateway)\b(?!\.)"#, in: [$0])
                 .isEmpty

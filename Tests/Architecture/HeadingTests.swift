@@ -6,7 +6,7 @@ import Testing
 struct HeadingTests {
     @Test("Every MARK comment has a title", arguments: [".", "../Tests"])
     func titles(directory: String) throws {
-        let files = SourceTree.swiftFiles(under: directory)
+        let files = try SourceTree.files(under: directory, containing: "// MARK:")
         #expect(!files.isEmpty)
         for file in files {
             let untitled = try SourceTree.words(#"(?m)^ *(// MARK:[^A-Za-z\n]*)$"#, in: [file])

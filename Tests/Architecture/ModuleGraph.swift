@@ -1,9 +1,11 @@
 /// The dependency graph of the modules.
 struct ModuleGraph {
     private let modules: [ModuleTable.Module]
+    private let dependencies: [String: [String]]
 
     init(_ modules: [ModuleTable.Module]) {
         self.modules = modules
+        dependencies = Dictionary(modules.map { ($0.name, $0.dependencies) }, uniquingKeysWith: +)
     }
 
     /// The lines of a Mermaid flowchart that shows the transitive reduction of the graph, with one
@@ -31,8 +33,7 @@ struct ModuleGraph {
         var found: Set<String> = []
         var pending = Array(names)
         while let name = pending.popLast() {
-            let direct = modules.first { $0.name == name }?.dependencies ?? []
-            pending += direct.filter { found.insert($0).inserted }
+            pending += dependencies[name, default: []].filter { found.insert($0).inserted }
         }
         return found
     }

@@ -42,7 +42,7 @@ struct OperatorTextTests {
 
     @Test("No message refers to the Deploy directory, which an installed server does not have")
     func messagesNeedNoCheckout() throws {
-        for file in ModuleTable.modules.flatMap({ SourceTree.swiftFiles(under: $0.path) }) {
+        for file in try SourceTree.files(under: ".", containing: "Deploy/") {
             let mentions = try SourceTree.read(file).split(separator: "\n").filter { line in
                 // `warbler setup` may read a file of the checkout in which it was built.
                 line.contains("Deploy/") && !line.contains("/../Deploy/")

@@ -36,7 +36,7 @@ struct PlantedBugTests {
             for case let name as String in walk ?? .init() where !name.hasSuffix(".swift") {
                 let path = root.appendingPathComponent(directory).appendingPathComponent(name)
                 guard let text = try? String(contentsOf: path, encoding: .utf8) else { continue }
-                if text.contains(Self.condition) { setters.append("\(directory)/\(name)") }
+                if text.containsBytes(of: Self.condition) { setters.append("\(directory)/\(name)") }
             }
         }
         #expect(setters.isEmpty)
@@ -48,7 +48,8 @@ struct PlantedBugTests {
             line.firstMatch(of: #/^ *case (\w+) = /#).map { String($0.1) }
         }
         #expect(!cases.isEmpty)
-        let all = try sources().map(\.text).joined()
+        let all = try sources().flatMap(\.text.lines).filter { $0.containsBytes(of: "PlantedBug.") }
+            .joined()
         for bug in cases {
             let occurrences = all.components(separatedBy: "PlantedBug.\(bug).isActive").count - 1
             #expect(occurrences == 1, "\(bug) is used in \(occurrences) places")
@@ -65,7 +66,9 @@ struct PlantedBugTests {
     }
 
     private static func outsideTheCondition(_ text: String) -> [String] {
-        guard text.contains("PlantedBug") || text.contains(condition) else { return [] }
+        guard text.containsBytes(of: "PlantedBug") || text.containsBytes(of: condition) else {
+            return []
+        }
         var found: [String] = []
         /// The enclosing `#if` conditions. An element is true if it is `PLANTED_BUGS`.
         var open: [Bool] = []

@@ -33,8 +33,9 @@ struct SettingTests {
 
     /// Returns the text of all Swift files in a directory, without comment lines.
     private static func code(under directory: String) throws -> String {
-        try SourceTree.swiftFiles(under: directory).map(SourceTree.read).joined()
-            .replacingOccurrences(of: #"(?m)^ *//.*$"#, with: "", options: .regularExpression)
+        try SourceTree.swiftFiles(under: directory).map(SourceTree.read).flatMap(\.lines)
+            .filter { !$0.containsBytes(of: "//") || !$0.drop { $0 == " " }.hasPrefix("//") }
+            .joined(separator: "\n")
     }
 
     /// Returns the capture groups of every match.
@@ -58,18 +59,24 @@ struct SettingTests {
     /// The check compares names, so it cannot detect an unread field with a common name.
     @Test("Every setting is used outside its declaration and its schema entry")
     func readers() throws {
-        var counts: [Substring: Int] = [:]
-        for word in try Self.code(under: ".").utf8.split(whereSeparator: Self.isSeparator) {
-            counts[Substring(word), default: 0] += 1
+        let code = try Self.code(under: ".")
+        let unread = fields.filter {
+            Self.count(ofWord: String($0.split(separator: ".").last ?? ""), in: code, limit: 3) < 3
         }
-        let unread = fields.filter { counts[$0.split(separator: ".").last ?? "", default: 0] < 3 }
         #expect(fields.contains("limits.jsonDepth") && unread.isEmpty, "\(unread)")
+        #expect(Self.count(ofWord: "port", in: "port export ports port2 a.port", limit: 3) == 2)
     }
 
-    private static func isSeparator(_ byte: UInt8) -> Bool {
-        switch Unicode.Scalar(byte) {
-        case "a"..."z", "A"..."Z", "0"..."9": false
-        default: true
+    /// Counts the occurrences that are not next to a letter or a digit, up to `limit`.
+    private static func count(ofWord word: String, in text: String, limit: Int) -> Int {
+        text.withCString { start in
+            var (count, rest) = (0, start)
+            while count < limit, let match = UnsafePointer(strstr(rest, word)) {
+                rest = match + word.utf8.count
+                let neighbours = [match == start ? 0 : match[-1], rest.pointee]
+                if neighbours.allSatisfy({ isalnum(Int32($0)) == 0 }) { count += 1 }
+            }
+            return count
         }
     }
 }

@@ -5,6 +5,7 @@ enum SourceTree {
     static let root = URL(fileURLWithPath: #filePath)
         .deletingLastPathComponent().deletingLastPathComponent().deletingLastPathComponent()
     static let sources = root.appendingPathComponent("Sources").resolvingSymlinksInPath()
+    private static let sourcesPath = sources.path
 
     /// Returns `Group/Module` for every module directory that contains a source file in any
     /// language.
@@ -33,6 +34,11 @@ enum SourceTree {
             .map { "\(directory)/\($0)" }
     }
 
+    /// Returns the sorted paths of the Swift files in a directory that contain `text`.
+    static func files(under directory: String, containing text: String) throws -> [String] {
+        try swiftFiles(under: directory).filter { try read($0).containsBytes(of: text) }
+    }
+
     /// Returns the text of the pattern's first capture group for every match in the files.
     static func words(_ pattern: String, in files: [String]) throws -> Set<String> {
         let expression = try NSRegularExpression(pattern: pattern)
@@ -48,6 +54,28 @@ enum SourceTree {
     }
 
     static func read(_ file: String) throws -> String {
-        try String(contentsOf: sources.appendingPathComponent(file), encoding: .utf8)
+        try String(contentsOfFile: "\(sourcesPath)/\(file)", encoding: .utf8)
+    }
+}
+
+/// Searches that compare bytes. Comparing characters takes seconds for each pass over the sources.
+extension String {
+    func containsBytes(of text: String) -> Bool { strstr(self, text) != nil }
+
+    /// Returns the offset of the next of these ASCII characters, or the offset of the string's end.
+    func byteOffset(ofAny characters: String, from start: Int) -> Int {
+        withCString { start + Int(strcspn($0 + start, characters)) }
+    }
+
+    /// All lines, including empty ones.
+    var lines: [String] {
+        var (lines, start) = ([String](), 0)
+        while start <= utf8.count {
+            let end = byteOffset(ofAny: "\n", from: start)
+            let first = utf8.index(startIndex, offsetBy: start)
+            lines.append(String(self[first..<utf8.index(startIndex, offsetBy: end)]))
+            start = end + 1
+        }
+        return lines
     }
 }

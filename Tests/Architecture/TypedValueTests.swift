@@ -24,12 +24,11 @@ struct TypedValueTests {
     ]
 
     /// Returns whether a line breaks a rule. Comments and constant tables are exempt.
-    private static func violates(_ line: Substring, _ rule: NSRegularExpression) -> Bool {
-        guard !line.drop(while: \.isWhitespace).hasPrefix("//"), !line.contains("static let") else {
-            return false
-        }
-        let text = String(line)
-        return rule.firstMatch(in: text, range: NSRange(text.startIndex..., in: text)) != nil
+    private static func violates(_ line: String, _ rule: NSRegularExpression) -> Bool {
+        // Every rule names one of these types, and few lines do.
+        (line.containsBytes(of: "String") || line.containsBytes(of: "UInt64"))
+            && rule.firstMatch(in: line, range: NSRange(line.startIndex..., in: line)) != nil
+            && !line.drop(while: \.isWhitespace).hasPrefix("//") && !line.contains("static let")
     }
 
     @Test(
@@ -42,13 +41,12 @@ struct TypedValueTests {
     )
     func declarations(pattern: String, badExample: String, remedy: String) throws {
         let rule = try NSRegularExpression(pattern: pattern)
-        #expect(Self.violates(badExample[...], rule))
+        #expect(Self.violates(badExample, rule))
         for module in Self.modules {
             let files = SourceTree.swiftFiles(under: module)
             #expect(!files.isEmpty, "\(module) does not exist")
             for file in files {
-                for line in try SourceTree.read(file).split(separator: "\n")
-                where Self.violates(line, rule) {
+                for line in try SourceTree.read(file).lines where Self.violates(line, rule) {
                     Issue.record("\(file): use \(remedy) in `\(line)`")
                 }
             }
@@ -64,8 +62,7 @@ struct TypedValueTests {
         #expect(Self.violates("case remote(userID: String)", rule))
         for module in try SourceTree.modules() where !module.hasSuffix("/AdminProtocol") {
             for file in SourceTree.swiftFiles(under: module) {
-                for line in try SourceTree.read(file).split(separator: "\n")
-                where line.contains("String") && Self.violates(line, rule) {
+                for line in try SourceTree.read(file).lines where Self.violates(line, rule) {
                     Issue.record("\(file): use UserID, RoomID, EventID or DeviceID in `\(line)`")
                 }
             }
