@@ -4,7 +4,7 @@ import random
 
 import pytest
 
-from harness.cluster import Cluster
+from harness.cluster import Cluster, has_lost_one_of_three
 from harness.cluster_chat import check_everywhere, finish, start_chat
 from harness.eventually import eventually
 from harness.history import History
@@ -104,9 +104,10 @@ def test_nodes_join_drain_and_leave_under_load_with_single_use_join_tokens(conte
     cluster.wait_until(lambda status: len(status["nodes"]) == 3)
 
     # With two of three nodes up, no further node may be stopped or removed.
+    cluster.wait_until(lambda status: status["failure_tolerance"] == 1, cluster.nodes["c"])
     cluster.nodes["c"].cli("cluster", "can-stop")
     cluster.nodes["d"].kill()
-    cluster.wait_until(lambda status: status["failure_tolerance"] == 0, cluster.nodes["a"])
+    cluster.wait_until(has_lost_one_of_three, cluster.nodes["a"])
     result = cluster.nodes["a"].cli("cluster", "can-stop", "c", check=False)
     assert result.returncode == 1 and "E-CLUSTER-QUORUM" in result.stderr, result
     result = cluster.nodes["a"].cli("cluster", "remove", "c", "--yes", check=False)

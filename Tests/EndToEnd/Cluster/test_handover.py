@@ -6,7 +6,7 @@ from urllib.parse import quote
 
 import pytest
 
-from harness.cluster import Cluster
+from harness.cluster import Cluster, has_lost_one_of_three
 from harness.eventually import eventually
 from harness.matrix import Client
 
@@ -51,7 +51,7 @@ def test_stopping_node_hands_over_its_partitions_before_it_exits(context):
     first.wait_clean_exit()
     assert "leadership handed over" in first.log_text()
 
-    cluster.wait_until(lambda status: status["failure_tolerance"] == 0)
+    cluster.wait_until(has_lost_one_of_three)
     for number, node in enumerate(others):
         anna.clone(node.port).send(room, f"after{number}", "after the exit")
         assert _terms(node) == terms, "the exit caused an election"

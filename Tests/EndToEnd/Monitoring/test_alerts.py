@@ -121,7 +121,7 @@ def test_missing_backup_fires_and_resolves_in_all_channels(context):
     _await_events(webhook, "backup_missing", ("firing", ""), ("resolved", ""))
     assert [body["groupKey"] for body in webhook.accepted].count(alert["id"]) == 2
     assert alert["id"] in node.cli("alert", "list", "--resolved").stdout
-    assert set(webhook.heartbeats) == {SECRET_PATH}
+    assert eventually(lambda: set(webhook.heartbeats), "a heartbeat arrives") == {SECRET_PATH}
     _assert_room_matches_webhook(webhook, anna, node)
 
 

@@ -311,7 +311,13 @@ def test_status_command_reports_the_state_of_the_node(context):
         target=lambda: anna.clone().sync(since=since, timeout=30_000), daemon=True
     )
     waiting.start()
-    report = eventually(node.status, "the sync is waiting", 20, until=lambda status: status["waiting_syncs"] >= 1)
+
+    def is_idle(status):
+        # Background jobs also append entries.
+        is_applied = all(row["applied_index"] == row["last_index"] for row in status["partitions"])
+        return is_applied and status["waiting_syncs"] >= 1
+
+    report = eventually(node.status, "the sync is waiting and all entries are applied", 20, until=is_idle)
     _check_shape(report, STATUS_SHAPE, "status")
     assert report["ready"] is True and report["reasons"] == [], report
     assert report["server_name"] == "warbler.test" and report["connections"] >= 2, report

@@ -11,7 +11,7 @@ import pytest
 from harness import content_encryption, file_encryption
 from harness.audit_log import audit, line
 from harness.backups import restore, wait_for_backup
-from harness.cluster import Cluster
+from harness.cluster import Cluster, has_lost_one_of_three
 from harness.cluster_chat import check_everywhere, start_chat
 from harness.defaults import FEW
 from harness.eventually import eventually
@@ -58,7 +58,7 @@ def test_thief_cannot_sign_in_join_or_decrypt_later_messages(context):
     assert read_messages(anna.clone(stolen.port), room)
     stolen.kill()
     thief = Thief(context, stolen)
-    cluster.wait_until(lambda status: status["failure_tolerance"] == 0 and status["quorum"])
+    cluster.wait_until(lambda status: has_lost_one_of_three(status) and status["quorum"])
 
     output = node.cli("cluster", "remove", "c", "--compromised", "--yes").stdout
     assert "attacker can still read" in output and "you must replace" in output

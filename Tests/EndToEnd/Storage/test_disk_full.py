@@ -74,7 +74,11 @@ def test_writes_are_refused_below_the_disk_reserve_and_resume_above_it(context):
             assert {event["event_id"] for event in page_to_start(anna, room)} >= set(acknowledged)
             anna.sync(full_state=True)
             with node.connect() as connection:
-                ready = connection.request("GET", "/readyz")
+                # The node checks itself twice per second, so it can refuse a write before it reports the cause.
+                ready = eventually(
+                    lambda: connection.request("GET", "/readyz"), "/readyz reports a problem", 30,
+                    until=lambda response: response.status != 200 or "problems" in response.json(),
+                )  # fmt: skip
             assert ready.status == 200 and ready.json()["problems"] == ["out_of_space"], ready.body
             # Admin commands are refused too, except those that free space or revoke access.
             result = node.cli("user", "create", "ben", input="a good password\n", check=False)

@@ -8,6 +8,11 @@ from .node import NotReady, Release, free_port
 from .wire import hosts
 
 
+def has_lost_one_of_three(status):
+    """Returns whether a node is down. A failure tolerance of 0 does not show that, because a slow node also causes it."""
+    return status["failure_tolerance"] == 0 and sum(node["up"] for node in status["nodes"]) == 2
+
+
 class Cluster:
     """A cluster that the first node creates and that the others join through `warbler cluster add`."""
 

@@ -1,5 +1,4 @@
 import Configuration
-import Platform
 import Primitives
 import Synchronization
 import Testing
@@ -223,7 +222,6 @@ struct ConnectionLifecycleTests {
             let signal = Signal()
             do {
                 let parked = await test.recorder.parked(1)
-                parked[0].trace.enter(.wait)
                 parked[0].onClose { signal.raise() }
             }
             client.shutdownSending()

@@ -1,5 +1,6 @@
 import Dispatch
 import Logging
+import Platform
 import Primitives
 import Synchronization
 
@@ -26,6 +27,8 @@ final class TestServer: Sendable {
         private let contents = Mutex(Contents())
 
         func park(_ responder: Responder) {
+            // The test may resume seconds later, which must not make the request count as slow.
+            responder.trace.enter(.wait)
             let woken = contents.withLock { contents in
                 contents.parked.append(responder)
                 let woken = contents.waiting.filter { $0.count <= contents.parked.count }
