@@ -14,6 +14,7 @@ import pytest
 from harness import hostile
 from harness.cluster import Cluster
 from harness.compiler import compile_c
+from harness.defaults import FEW
 from harness.matrix import Client, Refused
 from harness.remote_cli import PREFIX, PUBLIC
 from harness.wire import Connection, Transport
@@ -103,7 +104,7 @@ class Bystander(threading.Thread):
 @pytest.mark.timeout(2_400)
 @pytest.mark.parametrize(
     "transport, stride",
-    [pytest.param(Transport.HTTP2, 12, id="sample", marks=pytest.mark.ci)]
+    [pytest.param(Transport.HTTP2, 24, id="sample", marks=pytest.mark.ci)]
     + [pytest.param(transport, 1, id=transport.name.lower()) for transport in Transport],
     indirect=["transport"],
 )
@@ -111,7 +112,7 @@ def test_hostile_text_in_every_field_stalls_no_node_and_no_other_user(context, t
     """Sends one case in `stride`, counted across all routes."""
     numbers = itertools.count()
     cases = hostile.all_cases()
-    cluster = Cluster(context, 3, SETTINGS)
+    cluster = Cluster(context, 3, SETTINGS if stride == 1 else SETTINGS | FEW)
     ports = [node.port for node in cluster.nodes.values()]
     bystander = Bystander(ports)
     attack = Attack(ports, Client.register(ports[0], "peer").user)

@@ -18,6 +18,7 @@ import pytest
 from harness.audit_log import Rsyslog, audit, line, lines, verify_with_go
 from harness.clock import ahead, restart_with_skew
 from harness.cluster import Cluster
+from harness.defaults import FEW
 from harness.eventually import eventually
 from harness.matrix import Client
 from harness.node import binary
@@ -189,7 +190,7 @@ def test_audit_log_aggregates_a_flood_of_failed_logins(context):
 @pytest.mark.parametrize("outage_seconds", [pytest.param(3, marks=pytest.mark.ci), 60])
 def test_syslog_receives_every_audit_entry_despite_an_outage(context, outage_seconds):
     receiver = Rsyslog(context.scratch / "rsyslog")
-    cluster = Cluster(context, 3, settings={"audit": receiver.settings})
+    cluster = Cluster(context, 3, settings={**FEW, "audit": receiver.settings})
     node = cluster.nodes["a"]
     node.create_account("bert", "a long password")
 

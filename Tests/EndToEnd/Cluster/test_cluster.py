@@ -13,7 +13,6 @@ from harness.matrix import Client, Refused, now
 FEW = {"partitions": {"count": 8}}
 
 
-@pytest.mark.ci
 @pytest.mark.timeout(240)
 def test_leader_kills_lose_no_acknowledged_message(context):
     cluster = Cluster(context, 3, FEW)

@@ -15,7 +15,10 @@ from harness.prerequisites import needs_root, program
 import pages
 from reference import ROOT
 
-TUTORIALS = [ROOT / "README.md", *sorted((ROOT / "Specs" / "Tutorials").glob("*.md"))]
+TUTORIALS = [
+    pytest.param(page, id=page.stem, marks=[pytest.mark.ci] if page.stem in ("README", "QuickStart") else [])
+    for page in (ROOT / "README.md", *sorted((ROOT / "Specs" / "Tutorials").glob("*.md")))
+]
 _END_OF_STEP = "--- end of step ---"
 
 
@@ -40,9 +43,8 @@ def _missing_line(expected, output):
     return None
 
 
-@pytest.mark.ci
 @pytest.mark.timeout(240)
-@pytest.mark.parametrize("page", TUTORIALS, ids=lambda page: page.stem)
+@pytest.mark.parametrize("page", TUTORIALS)
 def test_tutorial_commands_produce_the_documented_output(context, page):
     program("jq")
     checkout, steps = Checkout(context), _steps(page)

@@ -24,12 +24,12 @@ DISK_MEGABYTES_LONG = 1_536
 COPIES_MAX = 40
 
 
-@pytest.mark.ci
+@pytest.mark.parametrize("cuts", [pytest.param(4, marks=pytest.mark.ci), 10])
 @pytest.mark.timeout(240)
 @pytest.mark.long_timeout(3600)
-def test_power_loss_under_load_loses_no_acknowledged_message(context):
+def test_power_loss_under_load_loses_no_acknowledged_message(context, cuts):
     require()
-    cuts = context.pick(10, 50)
+    cuts = context.pick(cuts, 5 * cuts)
     rng = random.Random()
     size = context.pick(DISK_MEGABYTES, DISK_MEGABYTES_LONG)
     disk = LoopDisk(context.scratch / "disk.img", context.scratch / "disk").make(size)

@@ -1,6 +1,7 @@
 """Users who chat through all nodes of a cluster, and checks of the history that each node returns afterwards."""
 
 import threading
+import time
 
 from .history import Send, check_room, page_to_start
 from .matrix import Client, Refused, now
@@ -36,7 +37,11 @@ class ChatSender(threading.Thread):
                 self.history.begin(send)
                 if self.roams:
                     attempt += 1
+                first_attempt = attempt
                 while send.event is None:
+                    if attempt - first_attempt >= len(self.ports):
+                        # All nodes have failed. A busy loop would take the CPU that they need to recover.
+                        time.sleep(0.01)
                     port = self.ports[attempt % len(self.ports)]
                     try:
                         event = clients[port].send(self.room, transaction, send.body)
