@@ -74,7 +74,8 @@ struct BlobTests {
             var generator = SystemRandomNumberGenerator()
             for _ in 0..<50 {
                 let ends = [0, 1].map { _ in Int.random(in: 0...count, using: &generator) }.sorted()
-                #expect(try reader.read(ends[0]..<ends[1]) == Array(content[ends[0]..<ends[1]]))
+                let range = ends[0]..<ends[1]
+                #expect(try Data(reader.read(range)) == Data(content[range]))
             }
         }
     }
