@@ -22,6 +22,8 @@ REGION_SEEDS_PER_TEST = 100
 #: Only the test build can run with upgrades, so the full tier uses that build too.
 UPGRADE_OPTIONS = ("--upgrades", "--minutes", 0.5)
 UPGRADE_SEEDS_PER_TEST = 50
+#: The first node becomes slow after 5 seconds, so 30 seconds include the progress checks.
+SLOW_OPTIONS = ("--slow-nodes", "--minutes", 0.5)
 #: The options for the planted bugs in code that only some kinds of cluster run.
 BUG_OPTIONS = {
     "own-write-ignored": REGION_OPTIONS,
@@ -30,7 +32,7 @@ BUG_OPTIONS = {
     "installation-not-stored": ("--nodes", 3),
     "installation-keeps-sessions": ("--nodes", 3, "--no-members"),
     "promoted-without-files": ("--nodes", 1, "--members", "--minutes", 0.5),
-    "slow-leader-stays": ("--slow-nodes", "--nodes", 3),
+    "slow-leader-stays": (*SLOW_OPTIONS, "--nodes", 3),
     "level-assumed": UPGRADE_OPTIONS,
     "majority-finalizes": ("--upgrades", "--nodes", 3, "--no-members", "--minutes", 0.3),
     "snapshot-not-converted": UPGRADE_OPTIONS,
@@ -106,7 +108,7 @@ def test_simulated_key_rotations_keep_all_invariants(seeds, options):
     ("offset", "seeds"), [pytest.param(0, 3, marks=pytest.mark.ci), *((3 + n * 100, 100) for n in range(20))]
 )
 def test_healthy_majority_makes_progress_beside_slow_nodes(offset, seeds):
-    run = _simulate("--seed", int(os.environ.get("WARBLER_SEED", 1)) + offset, "--seeds", seeds, "--slow-nodes")
+    run = _simulate("--seed", int(os.environ.get("WARBLER_SEED", 1)) + offset, "--seeds", seeds, *SLOW_OPTIONS)
     assert run.returncode == 0, _tail(run, 60)
 
 

@@ -122,6 +122,12 @@ package struct SimulationOptions: Sendable {
         faults.kinds = Fault.Kind.slowness + Fault.Kind.slowness
         faults.kinds += [.crash, .isolation, .pause, .hungDisk]
         faults.gap = Span.seconds(2)...Span.seconds(32)
+        faults.openingKinds = Fault.Kind.slowness
+        // A quiet cluster has few writes that reveal a slow node, and is cheap to simulate.
+        if !seed.isMultiple(of: 10) {
+            clients.clients = nodes
+            clients.roams = false
+        }
     }
 
     /// Turns the run into one with regions. The nodes and the partitions then follow the layout.

@@ -134,6 +134,8 @@ struct FaultPlan: Sendable {
     struct Settings: Sendable {
         var kinds: [Fault.Kind] = Fault.Kind.usual
         var gap: ClosedRange<UInt64> = Span.seconds(2)...Span.seconds(9)
+        /// If not empty, the run opens with a fault of one of these kinds, without a gap.
+        var openingKinds: [Fault.Kind] = []
     }
 
     static func draw(_ settings: Settings, until end: UInt64, _ random: RandomStreams) -> [Fault] {
@@ -142,9 +144,10 @@ struct FaultPlan: Sendable {
         // Let the cluster elect its first leaders without faults.
         var time = Span.seconds(5)
         while true {
-            time += random.within(settings.gap)
+            let isOpening = faults.isEmpty && !settings.openingKinds.isEmpty
+            if !isOpening { time += random.within(settings.gap) }
             guard time < end else { return faults }
-            let kind = random.one(of: settings.kinds)
+            let kind = random.one(of: isOpening ? settings.openingKinds : settings.kinds)
             faults.append(
                 Fault(kind, number: faults.count + 1, at: time, leaderPerMille: 600, &random)
             )
