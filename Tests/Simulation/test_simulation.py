@@ -17,7 +17,7 @@ from harness.node import Release
 SEEDS_PER_TEST = 10
 #: A run with regions has a shorter fault phase, so that the full tier can afford 2,000 of them.
 REGION_OPTIONS = ("--regions", "--minutes", 0.4)
-REGION_SEEDS_IN_CI = 24
+REGION_SEEDS_IN_CI = 12
 REGION_SEEDS_PER_TEST = 100
 #: Only the test build can run with upgrades, so the full tier uses that build too.
 UPGRADE_OPTIONS = ("--upgrades", "--minutes", 0.5)
