@@ -97,8 +97,6 @@ def test_lagging_joining_restarted_and_recovered_nodes_keep_roles_ip_rules_and_a
 
     # The node keeps running, so that it must update its caches.
     network.isolate(lagging)
-    # Until the connections time out, the kernel would deliver the entries later.
-    eventually(lambda: first.metric("warbler_peer_up") == second.metric("warbler_peer_up") == 1, "the connections end")
     cluster.wait_until(lambda status: status["nodes_up"] == "2 of 3" and status["quorum"] == "yes", first)
     first.cli("access", "clear", "--role", "moderator")
     first.cli("access", "deny", "0.0.0.0/0", "--role", "auditor")
@@ -107,6 +105,8 @@ def test_lagging_joining_restarted_and_recovered_nodes_keep_roles_ip_rules_and_a
     _truncate(first, second)
     entries = _entries(first)
     installed = lagging.metric(INSTALLED)
+    # Until the connections time out, the kernel would still deliver the entries.
+    eventually(lambda: network.connections_to(lagging), "the connections end", until=lambda found: not found)
     network.heal()
     cluster.wait_until(lambda status: status["failure_tolerance"] == 1, lagging)
     eventually(lambda: lagging.metric(INSTALLED) >= installed + 2, "the snapshots are installed")

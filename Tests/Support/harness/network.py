@@ -116,6 +116,14 @@ class Network:
                 self.lose(node, other)
                 self.lose(other, node)
 
+    def connections_to(self, node):
+        """Returns the TCP connections on which the other nodes have undelivered data for `node`."""
+        query = ["ss", "-Htn", "exclude", "syn-sent", "exclude", "time-wait", "dst", self.places[node][1]]
+        spaces = [space for other, (space, _) in self.places.items() if other is not node]
+        output = b"".join(subprocess.check_output(["ip", "netns", "exec", space, *query]) for space in spaces)
+        # The third column is the number of unacknowledged bytes.
+        return [line for line in output.splitlines() if int(line.split()[2])]
+
     def drop_incoming(self, node):
         """Drops all packets from other nodes to `node`. Its outgoing packets still arrive."""
         for other in self.places:
