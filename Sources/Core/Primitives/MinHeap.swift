@@ -1,9 +1,9 @@
 /// A binary min-heap. Inserting or removing an element takes O(log n) time.
 ///
 /// The order of equal elements is deterministic, but it is not the order of insertion.
-package struct MinHeap<Element: Comparable> {
+@usableFromInline package struct MinHeap<Element: Comparable> {
     /// The elements in heap order. Do not modify them. The setter is for the inlinable methods.
-    package var elements: [Element]
+    @usableFromInline package var elements: [Element]
 
     /// Creates a heap of the given elements in O(n log n) time.
     @inlinable package init(_ elements: [Element] = []) {
