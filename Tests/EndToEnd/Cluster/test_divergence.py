@@ -93,7 +93,10 @@ def test_changed_row_is_repaired_without_a_command(context, case):
     if case == "killed":
         c.kill()
         c.start()
-    eventually(lambda: c.metric("warbler_raft_snapshots_installed_total"), "the node installs the majority's snapshot")
+        # The installation may precede the kill, which resets the counter.
+        eventually(lambda: data_partitions(c).get(1, {}).get("snapshot_index"), "the node has the majority's snapshot")
+    else:
+        eventually(lambda: c.metric("warbler_raft_snapshots_installed_total"), "the node installs a snapshot")
     scene.await_equal_rows()
     assert [scene.resolve(node) for node in (a, b, c)] == [scene.room] * 3
     eventually(lambda: ("replica_repaired", "c") in firing(a), "an alert names the node")
@@ -112,7 +115,8 @@ def test_changed_row_is_repaired_without_a_command(context, case):
 @pytest.mark.timeout(240)
 @pytest.mark.parametrize(("name", "number"), [("0", 0), ("audit", 0xFFFE)])
 def test_control_and_audit_partitions_are_repaired(context, name, number):
-    scene = Scene(context, **SHORT_SNAPSHOTS["testing"])
+    # A truncation while the node is stopped would replace the changed row with a snapshot.
+    scene = Scene(context, **SHORT_SNAPSHOTS["testing"] | {"truncation_wait_seconds": 600})
     a, _, c = scene.nodes
     scene.change_row(c, "!wrong", number)
     # This writes to both partitions.
