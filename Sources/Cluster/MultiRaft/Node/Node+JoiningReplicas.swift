@@ -161,12 +161,12 @@ extension Node {
         )
         let observe = settings.observeNewReplica
         let token = shared.register(read: { [shared, keys, stateStore] index in
+            // There is no index if the new replica has failed too, or if the node is stopping.
+            guard index != nil else { return }
             // Until this point, keys are served from the previous replica's rows.
             if partition == .keys { keys.use(space) }
             shared.clearFault(partition)
             shared.leases.noteOldRows()
-            // There is no index if the node is stopping.
-            guard index != nil else { return }
             observe?(StateReader(shared.spaces[partition], stateStore), shared.applied(partition))
         })
         scheduler.inbox.put(.input(.awaitReady([partition], token: token)))

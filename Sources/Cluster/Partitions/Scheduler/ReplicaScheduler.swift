@@ -210,7 +210,8 @@ package struct ReplicaScheduler: Sendable {
         var stillAwaiting: [(partitions: [PartitionID], token: UInt64)] = []
         for one in awaiting {
             if try one.partitions.allSatisfy({ try isServing($0) }) {
-                output.responses.append(.read(token: one.token, .zero))
+                let hasFailed = one.partitions.contains { outOfService.contains($0) }
+                output.responses.append(.read(token: one.token, hasFailed ? nil : .zero))
             } else {
                 stillAwaiting.append(one)
             }

@@ -39,7 +39,7 @@ package enum SchedulerInput: Sendable {
     /// now committed in these partitions. It fails with `nil` after a timeout.
     case read([PartitionID], token: UInt64)
     /// A request that completes, as a read at index 0, once this node can serve all these
-    /// partitions and has applied their existing entries.
+    /// partitions and has applied their existing entries. It fails if one is out of service.
     case awaitReady([PartitionID], token: UInt64)
     /// The storage thread has made this batch and all earlier ones durable.
     case logSynced(batch: UInt64)
