@@ -16,19 +16,19 @@ struct AuditRestoreState {
     /// The converter of the Raft snapshot, if the restore point precedes its feature level. The
     /// audit partition then gets a new Raft log with the same audit entries.
     var converter: AuditSnapshotConverter?
-    private var hasUndoneExpiry = false
     private let begunAt = WallTime.now
 
     /// Returns whether the restore copies the next fact of the audit partition.
     ///
-    /// - Parameter undoesExpiry: Whether the restored feature level has no expired entries.
-    mutating func keeps(_ fact: Fact, undoesExpiry: Bool) -> Bool {
-        if case .auditEntriesExpired = fact, undoesExpiry {
-            hasUndoneExpiry = true
-            return false
+    /// - Parameter isLater: Whether the fact was written after the restore point.
+    /// - Parameter level: The restored feature level.
+    func keeps(_ fact: Fact, isLater: Bool, at level: FeatureLevel) -> Bool {
+        if isLater {
+            // A later Raft snapshot can have a newer row layout, or lack entries that return.
+            if case .snapshotDue = fact { return false }
+            if case .snapshotSealed = fact { return false }
+            if case .auditEntriesExpired = fact { return fact.requiredLevel <= level }
         }
-        // The restored rows would not match the digest.
-        if case .snapshotSealed = fact, hasUndoneExpiry { return false }
         if case .keepAuditLog = fact.restoreRule { return true }
         return converter == nil
     }

@@ -249,9 +249,9 @@ struct RestoredLogs {
         var (entries, facts) = (entries, [Fact]())
         for index in entries.indices {
             // The audit log continues after the restore point, possibly at a higher level.
-            let undoesExpiry = entries[index].clock > end && level < AuditEntriesExpired.introduced
+            let isLater = entries[index].clock > end
             let written = try entries[index].facts
-            let kept = written.filter { audit.keeps($0, undoesExpiry: undoesExpiry) }
+            let kept = written.filter { audit.keeps($0, isLater: isLater, at: level) }
             if kept.count < written.count { entries[index].body = EntryBody.encode(kept) }
             facts += kept
         }
