@@ -146,14 +146,17 @@ def test_cluster_shares_login_limits_avoids_full_disks_and_reports_differing_set
         **strict, "storage": {"reserve_low_bytes": 1 << 44}, "limits": {"devices_per_user": 77},
     }  # fmt: skip
     full.write_config()
-    full.start()
+    # The node stays unready, because its peers have space.
+    full.launch()
     number = nodes.index(full)
     status = cluster.wait_until(
-        lambda status: status["failure_tolerance"] == 1
+        lambda status: status["nodes"][number].get("degraded") == "out_of_space"
         and status["nodes"][number]["leader_count"] == 0
         and status.get("config_differences"),
         other,
     )
+    assert status["failure_tolerance"] == 0, status
+    eventually(lambda: full.log_text().count("] ready ") == 2, "the node has started")
     differences = status["config_differences"]
     assert len(differences) == 1 and differences[0].startswith("limits.devices_per_user is "), status
     assert "and 77 on " in differences[0], status

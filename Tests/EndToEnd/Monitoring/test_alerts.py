@@ -378,7 +378,7 @@ def test_partition_without_rows_and_snapshot_raises_an_alert(context):
     anna = Client.register(node.port, "anna")
     room = anna.create_room()
     for number in range(60):
-        anna.send(room, f"t{number}", content(2_000, number).hex())
+        anna.send(room, f"t{number}", content(30_000, number).hex())
     await_snapshots(node)
     node.stop()
     corrupt_snapshot(node)
