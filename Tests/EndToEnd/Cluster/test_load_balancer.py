@@ -7,7 +7,6 @@ import pytest
 
 from harness.cluster import Cluster
 from harness.cluster_chat import finish, start_chat
-from harness.eventually import eventually
 from harness.haproxy import Balancer
 from harness.history import History
 from harness.node import free_port
@@ -32,8 +31,8 @@ def test_documented_haproxy_configuration_skips_a_node_that_is_down(context):
 
 
 @pytest.mark.timeout(120)
-def test_one_client_cannot_hold_many_connections_with_unfinished_requests(context):
-    limits = {"connections_per_address": 2, "body_grace_seconds": 60}
+def test_unfinished_requests_of_one_client_do_not_occupy_all_connections(context):
+    limits = {"connections": 30, "connections_per_address": 2, "body_grace_seconds": 60}
     cluster = Cluster(context, 3, {"partitions": {"count": 1}, "limits": limits})
     head = "POST /_matrix/client/v3/{} HTTP/1.1\r\nHost: a\r\nX-Forwarded-For: 203.0.113.9\r\nContent-Length: 2\r\n\r\n"
     with Balancer(context, cluster.nodes.values(), free_port()) as balancer:
@@ -48,10 +47,7 @@ def test_one_client_cannot_hold_many_connections_with_unfinished_requests(contex
                     rejected, _, _ = select.select(waiting, [], [], 10)
                     assert rejected and b"retry-after" in rejected[0].recv(4096).lower()
                     waiting.remove(rejected[0])
-            eventually(
-                lambda: all(node.metric("warbler_http_connections") < 10 for node in cluster.running()),
-                "the nodes close the rejected connections",
-            )
+            assert balancer.responds()
             for connection in waiting:
                 connection.sendall(b"{}")
                 assert connection.recv(4096).split()[1] == status

@@ -1,5 +1,7 @@
+import Configuration
 import NIOCore
 import Primitives
+import Synchronization
 
 /// Response writing.
 extension HTTP1Connection: ExchangeCarrier, Flushable {
@@ -252,7 +254,11 @@ extension HTTP1Connection: ExchangeCarrier, Flushable {
             guard case .ending = self.stage, let channelContext = self.channelContext else {
                 return
             }
-            if lingers, !self.inputClosed {
+            // A flood of rejected requests must not occupy the last quarter of the connections.
+            let limits = self.settings.limits
+            let capacity = min(limits.connections, limits.connectionsPerTrustedAddress)
+            let open = self.context.counters.connectionsOpen.load(ordering: .relaxed)
+            if lingers, !self.inputClosed, open * self.settings.eventLoops <= capacity / 4 * 3 {
                 channelContext.close(mode: .output, promise: nil)
             } else {
                 self.close()
