@@ -15,10 +15,10 @@ final class EmptyServerGuard: Sendable {
     /// The explanation for the server log.
     private struct Explanation: Error, CustomStringConvertible {
         let description = """
-            a client presented a token of another installation; asking it to retry so that it \
-            keeps its encryption keys. If the data volumes are not mounted or were lost, stop all \
-            nodes, and mount the volumes or restore a backup (Specs/HowTo/DisasterRecovery.md). If \
-            this is a new server, ask the users of the earlier server to sign out
+            a client presented a token of another installation. If the data volumes are not \
+            mounted or were lost, stop all nodes, and mount the volumes or restore a backup \
+            (Specs/HowTo/DisasterRecovery.md). If this is a new server, ask the users of the \
+            earlier server to sign out
             """
     }
 
