@@ -125,7 +125,10 @@ def test_base_backup_completes_although_no_leader_lasts_long_enough(context):
     context.note(f"{len(ended)} leader changes, {remote.proxy.uploaded_bytes / 1e6:.0f} MB uploaded")
     remote.proxy.bytes_per_second = None
     _fill(nodes[0], 7, "ben")
-    eventually(lambda: compacted() > before, "no former leader holds a view that prevents compaction", 90)
+    eventually(
+        lambda: [data_partitions(node)[1] for node in nodes], "no former leader holds a view that prevents compaction", 90,
+        until=lambda replicas: all(replica["compacted_index"] > before for replica in replicas),
+    )  # fmt: skip
     _check_restore(context, nodes, key, anna, room)
 
 

@@ -104,6 +104,8 @@ def test_administrators_sign_in_and_free_space_by_shortening_retention(context):
         preview, shorten, _ = _commands("Delete old messages", {"90d": "1s"})
         assert olga.json(*preview)["deletes"]["messages"] >= MESSAGES
         otto.cli(*_commands("Delete old messages", {"REQUEST_ID": olga.json(*shorten, "--yes")["id"]})[2])
+        # The compactions after the restarts may have freed space meanwhile.
+        _fill(nodes)
         _assert_full_and_ready(nodes)
         assert anna.sync() and message_bodies(anna, held) == {"kept"}
         olga.cli(*shorten, "--yes")
