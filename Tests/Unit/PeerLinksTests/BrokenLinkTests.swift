@@ -46,10 +46,10 @@ struct BrokenLinkTests {
     func reconnects() async throws {
         let (a, b) = (try LinkedNode(1), try LinkedNode(2))
         try await LinkedNode.with([a, b]) {
-            try await a.recorder.wait { $1.count { $0.isConnected(to: b) } >= 3 }
+            try await a.recorder.wait { $1.areConnected(PeerLane.allCases, to: b) }
             a.recorder.clear()
             await b.links.stop()
-            try await a.recorder.wait { $1.count(where: \.isFailure) >= 3 }
+            try await a.recorder.wait { $1.haveAllLanesFailed }
             // While the peer is down, messages to it are dropped rather than queued.
             a.recorder.clear()
             try await a.recorder.wait { _, events in
@@ -65,7 +65,7 @@ struct BrokenLinkTests {
             let again = try LinkedNode(2)
             try await again.start(at: try #require(b.address))
             again.links.setPeers([a.peer])
-            try await a.recorder.wait { $1.count { $0.isConnected(to: b) } >= 3 }
+            try await a.recorder.wait { $1.areConnected(PeerLane.allCases, to: b) }
             a.send(a.append(1), to: again)
             try await again.recorder.wait { received, _ in !received.isEmpty }
             await again.links.stop()
@@ -75,7 +75,7 @@ struct BrokenLinkTests {
             try await moved.start()
             #expect(moved.address != b.address)
             moved.links.setPeers([a.peer])
-            try await a.recorder.wait { $1.count { $0.isConnected(to: b) } >= 3 }
+            try await a.recorder.wait { $1.areConnected(PeerLane.allCases, to: b) }
             a.send(a.append(2), to: moved)
             try await moved.recorder.wait { received, _ in !received.isEmpty }
             await moved.links.stop()
@@ -87,14 +87,14 @@ struct BrokenLinkTests {
         let (a, b) = (try LinkedNode(1), try LinkedNode(2))
         try await LinkedNode.with([a, b]) {
             for round in 1...3 {
-                try await a.recorder.wait { $1.count { $0.isConnected(to: b) } >= 3 }
+                try await a.recorder.wait { $1.areConnected(PeerLane.allCases, to: b) }
                 a.send(a.append(UInt64(round)), to: b)
                 try await b.recorder.wait { received, _ in
                     received.last?.message.number == UInt64(round)
                 }
                 a.recorder.clear()
                 b.links.setPeers([])
-                try await a.recorder.wait { $1.count(where: \.isFailure) >= 3 }
+                try await a.recorder.wait { $1.haveAllLanesFailed }
                 b.links.setPeers([a.peer])
             }
         }
@@ -117,7 +117,7 @@ struct BrokenLinkTests {
                 if round % 10 == 0 { #expect(rawClient.isClosed()) }
             }
             #expect(rawClients.allSatisfy { $0.isClosed() })
-            try await peerNode.recorder.wait { $1.count { $0.isConnected(to: node) } >= 3 }
+            try await peerNode.recorder.wait { $1.areConnected(PeerLane.allCases, to: node) }
         }
     }
 }

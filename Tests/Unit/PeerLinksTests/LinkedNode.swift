@@ -215,6 +215,12 @@ extension LinkEvent {
 }
 
 extension [LinkEvent] {
+    var haveAllLanesFailed: Bool {
+        var lanes: Set<PeerLane> = []
+        for case .failed(_, let lane, _) in self { lanes.insert(lane) }
+        return lanes.count == PeerLane.allCases.count
+    }
+
     func areConnected(_ lanes: [PeerLane], to node: LinkedNode) -> Bool {
         lanes.allSatisfy { lane in contains { $0.isConnected(to: node, lane) } }
     }

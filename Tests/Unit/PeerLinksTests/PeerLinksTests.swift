@@ -143,7 +143,7 @@ struct PeerLinksTests {
     func removed() async throws {
         let (a, b) = (try LinkedNode(1), try LinkedNode(2))
         try await LinkedNode.with([a, b]) {
-            try await b.recorder.wait { $1.count { $0.isConnected(to: a) } >= 3 }
+            try await b.recorder.wait { $1.areConnected(PeerLane.allCases, to: a) }
             b.send(b.append(1), to: a)
             try await a.recorder.wait { received, _ in !received.isEmpty }
             var gone = b.peer
