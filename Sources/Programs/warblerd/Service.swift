@@ -312,12 +312,6 @@ final class Service: Sendable {
                 replicator.withLock { $0 }?.partitionChanged(at: batch.partition)
             }
         }
-        // A log replay does not report the removal of a row that only the previous replica had.
-        settings.observeNewReplica = { [self] rows, index in
-            do { publish(try AppliedChanges(replacementBy: rows, at: index)) } catch {
-                fatal(error)
-            }
-        }
         return RocksNode(
             settings: settings,
             log: files.log,

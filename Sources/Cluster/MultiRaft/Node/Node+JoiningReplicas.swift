@@ -159,15 +159,20 @@ extension Node {
             snapshot: seeded == nil ? nil : usableSnapshot(of: partition),
             seed: shared.random(32)
         )
-        let observe = settings.observeNewReplica
-        let token = shared.register(read: { [shared, keys, stateStore] index in
+        let token = shared.register(read: { [shared, keys, stateStore, publish, failed] index in
             // There is no index if the new replica has failed too, or if the node is stopping.
             guard index != nil else { return }
             // Until this point, keys are served from the previous replica's rows.
             if partition == .keys { keys.use(space) }
             shared.clearFault(partition)
             shared.leases.noteOldRows()
-            observe?(StateReader(shared.spaces[partition], stateStore), shared.applied(partition))
+            // A log replay does not report the removal of a row that only the previous replica had.
+            do {
+                let rows = StateReader(shared.spaces[partition], stateStore)
+                publish([try AppliedChanges(replacementBy: rows, at: shared.applied(partition))])
+            } catch {
+                failed(error)
+            }
         })
         scheduler.inbox.put(.input(.awaitReady([partition], token: token)))
         return (replica, rows)

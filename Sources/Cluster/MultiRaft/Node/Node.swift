@@ -64,6 +64,8 @@ package final class Node<Store: KeyValueStore>: Sendable {
     package let time: NodeTime
     let writeWatermark: @Sendable ([WatermarkEntry]) throws -> Void
     let send: @Sendable ([(to: NodeID, message: PeerMessage)]) -> Void
+    let publish: @Sendable ([AppliedChanges]) -> Void
+    let failed: @Sendable (any Error) -> Void
     private let effects: SchedulerLoop.Effects
 
     /// - Parameter entropy: Returns fresh random bytes from the kernel.
@@ -105,6 +107,8 @@ package final class Node<Store: KeyValueStore>: Sendable {
         self.time = time
         self.writeWatermark = writeWatermark
         self.send = send
+        self.publish = publish
+        self.failed = failed
         let keys = self.keys
         let toScheduler = SchedulerRelay()
         let transfers = TransferThread(failed: failed)
@@ -157,7 +161,7 @@ package final class Node<Store: KeyValueStore>: Sendable {
                     liveness.inbox.put(.peers(nodes))
                 }
                 if let voters = output.voterNodes { liveness.inbox.put(.voters(voters)) }
-                if !output.applied.isEmpty { publish(output.applied) }
+                if !output.applied.isEmpty { publish(shared.publishable(output.applied)) }
                 for found in output.divergences { settings.recordDivergence?(found) }
                 if let ids = output.partitionsBehind { shared.partitionsBehind = ids }
                 for typing in output.typing { onTyping(typing) }

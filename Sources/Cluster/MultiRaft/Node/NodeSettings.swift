@@ -34,8 +34,6 @@ package struct NodeSettings: Sendable {
     /// Receives each difference from another replica, in a scheduler iteration. If this node's
     /// replica is discarded, it is already out of service, but that decision is not durable yet.
     package var recordDivergence: (@Sendable (Divergence) -> Void)?
-    /// Receives the rows of a new replica when it enters service, in a scheduler iteration.
-    package var observeNewReplica: (@Sendable (StateReader, _ applied: LogIndex) -> Void)?
     package init(serverName: String, partitions: Int) {
         self.serverName = serverName
         self.partitions = partitions

@@ -243,6 +243,17 @@ final class NodeShared: Sendable {
         partitionFaults.withLock { for fault in faults { $0[fault.partition] = fault } }
     }
 
+    /// Omits the roles and IP rules of partitions that are out of service. A new replica replays
+    /// values that were revoked long ago, and publishes the current ones when it enters service.
+    func publishable(_ batches: [AppliedChanges]) -> [AppliedChanges] {
+        var batches = batches
+        let faults = faults
+        for index in batches.indices where faults[batches[index].partition] != nil {
+            batches[index].changes.removeAll(where: \.replacesAccess)
+        }
+        return batches
+    }
+
     /// Returns a partition to service.
     func clearFault(_ partition: PartitionID) { partitionFaults.withLock { $0[partition] = nil } }
 

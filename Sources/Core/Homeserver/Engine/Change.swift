@@ -54,6 +54,19 @@ package enum Change: Sendable, Hashable {
 }
 
 extension Change {
+    /// Whether the change carries a role or an IP rule, which caches adopt without reading any row.
+    package var replacesAccess: Bool {
+        switch self {
+        case .role, .initialOwner, .initialOwnersReplaced, .ipRules, .pendingIPRuleChange,
+            .accessReplaced:
+            true
+        case .room, .redaction, .receipts, .deviceLists, .membership, .user, .messagesDropped,
+            .tokensRevoked, .profile, .deactivated, .locked, .outbox, .delayedEvent, .integrations,
+            .deliveryCursor, .keyBlock, .keysDestroyed, .media, .partitionReplaced:
+            false
+        }
+    }
+
     /// Whether uploaded files may have been added or removed.
     package var mayAffectMedia: Bool {
         switch self {
