@@ -40,6 +40,9 @@ def test_server_without_accounts_does_not_sign_clients_out(context):
     node.cli("user", "create", "ben", "--generate-password")
     node.cli("user", "deactivate", "ben", "--erase", "--yes")
     assert statuses() == [429, 429, 401, 401, 503, 503]
+    with node.connect() as connection:
+        unmarked_token = "wbt_1_" + "A" * 43
+        assert connection.request("GET", f"{API}/sync", token=unmarked_token).status == 429
     node.stop()
     assert node.log_text().count("a token of another installation") == 1
 

@@ -98,7 +98,7 @@ struct BruteForceTests {
             for number in 0..<8 { _ = try await server.user("u\(number)").get("/account/whoami") }
             let alice = try await server.user("alice")
             _ = try await alice.get("/account/whoami")
-            let unknown = "wbt_1_" + String(repeating: "A", count: 43)
+            let unknown = String(alice.token.dropLast(20)) + String(repeating: "A", count: 20)
             func ask(from source: String) async throws -> Int {
                 try await server.ask(
                     "GET",

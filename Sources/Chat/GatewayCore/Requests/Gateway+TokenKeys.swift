@@ -34,8 +34,11 @@ extension Gateway {
     ) async throws -> MatrixError {
         let issuer = node.installationMark.issuer(of: token)
         guard issuer != .other else { return .otherInstallation }
-        guard let partition = AccessToken.partition(of: token, kind), storesAccounts(partition)
-        else { return .unknownToken() }
+        guard let partition = AccessToken.partition(of: token, kind) else { return .unknownToken() }
+        if issuer == .unknown, kind == .access, try !reading.localView().mayHaveUnmarkedTokens() {
+            return .otherInstallation
+        }
+        guard storesAccounts(partition) else { return .unknownToken() }
         _ = try await reading.latest(in: PartitionID.keys)
         let generations = node.keyGenerations()
         guard let trusted = generations.trusted.indices.first else {

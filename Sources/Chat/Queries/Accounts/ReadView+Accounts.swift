@@ -72,6 +72,11 @@ extension ReadView {
         return isFound
     }
 
+    /// Returns whether release 0.9.0, whose tokens have no installation mark, created the cluster.
+    package func mayHaveUnmarkedTokens() throws -> Bool {
+        try reader(.control).initialFeatureLevel() == .first
+    }
+
     package func owner(of tokenMAC: [UInt8], in partition: PartitionID) throws -> TokenOwner? {
         let rows = reader(partition)
         guard let token = try rows.token(tokenMAC), let account = try rows.account(token.userID),

@@ -35,7 +35,7 @@ struct RoutingTests {
             try await server.ask(
                 "GET",
                 "/_matrix/client/v3/sync",
-                token: "wbt_1_" + String(repeating: "A", count: 43)
+                token: String(alice.token.dropLast(20)) + String(repeating: "A", count: 20)
             ).expect(401, "M_UNKNOWN_TOKEN")
             let refused = try await server.ask(
                 "GET",

@@ -1,7 +1,7 @@
 package import Primitives
 package import Projections
 
-/// The feature level of the cluster. The control partition has at most one such row.
+/// The current or the initial feature level of the cluster, in the control partition.
 package struct FeatureLevelRow: Row {
     package var level: FeatureLevel
 
@@ -31,16 +31,27 @@ package struct FeatureLevelSet: FactPayload {
 
     package func apply(into rows: inout Projector, at position: FactPosition) throws {
         rows.put(rows.keys.featureLevel, FeatureLevelRow(level))
+        // Only the bootstrap writes this fact directly after the start of the timeline.
+        if position.index == LogIndex(2) {
+            rows.put(rows.keys.initialFeatureLevel, FeatureLevelRow(level))
+        }
     }
 }
 
 extension StateKeys {
     var featureLevel: RowKey<FeatureLevelRow> { RowKey(key(.featureLevel)) }
+    var initialFeatureLevel: RowKey<FeatureLevelRow> { RowKey(key(.featureLevel).u64(0)) }
 }
 
 extension StateReader {
     /// Returns the cluster's feature level. The reader must belong to the control partition.
     package func featureLevel() throws -> FeatureLevel {
         try self[keys.featureLevel]?.level ?? .first
+    }
+
+    /// Returns the level at which the cluster was created. The reader must belong to the control
+    /// partition.
+    package func initialFeatureLevel() throws -> FeatureLevel {
+        try self[keys.initialFeatureLevel]?.level ?? .first
     }
 }

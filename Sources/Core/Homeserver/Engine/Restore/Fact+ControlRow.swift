@@ -24,6 +24,8 @@ extension Fact {
             let plan = try BackupPlanRow(Array(value)).plan
             self = .backupPlanSet(BackupPlanSet(target: target, plan: plan))
         case .featureLevel:
+            // A longer key records the initial level, which never changes.
+            guard key.rest().isEmpty else { return nil }
             self = .featureLevelSet(FeatureLevelSet(try FeatureLevelRow(Array(value)).level))
         default: return nil
         }
