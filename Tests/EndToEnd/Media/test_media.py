@@ -114,17 +114,19 @@ def test_restore_brings_back_all_media_except_purged_files(context):
         new.stop()
 
 
-def _lose_files(node, has_space):
-    """Deletes the node's media. Without `has_space`, the disk counts as nearly full and no file is fetched again."""
+def _lose_files(node):
+    """Deletes the node's media. Files in place of the subdirectories keep the node from storing it again."""
     node.stop()
-    shutil.rmtree(node.data / "media")
-    _restart(node, has_space)
+    for directory in list((node.data / "media").glob("??")):
+        shutil.rmtree(directory)
+        directory.touch()
+    node.start()
 
 
-def _restart(node, has_space):
+def _allow_files(node):
     node.stop()
-    node.settings = {**FEW, "storage": {"reserve_low_bytes": 0 if has_space else 1 << 44}}
-    node.write_config()
+    for obstacle in list((node.data / "media").glob("??")):
+        obstacle.unlink()
     node.start()
 
 
@@ -145,7 +147,7 @@ def test_node_with_the_only_copy_of_a_file_cannot_be_removed(context):
     for node in (b, c):
         eventually(lambda: len(blob_names(node.data / "media")) == 5, "the files are replicated to all nodes")
     for node in (b, c):
-        _lose_files(node, has_space=False)
+        _lose_files(node)
     eventually(lambda: _missing(cluster, b) == [0, 5, 5], "the status counts the missing files")
 
     refused = b.cli("cluster", "remove", "1", "--yes", check=False)
@@ -157,13 +159,13 @@ def test_node_with_the_only_copy_of_a_file_cannot_be_removed(context):
     b.cli("cluster", "can-stop", "c")
 
     # One remaining copy is fewer than the number that is guaranteed for a new file.
-    _restart(b, has_space=True)
-    eventually(lambda: _missing(cluster, b) == [0, 0, 5], "missing files are fetched once there is disk space")
+    _allow_files(b)
+    eventually(lambda: _missing(cluster, b) == [0, 0, 5], "missing files are fetched once they can be stored")
     b.cli("cluster", "can-stop", "1")
     refused = b.cli("cluster", "remove", "1", "--yes", check=False)
     assert "c is missing 5" in refused.stderr and "b is missing" not in refused.stderr, refused
-    _restart(c, has_space=True)
-    eventually(lambda: _missing(cluster, b) == [0, 0, 0], "missing files are fetched once there is disk space")
+    _allow_files(c)
+    eventually(lambda: _missing(cluster, b) == [0, 0, 0], "missing files are fetched once they can be stored")
     b.cli("cluster", "remove", "1", "--yes")
     a.wait_clean_exit(60)
     for node in (b, c):
@@ -181,14 +183,14 @@ def test_forced_node_removal_loses_its_files_and_blocks_nothing(context):
     for node in (b, c):
         eventually(lambda: blob_names(node.data / "media"), "the files are replicated to all nodes")
     for node in (b, c):
-        _lose_files(node, has_space=False)
+        _lose_files(node)
     a.kill()
     cluster.wait_until(lambda status: status["nodes_up"] == "2 of 3", b)
     refused = b.cli("cluster", "remove", "1", "--yes", check=False)
     assert "E-CLUSTER-MEDIA" in refused.stderr, refused
     b.cli("cluster", "remove", "1", "--yes", "--force")
     for node in (b, c):
-        _restart(node, has_space=True)
+        _allow_files(node)
 
     def lost(node):
         status = json.loads(node.cli("status", "--json").stdout)["media"]
