@@ -28,6 +28,7 @@ package final class Gateway: Sendable {
     let emptyServerGuard = EmptyServerGuard()
     package let integrations: IntegrationRegistry
     package let limiter: RateLimiter
+    package let addresses: AddressClassifier
     package let activity = ActivityRecorder()
     package let rejections = RejectionCounters()
     package let timers: TimerQueue
@@ -57,7 +58,13 @@ package final class Gateway: Sendable {
         self.report = report
         sessions = SessionCache(sessionsMax: settings.sessionsCachedMax)
         integrations = IntegrationRegistry(node, reading)
-        let limiter = RateLimiter(settings.rates, reportUsage: node.broadcastRateUsage)
+        let addresses = AddressClassifier(isOffice: { _ in false })
+        self.addresses = addresses
+        let limiter = RateLimiter(
+            settings.rates,
+            reportUsage: node.broadcastRateUsage,
+            factor: { addresses.factor(of: $0, for: $1) }
+        )
         self.limiter = limiter
         node.onPeerRateUsage { limiter.applyPeerUsage($0, now: .now) }
         let timers = TimerQueue()

@@ -8,8 +8,10 @@ struct LoginDetector: Sendable {
     private static let guessesMin = 18.0
     /// The number of names with which a network without successful logins counts as spraying.
     private static let namesMin = 10
-    /// The threshold for a network with many successful logins, such as an office.
+    /// The threshold for a network with many successful logins, which one account can produce.
     private static let namesMax = 60
+    /// The number of a network's users that are tracked. Every third user may mistype their name.
+    private static let usersMax = 750
     private static let namesOfClusterMin = 40.0
     /// The number of one user's hourly logins that raise the threshold for all networks. Without
     /// this limit, an attacker with one account could raise the threshold to any value.
@@ -36,8 +38,15 @@ struct LoginDetector: Sendable {
         /// The names whose latest attempt from the network failed, oldest first.
         var failedNames: [(hash: UInt32, time: WallTime)] = []
         var successes = DecayingCount(window: windowMilliseconds)
+        /// The latest successful login of each name.
+        var users: [UInt32: WallTime] = [:]
         /// The time until which the network is a known source of spraying.
         var reportedUntil = WallTime.zero
+
+        /// Removes old users. A user is kept for longer than the failures that the user explains.
+        mutating func expireUsers(at now: WallTime) {
+            users = users.filter { now.milliseconds(since: $0.value) < 2 * windowMilliseconds }
+        }
 
         func weight(at now: WallTime) -> Double {
             let recent = failedNames.count { now.milliseconds(since: $0.time) < windowMilliseconds }
@@ -93,6 +102,7 @@ struct LoginDetector: Sendable {
         }
         let hadFailed = networks.update(login.network, at: now, initial: Network()) { network in
             network.successes.add(1, at: now)
+            if network.users.count < Self.usersMax { network.users[login.nameHash] = now }
             let before = network.failedNames.count
             network.failedNames.removeAll { $0.hash == login.nameHash }
             return network.failedNames.count < before
@@ -140,7 +150,11 @@ struct LoginDetector: Sendable {
             network.failedNames.append((login.nameHash, now))
             isNewName = network.reportedUntil <= now
             let successes = Int(network.successes.value(at: now).rounded())
-            let threshold = min(Self.namesMin + successes / 2, Self.namesMax)
+            network.expireUsers(at: now)
+            let threshold = max(
+                min(Self.namesMin + successes / 2, Self.namesMax),
+                network.users.count / 3
+            )
             let names = network.failedNames.count
             guard names >= threshold else { return nil }
             network.failedNames = []

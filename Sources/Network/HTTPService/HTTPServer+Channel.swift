@@ -24,7 +24,11 @@ extension HTTPServer {
         )
         let context = LoopContext(service: service, mailbox: LoopMailbox(channel.eventLoop))
         let pipeline = channel.pipeline.syncOperations
-        if isHTTP2 { return try HTTP2Connection.install(in: pipeline, loop: context, peer: .none) }
-        try pipeline.addHandler(HTTP1Connection(context: context, peer: .none, isTLS: false))
+        if isHTTP2 {
+            return try HTTP2Connection.install(in: pipeline, loop: context, peer: .none, slot: nil)
+        }
+        try pipeline.addHandler(
+            HTTP1Connection(context: context, peer: .none, slot: nil, isTLS: false)
+        )
     }
 }

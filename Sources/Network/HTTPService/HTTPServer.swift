@@ -143,6 +143,9 @@ package final class HTTPServer: Sendable {
         try? await group.shutdownGracefully()
     }
 
+    /// The limiter that admits the connections of all listeners.
+    package var connectionLimiter: ConnectionLimiter { service.connectionLimiter }
+
     package var statistics: HTTPStatistics {
         var statistics = HTTPStatistics()
         for mailbox in loops.mailboxes { statistics.add(mailbox.counters) }

@@ -41,6 +41,9 @@ package final class Responder: Sendable {
     /// Records the authenticated account for the access log.
     package func setAccount(_ account: String) { exchange.setAccount(account) }
 
+    /// The place of the request's connection in the connection limits.
+    package var connectionSlot: ConnectionSlot? { exchange.slot }
+
     /// Whether the client has disconnected or closed its sending side. A response is still sent if
     /// possible.
     package var isClosed: Bool { exchange.isClosed }

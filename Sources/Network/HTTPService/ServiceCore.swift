@@ -203,7 +203,7 @@ final class ServiceCore: Sendable {
 
     /// Reserves memory for a request body. Returns false if the budget is exhausted.
     func reserveBody(_ bytes: Int, from address: IPAddress) -> Bool {
-        bodies.reserve(bytes, for: address, hasShare: hasShare(address))
+        bodies.reserve(bytes, for: address, kind: connectionLimiter.kind(of: address))
     }
 
     /// Counts a connection that waits for a body. Returns false if the client has too many.
@@ -211,7 +211,7 @@ final class ServiceCore: Sendable {
     /// `ConnectionLimiter` sees only the address of a proxy. One client of the proxy could otherwise
     /// occupy all connections, which also fails the proxy's health checks.
     func reserveBodyConnection(from address: IPAddress) -> Bool {
-        bodyConnections.reserve(1, for: address, hasShare: hasShare(address))
+        bodyConnections.reserve(1, for: address, kind: connectionLimiter.kind(of: address))
     }
 
     /// Releases the memory reserved for a body and aborts the body if it is incomplete.
@@ -228,17 +228,14 @@ final class ServiceCore: Sendable {
     /// Reserves memory for a large response for the lifetime of the result. Returns nil if the
     /// budget is exhausted.
     func reserveResponse(_ bytes: Int, to address: IPAddress) -> ResponseReservation? {
-        guard responses.reserve(bytes, for: address, hasShare: hasShare(address)) else {
+        guard responses.reserve(bytes, for: address, kind: connectionLimiter.kind(of: address))
+        else {
             return nil
         }
         return ResponseReservation(bytes, to: address, responses)
     }
 
     var responseBytesHeld: Int { responses.held }
-
-    private func hasShare(_ address: IPAddress) -> Bool {
-        !address.isLoopback && !connectionLimiter.isTrustedProxy(address)
-    }
 
     func logMissingResponse(_ template: String) {
         logger.error(

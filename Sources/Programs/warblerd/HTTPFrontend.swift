@@ -159,6 +159,8 @@ final class HTTPFrontend: Sendable {
         var router = Router<HTTPRoute>()
         probes.addRoutes(to: &router, behind: gateway)
         add(&router)
+        let addresses = gateway.addresses
+        server.connectionLimiter.classifyAddresses { addresses.kind(of: $0) }
         server.serve(router)
         monitoring?.serve(probes.monitoringRouter(behind: gateway))
     }

@@ -116,7 +116,9 @@ extension ConfigurationSchema {
                 """
                 The maximum number of open connections from one client IP address. For IPv6, the
                 limit applies to each /64 network, and four times the limit applies to each /48
-                network.
+                network. An authenticated connection counts against its user instead, up to a
+                quarter of this number for each user. Addresses that many users share have a larger
+                limit (Specs/Reference/AddressLimits.md).
                 """
             ),
             .integer(

@@ -96,7 +96,7 @@ extension Configuration {
                 "login_per_address",
                 1,
                 burst: 20,
-                "Login attempts, per client address."
+                "Login attempts, per client address. A successful login counts against its user."
             ),
             Kind(
                 "login_per_account",

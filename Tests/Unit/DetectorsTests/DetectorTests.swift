@@ -104,12 +104,14 @@ struct DetectorTests {
 
     @Test(
         "Successful logins raise the spraying threshold of a network, but only up to a limit",
-        arguments: [(0, 10), (40, 30), (10_000, 60)]
+        arguments: [
+            (0, 1, 10), (40, 40, 30), (10_000, 9, 60), (500, 500, 166), (10_000, 10_000, 250),
+        ]
     )
-    func spraying(successes: Int, threshold: Int) {
+    func spraying(successes: Int, users: Int, threshold: Int) {
         var subject = Subject()
         for user in 0..<UInt32(successes) {
-            subject.login(1_000 + user, from: attacker, succeeded: true)
+            subject.login(1_000 + user % UInt32(users), from: attacker, succeeded: true)
         }
         for name in 1..<UInt32(threshold) { #expect(subject.login(name, from: attacker) == []) }
         #expect(subject.login(999, from: attacker) == [.init(.passwordSpraying, network: attacker)])

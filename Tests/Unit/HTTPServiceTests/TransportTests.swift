@@ -80,6 +80,39 @@ struct AddressTests {
         #expect(ledger.refused == 3)
     }
 
+    @Test(
+        "Authenticated connections count against their user, within the limits of user and site",
+        arguments: [
+            (AddressKind.ordinary, 0, 8), (.shared, 0, 32), (.office, 0, 80), (.ordinary, 1, 10),
+            (.shared, 1_000, 132), (.office, 1_000, 400),
+        ] as [(AddressKind, Int, Int)]
+    )
+    func authenticated(kind: AddressKind, users: Int, admitted: Int) throws {
+        var settings = HTTPSettings()
+        settings.limits.connectionsPerAddress = 8
+        settings.limits.connections = 400
+        let limiter = ConnectionLimiter(settings)
+        limiter.classifyAddresses { _ in kind }
+        let address = try #require(IPAddress("1.2.3.4"))
+        #expect(limiter.limitReached(withinMilliseconds: .max) == nil)
+        // The second round shows that all counts have returned to zero.
+        for _ in 0..<2 {
+            var slots: [ConnectionSlot] = []
+            while limiter.enter(address) == nil {
+                let slot = ConnectionSlot(of: address, in: limiter)
+                if users > 0 { slot.assign(to: "\(slots.count % users)") }
+                slots.append(slot)
+            }
+            #expect(slots.count == admitted)
+            for slot in slots {
+                slot.release()
+                slot.assign(to: "late")
+            }
+        }
+        #expect(limiter.limitReached(withinMilliseconds: .max) != nil)
+        #expect(limiter.limitReached(withinMilliseconds: 0) == nil)
+    }
+
     @Test("A site is limited to the connections of four networks, however many it has")
     func sites() throws {
         var settings = HTTPSettings()

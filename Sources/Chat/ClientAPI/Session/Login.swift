@@ -37,6 +37,7 @@ extension Endpoint {
                     }
                 default: throw MatrixError(.unknown, "Unknown login type", status: 400)
                 }
+            call.gateway.chargeLogin(call.request, to: user)
             call.reportLogin(.succeeded, of: user)
             var response: JSONValue = [
                 "user_id": .string(user.raw), "device_id": .string(device.id.raw),

@@ -36,6 +36,11 @@ extension Call {
         if let user = actingUser { responder.setAccount(user.raw) }
         do throws(MatrixError) {
             try checkOrigin()
+            // An application service can act as any number of users.
+            if let user = actingUser, !isFromAppService {
+                gateway.addresses.record(user, at: request.remoteAddress, now: .now)
+                responder.connectionSlot?.assign(to: ByteString(user))
+            }
             // A soft logout keeps the device, its keys and its pending messages.
             if let lease = authenticated?.mac.lease, lease.endsAt <= now {
                 throw .unknownToken(softLogout: true)

@@ -57,10 +57,11 @@ extension Call {
             setCaller(Authenticated(session: session, mac: mac))
             return admitAndStart(responder, at: now)
         }
-        // A cached token is not a guess, so it does not count against the limit for unknown tokens.
-        let isGuess = known == nil
-        if isGuess { try gateway.limit(.unknownToken, network) }
         admitLater(responder) { call in
+            // A token that this node stores is not a guess. After a restart, all devices behind an
+            // address present such tokens at once.
+            let isGuess = known == nil && !call.gateway.isStored(mac)
+            if isGuess { try call.gateway.limit(.unknownToken, call.network) }
             // The local state store, like the cache, may still hold a token that was revoked on
             // another node.
             let session = try await call.gateway.confirmedSession(mac)

@@ -2,7 +2,8 @@ import Configuration
 import Credentials
 package import HTTPService
 import Homeserver
-import MatrixModel
+package import MatrixModel
+import Platform
 package import Primitives
 
 /// The principals of the limits that all logins from one network share.
@@ -31,6 +32,15 @@ extension Gateway {
     /// Returns the principal of a request that has no credential.
     package func anonymousPrincipal(of request: HTTPRequest) -> ByteString {
         ByteString(request.remoteAddress.network.description + originSuffix(of: request))
+    }
+
+    /// Charges a login with a valid credential to its user, and refunds `loginPerAddress`. The
+    /// address keeps paying for a user who logs in more often than `loginPerAccount` allows.
+    package func chargeLogin(_ request: HTTPRequest, to user: UserID) {
+        addresses.record(user, at: request.remoteAddress, now: .now)
+        let principal: ByteString = "logins of \(user)"
+        guard limiter.take(.loginPerAccount, principal, now: .now) == nil else { return }
+        limiter.refund(.loginPerAddress, anonymousPrincipal(of: request))
     }
 
     /// Returns the additional cost of a password guess. It is empty unless a detection throttles the

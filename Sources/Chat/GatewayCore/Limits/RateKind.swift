@@ -1,3 +1,4 @@
+import HTTPService
 import Primitives
 
 /// The kinds of rate limit. Each kind has its own token bucket per principal.
@@ -53,6 +54,16 @@ package enum RateKind: Int, Sendable, CaseIterable {
         }
     }
 
+    /// Returns whether an address of the given kind has a larger limit. Only an administrator can
+    /// raise the limits on guessing passwords and on creating accounts.
+    func isRaised(for address: AddressKind) -> Bool {
+        switch self {
+        case .other, .refused, .unknownToken: address != .ordinary
+        case .loginPerAddress, .registration, .throttledGuess: address == .office
+        default: false
+        }
+    }
+
     /// The kinds that nodes report to each other, by name.
     static let clusterWide = Dictionary(
         uniqueKeysWithValues: allCases.filter(\.isClusterWide).map { (ByteString($0.name), $0) }
@@ -97,6 +108,10 @@ extension GatewaySettings {
         /// For `--bench` only.
         package static let unlimited = Rate(perSecond: 1e9, burst: 1e9)
         package var isUnlimited: Bool { perSecond >= 1e9 }
+
+        func multiplied(by factor: Double) -> Rate {
+            Rate(perSecond: perSecond * factor, burst: burst * factor)
+        }
     }
 
     /// A rate for every kind.

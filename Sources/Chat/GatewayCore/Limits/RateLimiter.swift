@@ -5,6 +5,8 @@ import Synchronization
 /// A token bucket. The caller supplies the current time.
 struct TokenBucket: Sendable {
     private var tokens: Double
+    /// The multiple of the configured rate and burst that the bucket has.
+    private(set) var factor = 1.0
     private var filledAt: MonotonicTime
     /// The tokens taken since usage was last sent to the other nodes.
     private var unreported = 0.0
@@ -12,6 +14,12 @@ struct TokenBucket: Sendable {
     init(full burst: Double, at now: MonotonicTime) {
         tokens = burst
         filledAt = now
+    }
+
+    /// Changes the size of the bucket, which stays filled to the same fraction.
+    mutating func resize(to factor: Double) {
+        tokens *= factor / self.factor
+        self.factor = factor
     }
 
     /// Takes `cost` tokens and returns nil, or returns the milliseconds until they are available. A
@@ -97,6 +105,7 @@ package final class RateLimiter: Sendable {
     }
 
     private let rates: GatewaySettings.Rates
+    private let factor: @Sendable (RateKind, ByteString) -> Double
     private let reportUsage: @Sendable (SpentLimit) -> Void
     private let state: Mutex<State>
 
@@ -104,12 +113,15 @@ package final class RateLimiter: Sendable {
     ///
     /// - Parameter bucketsMax: The number of buckets at which full buckets are evicted.
     /// - Parameter reportUsage: Sends the usage of cluster-wide limits to the other nodes.
+    /// - Parameter factor: Returns the multiple of the configured rate that a principal receives.
     package init(
         _ rates: GatewaySettings.Rates,
         bucketsMax: Int = 50_000,
-        reportUsage: @escaping @Sendable (SpentLimit) -> Void = { _ in }
+        reportUsage: @escaping @Sendable (SpentLimit) -> Void = { _ in },
+        factor: @escaping @Sendable (RateKind, ByteString) -> Double = { _, _ in 1 }
     ) {
         self.rates = rates
+        self.factor = factor
         self.reportUsage = reportUsage
         state = Mutex(State(sweepAt: bucketsMax))
     }
@@ -198,9 +210,11 @@ package final class RateLimiter: Sendable {
     /// Undoes a `take` for a request that turned out not to count.
     package func refund(_ kind: RateKind, _ principal: some ByteStringRepresentable) {
         let rate = rates[kind]
-        // A bucket that has been evicted in the meantime was already full.
-        state.withLock {
-            $0.buckets[Key(kind: kind, principal: ByteString(principal))]?.refund(1, rate)
+        let key = Key(kind: kind, principal: ByteString(principal))
+        state.withLock { state in
+            // A bucket that has been evicted in the meantime was already full.
+            guard let multiple = state.buckets[key]?.factor else { return }
+            state.buckets[key]?.refund(1, rate.multiplied(by: multiple))
         }
         share(kind, principal, 1, isRefund: true)
     }
@@ -213,21 +227,21 @@ package final class RateLimiter: Sendable {
     ) -> UInt64? {
         let rate = rates[kind]
         guard !rate.isUnlimited else { return nil }
+        let multiple = factor(kind, ByteString(principal))
         return state.withLock { state in
             if state.buckets.count >= state.sweepAt {
                 state.buckets = state.buckets.filter {
-                    !$1.isFull(rates[$0.kind], at: now)
+                    !$1.isFull(rates[$0.kind].multiplied(by: $1.factor), at: now)
                 }
                 // If most buckets are in use, do not sweep again until their number has doubled.
                 state.sweepAt = max(state.sweepAt, 2 * state.buckets.count)
             }
-            return body(
-                &state.buckets[
-                    Key(kind: kind, principal: ByteString(principal)),
-                    default: TokenBucket(full: rate.burst, at: now)
-                ],
-                rate
-            )
+            let key = Key(kind: kind, principal: ByteString(principal))
+            var bucket = state.buckets[key] ?? TokenBucket(full: rate.burst, at: now)
+            bucket.resize(to: multiple)
+            let wait = body(&bucket, rate.multiplied(by: multiple))
+            state.buckets[key] = bucket
+            return wait
         }
     }
 }

@@ -107,6 +107,15 @@ extension Gateway {
         return try await lookUp(mac)
     }
 
+    /// Returns whether this node's state store has a current session for a token. It uses no read
+    /// barrier, so the result does not authenticate the token.
+    func isStored(_ mac: TokenMAC) -> Bool {
+        guard let owner = try? reading.localOwner(of: mac.bytes, in: mac.partition) else {
+            return false
+        }
+        return !isExpired(owner) && !hasObsoleteKey(mac)
+    }
+
     /// Reads a token's session from the state store and caches it.
     func lookUp(_ mac: TokenMAC) async throws -> Session {
         let generation = sessions.generation

@@ -46,6 +46,7 @@ final class HTTP1Connection: WheelEntry {
 
     let context: LoopContext
     let peer: IPAddress
+    let slot: ConnectionSlot?
     let isTLS: Bool
     var wheelPosition = WheelPosition()
     var channelContext: ChannelHandlerContext?
@@ -66,9 +67,10 @@ final class HTTP1Connection: WheelEntry {
     /// The response bytes that were written since the last flush.
     var unflushedBytes = 0
 
-    init(context: LoopContext, peer: IPAddress, isTLS: Bool) {
+    init(context: LoopContext, peer: IPAddress, slot: ConnectionSlot?, isTLS: Bool) {
         self.context = context
         self.peer = peer
+        self.slot = slot
         self.isTLS = isTLS
         since = context.wheel.tick
     }

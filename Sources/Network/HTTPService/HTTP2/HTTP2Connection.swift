@@ -44,6 +44,7 @@ final class HTTP2Connection: WheelEntry {
 
     let context: LoopContext
     let peer: IPAddress
+    let slot: ConnectionSlot?
     var wheelPosition = WheelPosition()
     var channelContext: ChannelHandlerContext?
     var streams: [HTTP2StreamID: Stream] = [:]
@@ -55,9 +56,10 @@ final class HTTP2Connection: WheelEntry {
 
     var settings: HTTPSettings { context.settings }
 
-    init(context: LoopContext, peer: IPAddress) {
+    init(context: LoopContext, peer: IPAddress, slot: ConnectionSlot?) {
         self.context = context
         self.peer = peer
+        self.slot = slot
         since = context.wheel.tick
     }
 
@@ -65,7 +67,8 @@ final class HTTP2Connection: WheelEntry {
     static func install(
         in pipeline: ChannelPipeline.SynchronousOperations,
         loop: LoopContext,
-        peer: IPAddress
+        peer: IPAddress,
+        slot: ConnectionSlot?
     ) throws {
         let settings = loop.settings
         var connection = NIOHTTP2Handler.ConnectionConfiguration()
@@ -96,7 +99,7 @@ final class HTTP2Connection: WheelEntry {
             connectionConfiguration: connection,
             streamConfiguration: stream
         )
-        let handler = HTTP2Connection(context: loop, peer: peer)
+        let handler = HTTP2Connection(context: loop, peer: peer, slot: slot)
         try pipeline.addHandlers(handler.expansionLimit, codec, handler)
     }
 

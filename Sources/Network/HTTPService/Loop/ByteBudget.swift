@@ -26,9 +26,6 @@ final class ByteBudget: Sendable {
         }
     }
 
-    /// The limit of a site, as a multiple of the limit of a network.
-    private static let networksOfSite = 4
-
     private let totalMax: Int
     private let shareMax: Int
     private let usage = Mutex(Usage())
@@ -46,17 +43,17 @@ final class ByteBudget: Sendable {
     /// Reserves bytes, or returns false if that would exceed a limit. A client's first reservation
     /// may exceed its share.
     ///
-    /// - Parameter hasShare: False for a peer that carries many clients, to which only the total
+    /// - Parameter kind: Nil for a peer that carries many clients, to which only the total
     ///   limit applies.
-    func reserve(_ bytes: Int, for address: IPAddress, hasShare: Bool) -> Bool {
+    func reserve(_ bytes: Int, for address: IPAddress, kind: AddressKind?) -> Bool {
         guard bytes > 0 else { return true }
         return usage.withLock { usage in
             guard usage.total + bytes <= totalMax else { return false }
-            if hasShare {
+            if let kind {
                 let network = usage.networks[address.network] ?? 0
                 let site = usage.sites[address.site] ?? 0
-                let siteMax = shareMax * Self.networksOfSite
-                guard network == 0 || network + bytes <= shareMax,
+                let siteMax = shareMax * AddressKind.siteFactor
+                guard network == 0 || network + bytes <= shareMax * kind.budgetFactor,
                     site == 0 || site + bytes <= siteMax
                 else { return false }
             }

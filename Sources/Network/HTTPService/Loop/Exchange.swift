@@ -5,6 +5,8 @@ import Synchronization
 
 /// A connection that carries exchanges.
 protocol ExchangeCarrier: AnyObject {
+    /// The place of the connection in the limiter, or nil if no listener accepted it.
+    var slot: ConnectionSlot? { get }
     /// Writes the response. Called on the event loop, at most once for each open exchange.
     func send(_ response: HTTPResponse, for exchange: Exchange)
     /// Ends an exchange that has no response and whose client has disconnected.
@@ -45,6 +47,7 @@ final class Exchange: WheelEntry, @unchecked Sendable {
     let template: String
     var requestBodyBytes: Int
     let remoteAddress: IPAddress
+    let slot: ConnectionSlot?
     let start: NIODeadline
     let trace = RequestTrace()
     let keepsAlive: Bool
@@ -74,6 +77,7 @@ final class Exchange: WheelEntry, @unchecked Sendable {
         template = request.template
         requestBodyBytes = request.body.count
         remoteAddress = request.remoteAddress
+        slot = carrier.slot
         isTLS = request.isTLS
         start = .now()
         self.keepsAlive = keepsAlive

@@ -10,15 +10,17 @@ final class ALPNHandler: WheelEntry, ChannelInboundHandler, RemovableChannelHand
 
     private let loop: LoopContext
     private let peer: IPAddress
+    private let slot: ConnectionSlot
     private let due: Int
     var wheelPosition = WheelPosition()
     private var channelContext: ChannelHandlerContext?
     /// Plaintext that arrives before the protocol handler is installed.
     private var early: [ByteBuffer] = []
 
-    init(context: LoopContext, peer: IPAddress) {
+    init(context: LoopContext, peer: IPAddress, slot: ConnectionSlot) {
         loop = context
         self.peer = peer
+        self.slot = slot
         due = context.wheel.tick + context.ticks(context.settings.headTimeoutMilliseconds) + 1
     }
 
@@ -49,9 +51,9 @@ final class ALPNHandler: WheelEntry, ChannelInboundHandler, RemovableChannelHand
         let pipeline = context.pipeline.syncOperations
         do {
             if negotiated == "h2" {
-                try HTTP2Connection.install(in: pipeline, loop: loop, peer: peer)
+                try HTTP2Connection.install(in: pipeline, loop: loop, peer: peer, slot: slot)
             } else {
-                let connection = HTTP1Connection(context: loop, peer: peer, isTLS: true)
+                let connection = HTTP1Connection(context: loop, peer: peer, slot: slot, isTLS: true)
                 try pipeline.addHandler(connection)
             }
         } catch {

@@ -21,19 +21,20 @@ struct Acceptor: Sendable {
         let context = loops.context(of: channel.eventLoop)
         bump(context.counters.connectionsOpen)
         bump(context.counters.connectionsAccepted)
-        let (service, mailbox) = (service, context.mailbox)
+        let mailbox = context.mailbox
+        let slot = ConnectionSlot(of: address, in: service.connectionLimiter)
         channel.closeFuture.whenComplete { _ in
-            service.connectionLimiter.leave(address)
+            slot.release()
             bump(mailbox.counters.connectionsOpen, by: -1)
         }
         return channel.eventLoop.makeCompletedFuture {
             let pipeline = channel.pipeline.syncOperations
             if let certificates {
                 try pipeline.addHandler(NIOSSLServerHandler(context: certificates.context))
-                try pipeline.addHandler(ALPNHandler(context: context, peer: address))
+                try pipeline.addHandler(ALPNHandler(context: context, peer: address, slot: slot))
             } else {
                 try pipeline.addHandler(
-                    HTTP1Connection(context: context, peer: address, isTLS: false)
+                    HTTP1Connection(context: context, peer: address, slot: slot, isTLS: false)
                 )
             }
         }

@@ -42,6 +42,7 @@ extension Endpoint {
             }
             let text = fields["token"] ?? ""
             let link = try await call.link(text)
+            call.gateway.chargeLogin(call.request, to: link.userID)
             let authenticatedUser: AuthenticatedUser
             do {
                 authenticatedUser = try await call.redeem(

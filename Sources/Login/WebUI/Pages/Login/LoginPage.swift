@@ -254,6 +254,7 @@ extension AccountCall {
             named: fields["user"] ?? "",
             password: fields["password"] ?? ""
         )
+        gateway.chargeLogin(request, to: account.userID)
         try await recordFirstFactor(of: account.userID)
         let user = AuthenticatedUser(
             userID: account.userID,

@@ -158,6 +158,7 @@ extension AccountCall {
                 giving: identifiedUser.role,
                 to: account.userID
             )
+            gateway.chargeLogin(request, to: account.userID)
             try await recordFirstFactor(of: account.userID, at: provider.id)
             var login = login
             let user = AuthenticatedUser(
