@@ -378,6 +378,23 @@ extension AlertKind {
                     )
                 ]
             )
+        case .connectionsRefused:
+            AlertDefinition(
+                title: "Connections refused",
+                severity: .warning, source: .node, target: .node, holdMinutes: 5,
+                condition: "A connection limit refuses clients at least once a minute.",
+                remedy: """
+                    Search the node's log for `connection limit reached`. If the address belongs \
+                    to your organisation, add it to `network.office_networks` or raise the limit.
+                    """,
+                rules: [
+                    PrometheusRule(
+                        "WarblerConnectionsRefused", .warning, in: .clients, minutes: 10,
+                        expression: "rate(warbler_http_connections_refused_total[5m]) > 0",
+                        summary: "Node {{ $labels.instance }} refuses client connections."
+                    )
+                ]
+            )
         case .certificateExpiring:
             AlertDefinition(
                 title: "Certificate expiring",

@@ -1,4 +1,5 @@
 import ClusterService
+import HTTPService
 import Homeserver
 import Monitoring
 import MultiRaft
@@ -10,7 +11,7 @@ import Primitives
 
 extension Service {
     /// Registers the alert conditions that each node checks in itself.
-    func watchLocalConditions(_ core: Core) {
+    func watchLocalConditions(_ core: Core, _ frontend: HTTPFrontend) {
         alerts.watch(.splitBrain) { core.view.splitBrain.alarm }
         alerts.watch(.partitionUnavailable) {
             listing("Partitions that are out of service", core.node.faults.map(\.partition))
@@ -27,6 +28,11 @@ extension Service {
         alerts.watch(.diskSlow) {
             let milliseconds = (core.node.diskLatencyNanoseconds ?? 0) / 1_000_000
             return milliseconds > 250 ? "The median log write takes \(milliseconds) ms." : nil
+        }
+        alerts.watch(.connectionsRefused) {
+            frontend.server.connectionLimiter.limitReached(withinMilliseconds: 60_000).map {
+                "Clients have reached the limit \($0.rawValue)."
+            }
         }
         watchDivergence(core.maintenance)
     }

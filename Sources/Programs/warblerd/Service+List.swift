@@ -276,7 +276,7 @@ extension Service {
         )
         commands.withLock { $0 = made }
         try made.replaceLostServerKeys(logger)
-        watchLocalConditions(core)
+        watchLocalConditions(core, frontend)
         made.attach(to: alerts)
         return made
     }

@@ -154,7 +154,7 @@ extension ConsoleContext {
                 t("View integrations"),
                 url("integrations")
             )
-        case .certificateExpiring, .auditDivergence, .test:
+        case .connectionsRefused, .certificateExpiring, .auditDivergence, .test:
             return ""
         }
     }
@@ -173,6 +173,7 @@ extension ConsoleContext {
             case .splitBrain: t("Split brain")
             case .diskFullPredicted: t("Disk will be full soon")
             case .diskSlow: t("Slow disk")
+            case .connectionsRefused: t("Connections refused")
             case .partitionUnavailable: t("Partition unavailable")
             case .replicaDiverged: t("Replica diverged")
             case .replicaRepaired: t("Replica repaired")

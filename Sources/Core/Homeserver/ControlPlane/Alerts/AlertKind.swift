@@ -23,6 +23,7 @@ package enum AlertKind: String, Sendable, CaseIterable {
     case backupWindowShortened = "backup_window_shortened"
     case drillFailed = "drill_failed"
     case integrationFailing = "integration_failing"
+    case connectionsRefused = "connections_refused"
     case certificateExpiring = "certificate_expiring"
     case auditDivergence = "audit_divergence"
     /// An open detection of the anomaly detection.
@@ -38,7 +39,7 @@ package enum AlertKind: String, Sendable, CaseIterable {
             .first
         case .nodeDegraded, .splitBrain, .diskFullPredicted, .diskSlow, .partitionUnavailable,
             .replicaDiverged, .replicaRepaired, .raftSnapshotFailed, .filesLost, .backupDamaged,
-            .integrationFailing, .backupWindowShortened:
+            .integrationFailing, .connectionsRefused, .backupWindowShortened:
             .integrations
         }
     }
