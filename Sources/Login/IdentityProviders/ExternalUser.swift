@@ -3,7 +3,7 @@ import Primitives
 /// A user of an OIDC provider or LDAP server, identified by a subject that never changes and is
 /// never reassigned.
 package struct ExternalUser: Sendable, Hashable {
-    /// The OpenID Connect `sub` claim, or the LDAP `entryUUID` (`objectGUID` in Active Directory).
+    /// The OIDC subject claim, or the LDAP `entryUUID` (`objectGUID` in Active Directory).
     package let subject: String
     /// The preferred user name. It is a suggestion and does not prove identity.
     package let name: String?

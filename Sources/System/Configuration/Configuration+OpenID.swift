@@ -10,6 +10,12 @@ extension Configuration {
         /// Present after `load`.
         package var clientSecret: Secret?
         package var clientSecretFile: String?
+        package var subjectClaim = "sub"
+        package var usernameClaim = "preferred_username"
+        package var displayNameClaim = "name"
+        package var groupsClaim = "groups"
+        /// The items of the form CLAIM=VALUE.
+        package var requiredClaims: [String] = []
         package var mfaClaimValues: [String] = []
         package var roles: [String] = []
         package var allowsPrivateAddress = false
@@ -96,6 +102,40 @@ extension ConfigurationSchema {
                 setting and `client_secret`.
                 """
             ),
+            .text(
+                "subject_claim",
+                \.subjectClaim,
+                """
+                The claim of the ID token that identifies a user, such as "oid" for Entra ID. Its
+                value must be unique and permanent, and users must be unable to edit it. Do NOT
+                change this setting after users have logged in.
+                """,
+                check: checkSubjectClaim
+            ),
+            .text(
+                "username_claim",
+                \.usernameClaim,
+                """
+                The claim after which a new account is named, such as "email" for Google. It never
+                selects an existing account.
+                """
+            ),
+            .text(
+                "display_name_claim",
+                \.displayNameClaim,
+                "The claim that contains the user's display name."
+            ),
+            .text("groups_claim", \.groupsClaim, "The claim that lists the user's groups."),
+            .texts(
+                "required_claims",
+                \.requiredClaims,
+                """
+                The claims that the ID token must contain at every login. Each item has the form
+                CLAIM=VALUE, for example ["hd=example.org"]. If several items name the same claim,
+                one of their values suffices. With an empty list, every user whom the provider
+                authenticates can log in.
+                """
+            ),
             .texts(
                 "mfa_claim_values",
                 \.mfaClaimValues,
@@ -111,7 +151,7 @@ extension ConfigurationSchema {
                 "roles",
                 \.roles,
                 """
-                Assigns roles from the `groups` claim. Each item has the form ROLE=GROUP, for
+                Assigns roles from `groups_claim`. Each item has the form ROLE=GROUP, for
                 example ["support=helpdesk"]. A user receives the role of the first matching item
                 for 24 hours after each login through this provider. The role then lapses until
                 the next login. A provider cannot assign the owner role.
@@ -131,8 +171,8 @@ extension ConfigurationSchema {
                 "auto_create_users",
                 \.autoCreatesUsers,
                 """
-                Creates an account at a user's first login, named after the `preferred_username`
-                claim. If a local account has that name, the login is rejected; use `warbler user
+                Creates an account at a user's first login, named after `username_claim`.
+                If a local account has that name, the login is rejected; use `warbler user
                 link` to link that account. With false, only users whose existing account is
                 linked to the provider can log in through it.
                 """
@@ -159,6 +199,16 @@ extension ConfigurationSchema {
             ),
         ]
     )
+
+    /// Rejects the well-known claims that a user can choose or that can pass to another user.
+    private static func checkSubjectClaim(_ text: String) throws(SettingProblem) {
+        let changeable = ["email", "mail", "upn", "phone_number"]
+        guard changeable.contains(text) || text.lowercased().hasSuffix("name") else { return }
+        throw SettingProblem(
+            message:
+                "must be a permanent identifier such as \"sub\" or \"oid\", because \"\(text)\" can pass to another user"
+        )
+    }
 
     /// Validates the issuer URL. An attacker who can impersonate the issuer can log in as any user.
     private static func checkIssuer(_ text: String) throws(SettingProblem) {
@@ -200,6 +250,21 @@ extension ConfigurationLoader {
             }
             for text in provider.roles where Configuration.GroupRole(text) == nil {
                 addError(location, Configuration.GroupRole.problem(text, form: "GROUP"))
+            }
+            for text in provider.requiredClaims
+            where text.hasPrefix("=") || text.split(separator: "=", maxSplits: 1).count != 2 {
+                addError(
+                    location,
+                    "each item of `required_claims` must have the form CLAIM=VALUE, not \"\(text)\""
+                )
+            }
+            if provider.issuer == "https://accounts.google.com", provider.autoCreatesUsers,
+                provider.usernameClaim != "preferred_username", provider.requiredClaims.isEmpty
+            {
+                addError(
+                    location,
+                    "every Google user could create an account. Add `required_claims: [hd=YOUR-DOMAIN]`."
+                )
             }
             if providers[..<index].contains(where: { $0.id == provider.id }), !provider.id.isEmpty {
                 addError(

@@ -38,6 +38,37 @@ struct TokenClaimsTests {
         return TokenClaims(values)
     }
 
+    @Test("Configured claims replace the standard ones, and only the ID token identifies the user")
+    func configuredClaims() throws {
+        let provider = Self.provider {
+            ($0.subjectClaim, $0.usernameClaim) = ("oid", "email")
+            ($0.displayNameClaim, $0.groupsClaim) = ("cn", "teams")
+            $0.roles = [GroupRoleMapping(role: "support", group: "help")]
+        }
+        let profile: JSONValue = ["oid": "2", "email": "a@b", "cn": "Ada", "teams": ["help"]]
+        let user = try Self.claims(["oid": "1"]).user(at: provider, supplementedBy: profile)
+        #expect(user.subject == "1" && user.name == "a@b")
+        #expect(user.displayName == "Ada" && user.role == "support")
+        #expect(throws: JWTError.subject) {
+            try Self.claims().user(at: provider, supplementedBy: profile)
+        }
+        let unverified = Self.claims(["oid": "1", "email_verified": false])
+        #expect(try unverified.user(at: provider, supplementedBy: profile).name == nil)
+    }
+
+    @Test("A login needs one accepted value of every required claim")
+    func requiredClaims() throws {
+        let provider = Self.provider { $0.requiredClaims = ["hd": ["a", "b"], "staff": ["true"]] }
+        func check(_ changes: [String: JSONValue?]) throws {
+            try Self.claims(changes).checkLogin(Self.login, at: provider, now: Self.now)
+        }
+        try check(["hd": "b", "staff": true])
+        try check(["hd": ["c", "a"], "staff": "true"])
+        #expect(throws: JWTError.requiredClaim) { try check(["staff": true]) }
+        #expect(throws: JWTError.requiredClaim) { try check(["hd": "ab", "staff": true]) }
+        #expect(throws: JWTError.requiredClaim) { try check(["hd": "a", "staff": false]) }
+    }
+
     struct Case: Sendable, CustomTestStringConvertible {
         let flaw: JWTError?
         let changes: [String: JSONValue?]

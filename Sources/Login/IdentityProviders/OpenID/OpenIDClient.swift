@@ -66,6 +66,7 @@ package final class OpenIDClient: Sendable {
     ) async throws(OpenIDFailure) -> String {
         let known = try await metadata.value(notOlderThan: Self.aliveMilliseconds)
         var scope = "openid profile"
+        if provider.needsEmailScope { scope += " email" }
         if known.hasGroupsScope, !provider.roles.isEmpty { scope += " groups" }
         if known.hasOfflineScope, provider.revalidates { scope += " offline_access" }
         var fields: [(name: String, value: String)] = [
@@ -106,8 +107,8 @@ package final class OpenIDClient: Sendable {
         try validating { () throws(JWTError) in
             try claims.checkLogin(login, at: provider, now: seconds)
         }
-        let isNamed = claims.values[TokenClaims.name]?.string != nil
-        let lacksGroups = !provider.roles.isEmpty && claims.values[TokenClaims.groups] == nil
+        let isNamed = claims.values[provider.usernameClaim]?.string != nil
+        let lacksGroups = !provider.roles.isEmpty && claims.values[provider.groupsClaim] == nil
         let userInfo =
             isNamed && !lacksGroups ? nil : await userInfo(of: claims, by: tokens, metadata)
         var user = try validating { () throws(JWTError) in

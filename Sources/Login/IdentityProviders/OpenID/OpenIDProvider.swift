@@ -26,6 +26,14 @@ package struct OpenIDProvider: Sendable, CustomStringConvertible, CustomReflecta
     /// Whether the server uses refresh tokens to check that the provider still accepts a user.
     package var revalidates = true
     package var roles: [GroupRoleMapping] = []
+    /// The claim that identifies a user. No other claim selects an account.
+    package var subjectClaim = "sub"
+    /// The claim after which a new account is named.
+    package var usernameClaim = "preferred_username"
+    package var displayNameClaim = "name"
+    package var groupsClaim = "groups"
+    /// The claims that an ID token must have, with the accepted values of each.
+    package var requiredClaims: [String: [String]] = [:]
 
     package init(
         id: String,
@@ -43,6 +51,13 @@ package struct OpenIDProvider: Sendable, CustomStringConvertible, CustomReflecta
 
     package var description: String { "OpenIDProvider(\(id))" }
     package var customMirror: Mirror { Mirror(self, children: ["id": id]) }
+
+    /// Whether a configured claim needs the scope `email`.
+    var needsEmailScope: Bool {
+        ([usernameClaim, displayNameClaim] + Array(requiredClaims.keys)).contains {
+            $0.hasPrefix("email")
+        }
+    }
 
     /// The URL of the provider's discovery document.
     var metadataURL: EgressURL? {
@@ -84,6 +99,14 @@ extension OpenIDProvider {
         createsAccounts = provider.autoCreatesUsers
         logoutEndsSessions = provider.logoutRevokesDevices
         revalidates = provider.revalidates
+        subjectClaim = provider.subjectClaim
+        usernameClaim = provider.usernameClaim
+        displayNameClaim = provider.displayNameClaim
+        groupsClaim = provider.groupsClaim
+        for item in provider.requiredClaims {
+            let name = String(item.prefix { $0 != "=" })
+            requiredClaims[name, default: []].append(String(item.dropFirst(name.count + 1)))
+        }
     }
 }
 

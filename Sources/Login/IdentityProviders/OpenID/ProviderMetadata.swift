@@ -44,7 +44,7 @@ struct ProviderMetadata: Sendable {
             methods.map { !$0.contains("client_secret_basic") && $0.contains("client_secret_post") }
             ?? false
         let scopes = value["scopes_supported"]?.elements ?? []
-        hasGroupsScope = scopes.contains { $0.string == TokenClaims.groups }
+        hasGroupsScope = scopes.contains { $0.string == "groups" }
         hasOfflineScope = scopes.contains { $0.string == "offline_access" }
         sendsIssuerParameter = value["authorization_response_iss_parameter_supported"]?.bool == true
     }

@@ -55,6 +55,11 @@ package struct TokenClaims: Sendable {
         guard let end = seconds("exp") else { throw .malformed }
         guard end > now - Self.skewSeconds else { throw .expired }
         guard values["nonce"]?.string?.sameBytes(as: login.nonce) == true else { throw .nonce }
+        for (name, accepted) in provider.requiredClaims {
+            guard accepted.contains(where: { Self.matches(values[name], $0) }) else {
+                throw .requiredClaim
+            }
+        }
         if login.requiresReauthentication {
             guard let time = seconds("auth_time"),
                 time >= Double(login.beganAt.milliseconds) / 1_000 - Self.skewSeconds
@@ -73,7 +78,7 @@ package struct TokenClaims: Sendable {
         guard values["events"]?[Self.logoutEvent]?.members != nil, values["nonce"] == nil,
             let id = values["jti"]?.string, !id.isEmpty
         else { throw .event }
-        guard let subject = values["sub"]?.string,
+        guard let subject = values[provider.subjectClaim]?.string,
             let user = ExternalUser(subject: subject)
         else { throw .subject }
         return OpenIDLogout(subject: user.subject, id: id)
@@ -86,29 +91,30 @@ package struct TokenClaims: Sendable {
         func claim(_ name: String) -> String? {
             values[name]?.string ?? userInfo?[name]?.string
         }
+        let verified = values["email_verified"] ?? userInfo?["email_verified"]
+        let isUnverified = provider.usernameClaim == "email" && Self.matches(verified, "false")
         let methods = [values["acr"]].compactMap(\.self) + (values["amr"]?.elements ?? [])
         let user = ExternalUser(
-            subject: values["sub"]?.string ?? "",
-            name: claim(Self.name),
-            displayName: claim("name"),
+            subject: values[provider.subjectClaim]?.string ?? "",
+            name: isUnverified ? nil : claim(provider.usernameClaim),
+            displayName: claim(provider.displayNameClaim),
             hasSecondFactor: provider.secondFactors.contains("*")
                 || methods.contains { $0.string.map(provider.secondFactors.contains) == true }
         )
         guard var user else { throw .subject }
-        // Some providers send a single group as a string instead of an array.
-        let groups =
-            (values[Self.groups] ?? userInfo?[Self.groups]).map { $0.elements ?? [$0] } ?? []
-        user.role =
-            provider.roles.first { one in
-                groups.contains { $0.string?.sameBytes(as: one.group) == true }
-            }?.role
+        let groups = values[provider.groupsClaim] ?? userInfo?[provider.groupsClaim]
+        user.role = provider.roles.first { Self.matches(groups, $0.group) }?.role
         return user
     }
 
-    /// The claim that contains the preferred user name.
-    package static let name = "preferred_username"
-    /// The name of the groups claim and of the scope that requests it.
-    static let groups = "groups"
+    /// Returns whether a claim is `expected` or is an array that contains it.
+    private static func matches(_ claim: JSONValue?, _ expected: String) -> Bool {
+        guard let claim else { return false }
+        return (claim.elements ?? [claim]).contains { value in
+            let text: String? = value.string ?? value.bool?.description
+            return text?.sameBytes(as: expected) == true
+        }
+    }
 }
 
 /// A notification that a user logged out at an OIDC provider.
