@@ -52,13 +52,14 @@ extension DoctorSnapshot {
         guard let path = resolvedPath(directory), stat(path, &status) == 0,
             statvfs(path, &space) == 0
         else { return .failure(.cannotRead("the data directory \(directory)")) }
+        let usedBlocks = space.f_blocks - min(space.f_bfree, space.f_blocks)
         return .success(
             DataDirectory(
                 path: path,
                 permissions: UInt32(status.st_mode & 0o777),
                 device: UInt64(status.st_dev),
                 freeBytes: UInt64(space.f_bavail) * UInt64(space.f_frsize),
-                totalBytes: UInt64(space.f_blocks) * UInt64(space.f_frsize)
+                totalBytes: UInt64(usedBlocks + space.f_bavail) * UInt64(space.f_frsize)
             )
         )
     }

@@ -31,11 +31,13 @@ package final class DiskReserve: Sendable {
         return UInt64(statistics.f_bavail) * UInt64(statistics.f_frsize)
     }
 
-    /// The size of the file system in bytes, or 0 if it cannot be determined.
+    /// The size of the file system in bytes, or 0 if it cannot be determined. As in the percentage
+    /// that `df` shows, the free blocks that are reserved for root are excluded.
     package var totalBytes: UInt64 {
         var statistics = statvfs()
         guard statvfs(directory, &statistics) == 0 else { return 0 }
-        return UInt64(statistics.f_blocks) * UInt64(statistics.f_frsize)
+        let used = statistics.f_blocks - min(statistics.f_bfree, statistics.f_blocks)
+        return UInt64(used + statistics.f_bavail) * UInt64(statistics.f_frsize)
     }
 
     /// Describes the lack of space for a second copy of these databases, or returns nil if it fits.
