@@ -64,9 +64,10 @@ extension AdminCommands {
         if given == nil, let own = view.links.own, try isAddressPublished(own) { return own }
         let known = given?.host ?? view.links.own?.peer.address?.host
         let host = if let known { known } else { try onlyAddress() }
+        let name = try view.summary().node
         let this: NamedPeer
         do {
-            this = try view.links.open(name: machineName, host: host, port: given?.port)
+            this = try view.links.open(name: name, host: host, port: given?.port)
         } catch {
             let failure = StartFailure(error)
             throw AdminFailure(failure.code, failure.message)
@@ -117,16 +118,6 @@ extension AdminCommands {
             )
         }
         return first
-    }
-
-    /// The short host name of this machine if it is a valid node name, or `node-1` otherwise.
-    private var machineName: String {
-        var buffer = [CChar](repeating: 0, count: 256)
-        gethostname(&buffer, buffer.count - 1)
-        let name = buffer.prefix { $0 != 0 }.map { UInt8(bitPattern: $0) }
-        let text = String(decoding: name, as: UTF8.self).lowercased()
-        let short = text.split(separator: ".").first.map(String.init) ?? ""
-        return NodeName.isValid(short) ? short : "node-1"
     }
 
     func listJoinTokens() throws(AdminFailure) -> JoinTokenListResponse {
