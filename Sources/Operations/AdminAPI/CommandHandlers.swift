@@ -52,7 +52,7 @@ package struct CommandHandlers: Sendable {
         add(\.invitationRevoke) { try $0.server.revokeInvitation($1) }
         add(\.userList) { try $0.server.listUsers($1) }
         add(\.userLogout) { try $0.server.logOut($1) }
-        add(\.userShow) { try $0.server.showUser($1) }
+        add(\.userShow) { try $0.server.showUser($1, as: $0.role) }
         add(\.userResetPassword) { .completed(try $0.server.resetPassword($1, by: $0.caller)) }
         add(\.userDeactivate) {
             .completed(try $0.server.deactivate($1, by: $0.caller, $0.progress))
@@ -86,6 +86,8 @@ package struct CommandHandlers: Sendable {
         add(\.agentResume) { try $0.server.stopAgents($1, false) }
         add(\.accessExplain) { try $0.server.explainAccess($1, by: $0.caller) }
         add(\.approvalList) { try $0.server.listApprovals(by: $0.caller) }
+        add(\.pendingCount) { try $0.server.countPending(as: $0.role) }
+        add(\.rolloutStatus) { try $0.server.rolloutStatus() }
         add(\.approvalShow) { try $0.server.showApproval($1, by: $0.caller) }
         add(\.approvalApprove) { try $0.server.approve($1, by: $0.caller, $0.progress) }
         add(\.approvalCancel) { try $0.server.cancelApproval($1, by: $0.caller) }

@@ -32,6 +32,11 @@ extension ReadView {
         }
     }
 
+    /// Returns the number of unresolved reports, without decrypting them.
+    package func reportCount() throws(MatrixError) -> Int {
+        try mappingErrors { try served.reduce(0) { try $0 + reader($1).reports().count } }
+    }
+
     /// Returns the IDs of the files in the events that have an open report by another user.
     package func mediaIDs(reportedByOthersThan user: UserID) throws(MatrixError) -> Set<ByteString>
     {

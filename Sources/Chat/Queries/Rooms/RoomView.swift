@@ -18,6 +18,10 @@ package struct RoomView: Sendable {
         self.view = view
     }
 
+    init(_ known: RoomRows, _ view: ReadView) {
+        (rows, room, self.view) = (known.reader, known.room, view)
+    }
+
     /// The ID of the room's content key.
     package var keyID: UInt64 { room.keyID }
 

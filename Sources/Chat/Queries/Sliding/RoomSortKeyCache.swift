@@ -28,7 +28,7 @@ final class RoomSortKeyCache: Sendable {
 
     func removeAll() { cache.withLock { $0.removeAll() } }
 
-    private func activeAt(_ rows: RoomRows, before end: StreamPosition = .end) throws -> WallTime {
+    func activeAt(_ rows: RoomRows, before end: StreamPosition = .end) throws -> WallTime {
         var time: WallTime?
         try rows.timeline(from: .zero, to: end, reverse: true) {
             time = $0.header?.timestamp

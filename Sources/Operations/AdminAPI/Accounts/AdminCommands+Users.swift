@@ -254,72 +254,8 @@ extension AdminCommands {
         return UserLinkResponse(userID: account.userID, linkedIdentities: linked(factors))
     }
 
-    private func linked(_ factors: Factors) -> [String] {
+    func linked(_ factors: Factors) -> [String] {
         factors.identities.map { "\($0.provider) \($0.subject)" }
-    }
-
-    func listUsers(_ request: UserListRequest) throws(AdminFailure) -> UserListResponse {
-        let paging = try Paging(search: request.search, after: request.after, limit: request.limit)
-        return try waiting { [gateway] in
-            func matches(_ account: AccountView) throws -> Bool {
-                if request.exposed == true, try !LoginRules(gateway).isExposed(account) {
-                    return false
-                }
-                guard request.withoutMFA else { return true }
-                return try !account.isDeactivated && !account.isServerNoticesUser
-                    && !account.factors().requiresSecondFactor
-            }
-            let isFiltered = request.withoutMFA || request.exposed == true
-            let page = try await gateway.reading.latestOfShared().accountPage(
-                matching: paging.search,
-                after: paging.after.map { UserID(trusted: $0) },
-                limit: paging.limit,
-                where: isFiltered ? matches : nil
-            )
-            let users = try page.items.map { try summary(of: $0, $0.factors()) }
-            return UserListResponse(users: users, next: page.next?.raw)
-        }
-    }
-
-    func showUser(_ request: NameRequest) throws(AdminFailure) -> UserResponse {
-        try waiting { [accounts] in
-            let account = try await accounts.find(request.name)
-            let factors = try account.factors()
-            let devices = try account.devices().map { device in
-                DeviceSummary(
-                    id: device.id.raw,
-                    name: device.name,
-                    createdAt: Int64(device.createdAt.milliseconds),
-                    lastUsedAt: Int64(try account.lastUse(of: device).milliseconds)
-                )
-            }
-            return UserResponse(
-                summary: try summary(of: account, factors),
-                authenticatorApp: factors.authenticator != nil,
-                passkeys: Int64(factors.passkeys.count),
-                recoveryCodes: Int64(factors.recoveryCodes.count),
-                appPasswords: factors.appPasswords.map(\.name),
-                linkedIdentities: linked(factors),
-                devices: devices,
-                roomsJoined: Int64(try account.joinedRoomCount())
-            )
-        }
-    }
-
-    private func summary(of account: AccountView, _ factors: Factors) throws -> UserSummary {
-        var summary = UserSummary(
-            userID: account.userID,
-            createdAt: Int64(account.createdAt.milliseconds),
-            role: gateway.role(of: account.userID).name,
-            deactivated: account.isDeactivated,
-            locked: !account.locks.isEmpty,
-            suspended: account.isSuspended,
-            mfaEnabled: factors.requiresSecondFactor,
-            note: account.isServerNoticesUser
-                ? "server notices user" : account.isIntegration ? "bot of an integration" : nil
-        )
-        summary.displayName = try account.profile().displayName
-        return summary
     }
 
     // MARK: Passwords

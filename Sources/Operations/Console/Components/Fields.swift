@@ -71,11 +71,6 @@ extension ConsoleContext {
         """
     }
 
-    /// Returns a form with one search field, whose parameter is `q`.
-    func searchForm(_ label: String, placeholder: String = "") -> HTML {
-        filterForm([textField("q", label, placeholder: placeholder, type: "search")])
-    }
-
     private func field(_ name: String, _ label: String, _ note: String, _ control: HTML) -> HTML {
         let help: HTML = note.isEmpty ? "" : "<p class=\"hint\" id=\"hint-\(name)\">\(note)</p>"
         return

@@ -8,17 +8,17 @@ import WebUI
 extension ConsoleContext {
     static let rowsPerPage: Int64 = 50
 
-    /// Returns the part of a complete list that the parameter `skip` selects, and its pager.
-    func page<Item>(of all: [Item]) -> (items: [Item], pager: HTML) {
+    /// Returns the part of a complete list that a parameter selects, and its pager.
+    func page<Item>(of all: [Item], parameter: String = "skip") -> (items: [Item], pager: HTML) {
         let size = Int(Self.rowsPerPage)
         guard all.count > size else { return (all, "") }
-        let start = min(max(self["skip"].flatMap { Int($0) } ?? 0, 0), all.count - 1)
+        let start = min(max(self[parameter].flatMap { Int($0) } ?? 0, 0), all.count - 1)
         let end = min(start + size, all.count)
         let (range, total) = ("\(number(start + 1))–\(number(end))", number(all.count))
         let links = pager(
             t("\(range) of \(total)", context: "range of a list"),
-            previous: start > 0 ? url(changing: ["skip": String(max(start - size, 0))]) : nil,
-            next: end < all.count ? url(changing: ["skip": String(end)]) : nil
+            previous: start > 0 ? url(changing: [parameter: String(max(start - size, 0))]) : nil,
+            next: end < all.count ? url(changing: [parameter: String(end)]) : nil
         )
         return (Array(all[start..<end]), links)
     }
@@ -52,7 +52,34 @@ extension ConsoleContext {
         tabs(pages, labels: [firstLabel] + pages.dropFirst().map { $0.title[language] })
     }
 
+    /// Returns the order that the parameter `sort` selects. A leading hyphen reverses the order.
+    func order<Order: AdminChoice>(default standard: String) -> (Order?, Bool?) {
+        let text = self["sort"] ?? standard
+        return (Order(rawValue: String(text.drop { $0 == "-" })), text.hasPrefix("-"))
+    }
+
+    var inactivityField: HTML {
+        let periods = ["7", "30", "90", "365"].map { ($0, t("Over \($0) days ago")) }
+        return selectField("inactive", lastActivityLabel, [("", t("All"))] + periods)
+    }
+
+    /// Returns the card of a list that has a total and an export.
+    func listCard(_ title: String, total: Int64?, next: String?, _ content: HTML) -> HTML {
+        card(
+            title,
+            t("Total: \(number(total ?? 0))"),
+            actions: [linkButton(t("Export CSV"), url(changing: ["format": "csv", "after": nil]))],
+            "\(content)\(cursorPager(next: next))"
+        )
+    }
+
     // MARK: Cells
+
+    func lastActivity(_ milliseconds: Int64?) -> HTML { "\(milliseconds.map(ago) ?? "–")" }
+
+    func list(of links: [HTML]) -> HTML {
+        links.isEmpty ? "\(t("None"))" : HTML(joining: links, separator: ", ")
+    }
 
     /// Returns a value above a line of secondary text. Both may be long words that a user chose.
     func titled(_ title: HTML, _ note: String = "") -> HTML {
@@ -87,6 +114,7 @@ extension ConsoleContext {
     var roomLabel: String { t("Room") }
     var roleLabel: String { t("Role") }
     var statusLabel: String { t("Status") }
+    var lastActivityLabel: String { t("Last activity") }
     var createdLabel: String { t("Created") }
     var expiresLabel: String { t("Expires") }
     var revokeLabel: String { t("Revoke") }

@@ -18,9 +18,9 @@ struct ConsoleContext: Sendable {
     let root: String
     /// The path of the request below `/console/`.
     let path: String
-    let query: [(name: String, value: String)]
+    var query: [(name: String, value: String)]
     /// The fields of a POST request, or nil for a GET request.
-    let form: [(name: String, value: String)]?
+    var form: [(name: String, value: String)]?
     /// The value that proves that a form came from this session.
     let formToken: String
     /// The kind of update that the page's script requests, or nil if the user sent the request.

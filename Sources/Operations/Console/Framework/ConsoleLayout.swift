@@ -1,4 +1,5 @@
 import Accounts
+import AdminProtocol
 import GatewayCore
 import HTTPService
 import Homeserver
@@ -18,6 +19,16 @@ extension ConsoleContext {
     }
 }
 
+extension PendingCountResponse {
+    /// The pages that have open items, with their numbers.
+    fileprivate var pages: [(page: ConsolePage, count: Int64)] {
+        let all: [(page: ConsolePage, count: Int64)] = [
+            (.abuseReports, reports ?? 0), (.approvals, approvals ?? 0),
+        ]
+        return all.filter { $0.count > 0 }
+    }
+}
+
 /// The frame around every page of a signed-in user: the sidebar, the top bar and the script.
 struct ConsoleLayout {
     let context: ConsoleContext
@@ -30,12 +41,14 @@ struct ConsoleLayout {
         let polled = isLive ? c.url(changing: [:]) : c.url("session")
         let dateFormat = c.language.localizingDate(in: "1-2-3")
         let zone = c.hint(c.t("All times are in UTC."))
+        // An update does not replace the menu, and the response to a form must not block here.
+        let counts = c.form == nil && c.update == nil ? try? c.run(\.pendingCount) : nil
         let body: HTML = """
             <a class="skip" href="#content">\(c.t("Skip to content"))</a>
             <div class="shell" data-date="\(dateFormat)" data-poll="\(polled)"\(isLive ? " data-live" : "")>
             <header class="identity"><a href="\(c.root)">\(branding.html)</a></header>
-            \(navigation("sidebar", c.t("Main")))
-            \(topBar)
+            \(navigation("sidebar", c.t("Main"), counts))
+            \(topBar(counts))
             <main tabindex="-1" id="main">
             <noscript>\(zone)</noscript>
             <div id="offline" role="status" hidden>\(c.notice(.warning, lost))</div>
@@ -59,19 +72,30 @@ struct ConsoleLayout {
         return response
     }
 
-    private func navigation(_ style: String, _ label: String) -> HTML {
+    private func navigation(
+        _ style: String,
+        _ label: String,
+        _ counts: PendingCountResponse?
+    ) -> HTML {
         let section = context.path.prefix { $0 != "/" }
         let links = context.sections.map { entry, destination -> HTML in
             let current: HTML = entry.path == section ? " aria-current=\"page\"" : ""
+            let pending = (counts?.pages ?? []).filter { $0.page.path.hasPrefix(entry.path + "/") }
+                .map { page, count -> HTML in
+                    """
+                    <a class="count" href="\(context.url(page.path))">\(page.title[context.language]) \
+                    \(context.badge(context.number(count), .warning))</a>
+                    """
+                }
             return """
                 <a href="\(context.url(destination.path))"\(current)>\(entry.icon?.html ?? "")\
-                \(entry.title[context.language])</a>
+                \(entry.title[context.language])</a>\(HTML(joining: pending))
                 """
         }
         return "<nav class=\"\(style)\" aria-label=\"\(label)\">\(HTML(joining: links))</nav>"
     }
 
-    private var topBar: HTML {
+    private func topBar(_ counts: PendingCountResponse?) -> HTML {
         let c = context
         let languages = PageLanguage.allCases.map { language -> HTML in
             let current: HTML = language == c.language ? " aria-current=\"true\"" : ""
@@ -98,7 +122,7 @@ struct ConsoleLayout {
             <input type="hidden" name="csrf" value="\(c.formToken)">\
             <button>\(c.t("Sign out"))</button></form></div></details>
             <details class="menu compact" name="menu"><summary>\(Icon.menu.html)<span>\(menu)</span></summary>\
-            <div>\(navigation("pages", menu))</div></details>
+            <div>\(navigation("pages", menu, counts))</div></details>
             </aside>
             """
     }

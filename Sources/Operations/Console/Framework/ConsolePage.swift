@@ -14,6 +14,8 @@ struct ConsolePage: Sendable {
     let isAllowed: @Sendable (ConsoleContext) -> Bool
     /// Returns the content, which starts with `ConsoleContext.header`. It may block.
     let render: @Sendable (ConsoleContext) throws -> HTML
+    /// Returns the page's list as a CSV file, for the parameter `format=csv`.
+    private(set) var export: (@Sendable (ConsoleContext) throws -> String)?
 
     init(
         _ path: String,
@@ -26,6 +28,12 @@ struct ConsolePage: Sendable {
         (self.path, self.title, self.icon, self.isLive) = (path, title, icon, isLive)
         (self.isAllowed, self.render) = (isAllowed, render)
     }
+
+    func exporting(_ export: @escaping @Sendable (ConsoleContext) throws -> String) -> ConsolePage {
+        var page = self
+        page.export = export
+        return page
+    }
 }
 
 /// An admin command with its confirmation page. GET shows the form, and POST runs the command.
@@ -37,10 +45,10 @@ struct ConsoleAction: Sendable {
     let rule: CommandRule
     let isDestructive: Bool
     /// Returns the address to which the user returns afterwards.
-    let back: @Sendable (ConsoleContext) -> String
-    let form: @Sendable (ConsoleContext) throws -> ActionForm
+    var back: @Sendable (ConsoleContext) -> String
+    var form: @Sendable (ConsoleContext) throws -> ActionForm
     /// Runs the command. If it throws an `AdminFailure`, the form appears again with the message.
-    let perform: @Sendable (ConsoleContext) throws -> ActionResult
+    var perform: @Sendable (ConsoleContext) throws -> ActionResult
 
     /// Creates an action.
     ///
@@ -83,6 +91,8 @@ enum ActionResult {
     case secret(String, label: String, value: String)
     /// The action waits for the approval of a second administrator.
     case pending(ApprovalResponse)
+    /// The action ran for several objects, each with its own outcome.
+    case outcomes(HTML)
 }
 
 extension Approvable {

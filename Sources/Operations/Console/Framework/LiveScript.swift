@@ -54,6 +54,11 @@ enum LiveScript {
           $('copy').onclick = () => navigator.clipboard.writeText($('secret').textContent).then(
             () => $('copy').textContent = $('copy').dataset.done, () => getSelection().selectAllChildren($('secret')));
         }
+        if ($('select-all')) {
+          $('select-all').closest('div').hidden = false;
+          $('select-all').onchange = event => document.getElementsByName('selected').forEach(
+            box => box.checked = event.target.checked);
+        }
         // Reloading a result page must not repeat the action.
         if ($('done')) history.replaceState(null, '', $('done').href);
         for (const type of ['click', 'keydown']) addEventListener(type, event => {

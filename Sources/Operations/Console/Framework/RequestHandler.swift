@@ -12,7 +12,9 @@ struct RequestHandler: Sendable {
     let context: ConsoleContext
     let call: AccountCall
 
-    private var action: ConsoleAction? { ConsoleAction.all.first { $0.path == context.path } }
+    private var action: ConsoleAction? {
+        BulkActions.action(for: context) ?? ConsoleAction.all.first { $0.path == context.path }
+    }
 
     /// Returns the response. It blocks while admin commands run.
     func response() -> HTTPResponse {
@@ -26,6 +28,9 @@ struct RequestHandler: Sendable {
                 return Page.redirect(to: context.url(first.destination.path))
             }
             guard page.isAllowed(context) else { return forbidden }
+            if context["format"] == "csv", let export = page.export {
+                return .csv(try export(context), named: "\(page.path).csv")
+            }
             return layout(page.title[context.language], try page.render(context), page.isLive)
         } catch {
             let failure = error as? AdminFailure ?? .badArgument("\(error)")
@@ -116,6 +121,8 @@ struct RequestHandler: Sendable {
                 \(c.hint(note))
                 """
             return resultPage(of: action, content: content)
+        case .outcomes(let content):
+            return resultPage(of: action, content: content)
         case .pending(let approval):
             return resultPage(of: action, content: waiting(for: approval), status: 202)
         }
@@ -202,6 +209,17 @@ struct RequestHandler: Sendable {
             </div></div>
             """
         return layout(title, content, status: status)
+    }
+}
+
+extension HTTPResponse {
+    /// Returns a CSV file as a download.
+    static func csv(_ text: String, named name: String) -> HTTPResponse {
+        let headers = [
+            HTTPHeader("Content-Type", "text/csv; charset=utf-8"),
+            HTTPHeader("Content-Disposition", "attachment; filename=\"\(name)\""),
+        ]
+        return HTTPResponse(status: 200, headers: Page.headers + headers, body: Array(text.utf8))
     }
 }
 

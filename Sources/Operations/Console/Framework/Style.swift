@@ -20,6 +20,8 @@ private enum Style {
         .sidebar a,.menu>div a,.menu>div button{display:flex;gap:.75rem;align-items:center;width:100%;\
         margin-bottom:.125rem;padding:.5rem .75rem;font-weight:500;color:var(--ink);text-align:left;\
         text-decoration:none;background:none;border:0;border-radius:.5rem}
+        nav.sidebar a.count,.menu nav a.count{justify-content:space-between;padding:.25rem .75rem .25rem 2.75rem;\
+        font-weight:400}
         .sidebar .icon{color:var(--soft)}
         .sidebar a:hover,.menu>div a:hover,.menu>div button:hover,.menu summary:hover{background:var(--tint)}
         .sidebar a[aria-current],.menu>div a[aria-current]{font-weight:600;color:var(--info);\
@@ -100,11 +102,16 @@ private enum Style {
         .settings .list td:first-child code{overflow-wrap:break-word}
         .list p{margin:0}
         .row-actions .buttons{flex-wrap:nowrap;justify-content:flex-end}
-        .list .button,.items .button{padding:.25rem .625rem;font-size:.8125rem}
+        .list .button,.items .button,.facts .button{padding:.25rem .625rem;font-size:.8125rem}
         .field+h2{margin:1.5rem 0 .25rem}
         .cell{overflow-wrap:anywhere}
         .list .cell>a{font-weight:500}
         @media(min-width:72rem){.list .cell{min-width:9.5rem}}
+        .selectable{display:flex;gap:.5rem;align-items:center}
+        .selectable input{flex:none}
+        .bulk .check{padding:0 .75rem .5rem;font-weight:400}
+        .bulk>.buttons{position:sticky;bottom:0;padding:.75rem 0;background:var(--card);border-top:1px solid var(--rule)}
+        .bulk:not(:has([name=selected]:checked))>.buttons,#health:has(+.slow .notice) .good{display:none}
         .items+.pager{margin-top:1rem}
         .filters .field:has(.check){flex:none;padding-bottom:.5rem}
         .facts{margin:0}

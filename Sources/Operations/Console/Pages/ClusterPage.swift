@@ -46,9 +46,13 @@ extension ConsoleContext {
             return stat(label, t("Unknown"))
         }
         let note =
-            count == 0
-            ? t("Another node failure stops the chat")
-            : t("Nodes that may fail safely")
+            if count > 0 {
+                t("Nodes that may fail safely")
+            } else if status.members.count == 1 {
+                t("High availability needs three nodes")
+            } else {
+                t("Another node failure stops the chat")
+            }
         return stat(label, number(count), note, tone: count == 0 ? .warning : .good)
     }
 

@@ -41,14 +41,49 @@ private struct OverviewPage {
         }
         let attention = c.slow("attention") { checksNotice(report?.findings ?? []) }
         let charts = try c.slow("charts") { chartCards(try c.run(\.historyShow)) }
+        let steps = c.slow("steps") { firstSteps }
         // Both containers always exist, so that a live update finds the slow parts in their places.
         let above: HTML = alerts.isEmpty ? "" : alertsCard
         let below: HTML = alerts.isEmpty ? alertsCard : ""
         return """
             \(c.header(c.t("Overview")))
             <div id="health">\(health)</div>\(attention)\(c.stats(tiles))<div>\(above)</div>\
-            \(charts)<div>\(below)</div><div id="checks">\(checks)</div>
+            \(steps)\(charts)<div>\(below)</div><div id="checks">\(checks)</div>
             """
+    }
+
+    // MARK: First steps
+
+    /// The steps of a rollout, until a second user has signed in.
+    private var firstSteps: HTML {
+        // The overview must also work while the accounts are unavailable.
+        guard c.can(\.userInvite), let status = try? c.run(\.rolloutStatus), !status.usersSignedIn
+        else { return "" }
+        func step(_ title: String, _ text: String, isDone: Bool, _ buttons: [HTML]) -> HTML {
+            let end = isDone ? c.badge(c.t("Done"), .good) : c.buttons(buttons)
+            return "<li><div><div class=\"title\">\(title)</div>\(c.hint(text))</div>\(end)</li>"
+        }
+        let steps = [
+            step(
+                c.t("Add your users"),
+                c.t("Import users and their groups from a CSV file, or invite them one by one."),
+                isDone: status.usersAdded,
+                [c.button(.importUsers), c.button(.inviteUser)]
+            ),
+            step(
+                c.t("Create rooms and link groups"),
+                c.t("The members of a group join its rooms automatically."),
+                isDone: status.groupsLinked,
+                [c.button(.createRoom), c.linkButton(c.t("Groups"), c.url("users/groups"))]
+            ),
+            step(
+                c.t("Open the chat"),
+                c.t("Users sign in to \(c.serverName) with a Matrix app such as Element."),
+                isDone: false,
+                [c.button(.signInLinks)]
+            ),
+        ]
+        return c.card(c.t("First steps"), c.items(steps))
     }
 
     // MARK: Health

@@ -79,53 +79,6 @@ struct UserCreate: ParsableCommand {
     }
 }
 
-struct UserList: ParsableCommand {
-    static let configuration = CommandConfiguration(
-        commandName: "list",
-        abstract: "List all accounts."
-    )
-
-    @Flag(help: "List only accounts that have no second factor, omitting deactivated accounts.")
-    var withoutMfa = false
-    @Flag(
-        help:
-            "List only accounts to which the thief of a node could log in by guessing the password."
-    )
-    var exposed = false
-    @Option(
-        help: ArgumentHelp(
-            "List only accounts whose user name or display name contains this text.",
-            valueName: "text"
-        )
-    ) var search: String?
-    @OptionGroup var node: NodeOptions
-
-    func run() throws {
-        let users = try node.users(withoutMFA: withoutMfa, exposed: exposed, search: search)
-        node.show(UserListResponse(users: users), asText: users)
-    }
-}
-
-extension NodeOptions {
-    fileprivate func users(
-        withoutMFA: Bool = false,
-        exposed: Bool,
-        search: String? = nil
-    ) throws -> [UserSummary] {
-        try allPages { after, limit in
-            var request = UserListRequest(
-                withoutMFA: withoutMFA,
-                search: search,
-                after: after,
-                limit: limit
-            )
-            if exposed { request.exposed = true }
-            let page = try call(\.userList, request)
-            return (page.users, page.next)
-        }
-    }
-}
-
 struct UserLogout: ParsableCommand {
     static let configuration = CommandConfiguration(
         commandName: "logout",
@@ -148,7 +101,7 @@ struct UserLogout: ParsableCommand {
 struct UserShow: ParsableCommand {
     static let configuration = CommandConfiguration(
         commandName: "show",
-        abstract: "Show an account's role, state, login methods, devices and number of rooms."
+        abstract: "Show an account's role, state, login methods, devices, groups and rooms."
     )
 
     @Argument(help: "The user name (alice) or full user ID (@alice:example.org).") var name: String
@@ -301,7 +254,7 @@ struct UserRecover: ParsableCommand {
 
     func run() throws {
         if let name { return node.show(try node.call(\.userRecover, .init(name: name))) }
-        let users = try node.users(exposed: true).map(\.userID.raw)
+        let users = try node.users(UserListRequest(exposed: true)).map(\.userID.raw)
         guard !users.isEmpty else { return Terminal.note("No account is exposed.\n") }
         if !yes {
             try Terminal.confirm(

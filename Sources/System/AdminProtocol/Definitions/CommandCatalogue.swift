@@ -13,6 +13,10 @@ package struct CommandCatalogue: Sendable {
         "status", .readCluster, .unaudited, effect: .readOnly)
     package let doctor = AdminCommand<NoArguments, DoctorResponse>(
         "doctor", .readCluster, .unaudited, effect: .readOnly)
+    package let pendingCount = AdminCommand<NoArguments, PendingCountResponse>(
+        "pending.count", .ownAccess, .unaudited, effect: .readOnly)
+    package let rolloutStatus = AdminCommand<NoArguments, RolloutResponse>(
+        "rollout.status", .readUsers, .unaudited, effect: .readOnly)
 
     package let userList = AdminCommand<UserListRequest, UserListResponse>(
         "user.list", .readUsers, .read(Text("List users")), effect: .readOnly)

@@ -27,24 +27,6 @@ package struct RoomRequest: Codable, Sendable {
     package init(roomID: String) { self.roomID = roomID }
 }
 
-/// The arguments of `user.list`.
-package struct UserListRequest: Codable, Sendable {
-    package let withoutMFA: Bool
-    /// Whether to list only the accounts whose factors were all stored on a stolen node.
-    package var exposed: Bool?
-    /// Text that the user ID or the display name must contain.
-    package var search: String?
-    /// The value of `next` in the previous result.
-    package var after: String?
-    /// The maximum number of accounts, from 1 to 1,000. The default is 100.
-    package var limit: Int64?
-    package init(
-        withoutMFA: Bool = false, search: String? = nil, after: String? = nil, limit: Int64? = nil
-    ) {
-        (self.withoutMFA, self.search, self.after, self.limit) = (withoutMFA, search, after, limit)
-    }
-}
-
 /// The arguments of `user.logout`. Without `device`, the command ends all sessions.
 package struct UserLogoutRequest: Codable, Sendable {
     package let name: String

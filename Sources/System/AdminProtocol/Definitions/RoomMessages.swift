@@ -6,6 +6,14 @@ package import MatrixModel
 package struct RoomListRequest: Codable, Sendable {
     /// Text that the name or the main alias must contain, or a complete alias or room ID.
     package var search: String?
+    package var kind: RoomCategory?
+    /// Selects the rooms that have received no event for this number of days.
+    package var inactiveDays: Int64?
+    /// Selects the rooms that need an administrator, which excludes direct and archived rooms.
+    package var withoutAdministrator: Bool?
+    /// The order, which is `id` by default.
+    package var sort: RoomOrder?
+    package var descending: Bool?
     /// The value of `next` in the previous result.
     package var after: String?
     /// The maximum number of rooms, from 1 to 1,000. The default is 100.
@@ -21,6 +29,10 @@ package struct RoomSummary: Codable, Sendable {
     @Nullable package var name: String?
     /// The main alias, as the room's state names it.
     @Nullable package var alias: String?
+    /// The kind of room. Release 0.9.0 omits it.
+    package var kind: RoomCategory?
+    /// The time of the newest stored event.
+    @Nullable package var lastActiveAt: Int64?
     package var joinedMembers: Int64 = 0
     /// The size of the room: the number of events that it has received, including expired events.
     package var events: Int64 = 0
@@ -32,18 +44,22 @@ package struct RoomSummary: Codable, Sendable {
     package var retention = "forever"
     /// Whether the room is under a legal hold.
     package var held = false
+    package var archived = false
     /// Whether the room's key was destroyed.
     package var erased = false
     package init(roomID: RoomID) { self.roomID = roomID }
 }
 
-/// The result of `room.list`. A search examines a limited number of rooms, so a page can be short
-/// or empty although `next` is present.
+/// The result of `room.list`.
 package struct RoomListResponse: Codable, Sendable {
     package let rooms: [RoomSummary]
+    /// The number of matching rooms on all pages. Release 0.9.0 omits it.
+    package let total: Int64?
     /// The value of `after` for the next page, or nil if this page is the last.
     package let next: String?
-    package init(rooms: [RoomSummary], next: String?) { (self.rooms, self.next) = (rooms, next) }
+    package init(rooms: [RoomSummary], total: Int, next: String? = nil) {
+        (self.rooms, self.total, self.next) = (rooms, Int64(total), next)
+    }
 }
 
 /// The arguments of `room.show`.
@@ -63,8 +79,9 @@ package struct RoomShowRequest: Codable, Sendable {
 package struct RoomMemberSummary: Codable, Sendable {
     package let userID: UserID
     package let membership: String
-    package init(userID: UserID, membership: String) {
-        (self.userID, self.membership) = (userID, membership)
+    package let displayName: String?
+    package init(userID: UserID, membership: String, displayName: String?) {
+        (self.userID, self.membership, self.displayName) = (userID, membership, displayName)
     }
 }
 
@@ -77,6 +94,12 @@ package struct RoomDetailsResponse: Codable, Sendable {
     /// Whether the room directory lists the room.
     package let published: Bool
     package let aliases: [String]
+    /// The Matrix join rule, such as `invite`.
+    package var joinRule: String?
+    /// The user IDs of the joined members who administer the room.
+    package var administrators: [String] = []
+    /// The linked groups. Release 0.9.0 omits them.
+    package var groups: [RoomGroupSummary]?
     package var members: [RoomMemberSummary] = []
     /// The value of `after` for the next page of members, or nil if this page is the last.
     package var next: String?

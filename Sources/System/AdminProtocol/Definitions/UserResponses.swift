@@ -8,6 +8,13 @@ package import MatrixModel
 package struct UserSummary: Codable, Sendable {
     package let userID: UserID
     @Nullable package var displayName: String?
+    @Nullable package var email: String?
+    /// The state of the account. Release 0.9.0 omits it.
+    package var status: UserStatus?
+    /// The names of the user's groups. `user.list` omits the built-in group.
+    package var groups: [String] = []
+    /// The last recorded use of the user's current devices, which can be one day out of date.
+    @Nullable package var lastActiveAt: Int64?
     package let createdAt: Int64
     package let role: String
     package let deactivated: Bool
@@ -25,14 +32,15 @@ package struct UserSummary: Codable, Sendable {
     }
 }
 
-/// The result of `user.list`. A search examines a limited number of accounts, so a page can be
-/// short or empty although `next` is present.
+/// The result of `user.list`.
 package struct UserListResponse: Codable, Sendable {
     package let users: [UserSummary]
+    /// The number of matching accounts on all pages. Release 0.9.0 omits it.
+    package let total: Int64?
     /// The value of `after` for the next page, or nil if this page is the last.
     package let next: String?
-    package init(users: [UserSummary], next: String? = nil) {
-        (self.users, self.next) = (users, next)
+    package init(users: [UserSummary], total: Int, next: String? = nil) {
+        (self.users, self.total, self.next) = (users, Int64(total), next)
     }
 }
 
@@ -68,6 +76,8 @@ package struct UserResponse: Codable, Sendable {
     package let appPasswords: [String]
     package let linkedIdentities: [String]
     package let roomsJoined: Int64
+    /// The joined rooms, or nil if the caller lacks the permission `rooms.moderate`.
+    package var rooms: [JoinedRoom]?
     package let devices: [DeviceSummary]
     package init(
         summary: UserSummary, authenticatorApp: Bool, passkeys: Int64, recoveryCodes: Int64,

@@ -86,6 +86,7 @@ extension StateKeys {
     package func devices(_ user: UserID) -> RowPrefix<DeviceRow> {
         RowPrefix(key(.device).text(user))
     }
+    package var accessTokens: RowPrefix<TokenRow> { RowPrefix(key(.accessToken)) }
     package func accessToken(_ mac: [UInt8]) -> RowKey<TokenRow> {
         RowKey(key(.accessToken).raw(mac))
     }

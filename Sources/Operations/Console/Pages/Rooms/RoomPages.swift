@@ -11,42 +11,38 @@ extension ConsolePage {
         icon: .rooms,
         isAllowed: { $0.can(\.roomList) }
     ) { c in
-        let request = RoomListRequest(
-            search: c["q"],
-            after: c["after"],
-            limit: ConsoleContext.rowsPerPage
-        )
-        let page = try c.run(\.roomList, request)
+        let page = try c.run(\.roomList, c.roomListRequest)
         let hasRegions = page.rooms.contains { $0.region != nil }
         let rows = page.rooms.map { room -> [HTML] in
+            let (id, title) = (room.roomID.raw, c.title(of: room))
             let region: [HTML] = hasRegions ? ["\(room.region ?? "–")"] : []
-            let name = c.titled(
-                c.roomLink(room.roomID.raw, name: c.title(of: room)),
-                room.alias ?? room.roomID.raw
-            )
-            let counts: [HTML] = ["\(c.number(room.joinedMembers))", "\(c.number(room.events))"]
-            return [name] + counts + region + [c.lifetime(room.retention), c.badges(of: room)]
+            let name = c.titled(c.roomLink(id, name: title), room.alias ?? id)
+            let cells: [HTML] = [
+                BulkActions.rooms.cell(name, id: id, label: title, c),
+                "\(c.label(ofKind: room.kind))", "\(c.number(room.joinedMembers))",
+                "\(c.number(room.events))", c.lastActivity(room.lastActiveAt),
+            ]
+            return cells + region + [c.lifetime(room.retention), c.badges(of: room)]
         }
         let headings =
-            [c.roomLabel, c.membersLabel, c.sizeLabel] + (hasRegions ? [c.regionLabel] : [])
-            + [c.retentionLabel, c.statusLabel]
+            [c.roomLabel, c.t("Kind"), c.membersLabel, c.sizeLabel, c.lastActivityLabel]
+            + (hasRegions ? [c.regionLabel] : []) + [c.retentionLabel, c.statusLabel]
         let empty =
-            c["q"] != nil || page.next != nil
-            ? c.noMatches(hasMore: page.next != nil)
-            : c.empty(
-                c.t("No rooms yet"),
-                c.t("Users create rooms in their Matrix app."),
-                icon: .rooms
-            )
-        let search = c.searchForm(
-            c.t("Name, address or room ID")
+            c.query.isEmpty
+            ? c.empty(c.t("No rooms yet"), icon: .rooms) : c.noMatches(hasMore: false)
+        let table = rows.isEmpty ? empty : BulkActions.rooms.enclosing(c.table(headings, rows), c)
+        let note = c.hint(
+            c.t("The size counts events: messages, reactions and changes of members or settings.")
         )
-        let list = c.card(
+        let list = c.listCard(
             c.allRoomsLabel,
-            c.t("The size counts events: messages, reactions and changes of members or settings."),
-            "\(search)\(c.table(headings, rows, empty: empty))\(c.cursorPager(next: page.next))"
+            total: page.total,
+            next: page.next,
+            "\(c.roomFilters)\(table)\(note)"
         )
         return "\(c.roomsHeader)\(list)"
+    }.exporting { c in
+        CSVWriter.text(of: try c.roomListRequest.all { try c.run(\.roomList, $0) })
     }
 
     static let room = ConsolePage(
@@ -56,16 +52,29 @@ extension ConsolePage {
     ) { c in
         let room = try c.requestedRoom()
         let summary = room.summary
+        let (id, isManageable) = (summary.roomID.raw, summary.kind != .direct && !summary.erased)
         let header = c.header(
             c.title(of: summary),
             summary.roomID.raw,
             parent: (c.t("Rooms"), c.url("rooms")),
-            actions: [c.button(summary.held ? .liftHold : .placeHold, ["room": summary.roomID.raw])]
+            actions: (isManageable ? c.roomButtons(id: id, isArchived: summary.archived) : [])
+                + [c.button(summary.held ? .liftHold : .placeHold, ["room": id])]
         )
+        let groups = (room.groups ?? []).map { group -> HTML in
+            c.titled(c.groupLink(group.name), c.t("Power level \(group.powerLevel)"))
+        }
+        let aliases = room.aliases.map { alias -> HTML in
+            c.titled("\(alias) \(c.button(.releaseAlias, ["room": id, "alias": alias]))")
+        }
         let about = c.card(
             c.t("About this room"),
+            actions: [isManageable ? c.button(.linkGroup, ["room": id]) : ""],
             c.facts([
-                (c.t("Addresses"), c.list(room.aliases)),
+                (c.t("Kind"), "\(c.label(ofKind: summary.kind))"),
+                (c.t("Who can join"), "\(c.label(ofJoinRule: room.joinRule))"),
+                (c.t("Administrators"), c.list(of: room.administrators.map(c.userLink))),
+                (c.t("Groups"), groups.isEmpty ? c.list([]) : HTML(joining: groups)),
+                (c.t("Addresses"), aliases.isEmpty ? c.list([]) : HTML(joining: aliases)),
                 (c.t("Created by"), c.userLink(room.creator)),
                 (
                     c.t("In room directory"),
@@ -83,15 +92,21 @@ extension ConsolePage {
         let storageFacts = c.facts([
             (c.statusLabel, c.badges(of: summary)),
             (c.sizeLabel, "\(c.number(summary.events))"),
+            (c.lastActivityLabel, c.lastActivity(summary.lastActiveAt)),
             (c.regionLabel, "\(summary.region ?? anyRegion)"),
             (c.retentionLabel, c.lifetime(summary.retention)),
         ])
         let storage = c.card(c.t("Storage"), "\(storageFacts)\(erasure)")
         let rows = room.members.map { member -> [HTML] in
-            [c.userLink(member.userID.raw), c.badge(ofMembership: member.membership)]
+            let remove = c.button(.removeRoomMember, ["room": id, "user": member.userID.raw])
+            return [
+                c.titled(c.userLink(member.userID.raw), member.displayName ?? ""),
+                c.badge(ofMembership: member.membership),
+                isManageable && member.membership != "ban" ? remove : "",
+            ]
         }
         let table = c.table(
-            [c.userLabel, c.statusLabel],
+            [c.userLabel, c.statusLabel, ""],
             rows,
             empty: c.empty(c.t("No members"), icon: .users)
         )
@@ -132,7 +147,54 @@ extension ConsoleContext {
 
     func title(of room: RoomSummary) -> String {
         [room.name, room.alias].compactMap { $0 }.first { !$0.allSatisfy(\.isWhitespace) }
-            ?? t("Unnamed room")
+            ?? (room.kind == .direct ? t("Direct chat") : t("Unnamed room"))
+    }
+
+    fileprivate var roomListRequest: RoomListRequest {
+        var request = RoomListRequest(
+            search: self["q"],
+            after: self["after"],
+            limit: Self.rowsPerPage
+        )
+        request.kind = self["kind"].flatMap { RoomCategory(rawValue: $0) }
+        request.inactiveDays = self["inactive"].flatMap { Int64($0) }
+        request.withoutAdministrator = self["administrators"] == "none"
+        (request.sort, request.descending) = order(default: "-members")
+        return request
+    }
+
+    fileprivate var roomFilters: HTML {
+        let all = [("", t("All"))]
+        let kinds = RoomCategory.allCases.map { ($0.rawValue, label(ofKind: $0)) }
+        let orders = [
+            ("-members", membersLabel), ("name", t("Name")), ("-events", sizeLabel),
+            ("-activity", t("Recently active")), ("activity", t("Longest inactive")),
+        ]
+        return filterForm([
+            textField("q", t("Name, address or room ID"), type: "search"),
+            selectField("kind", t("Kind"), all + kinds),
+            selectField("administrators", t("Administrators"), all + [("none", t("None"))]),
+            inactivityField, selectField("sort", t("Sort by"), orders),
+        ])
+    }
+
+    func label(ofKind kind: RoomCategory?) -> String {
+        switch kind {
+        case .space: t("Space")
+        case .public: t("Public room")
+        case .private: t("Private room")
+        case .direct: t("Direct chat")
+        case nil: t("Unknown")
+        }
+    }
+
+    fileprivate func label(ofJoinRule rule: String?) -> String {
+        switch rule {
+        case "public": t("All users")
+        case "knock": t("Invited users. Other users can ask to join.")
+        case "restricted", "knock_restricted": t("Invited users and members of selected spaces")
+        default: t("Invited users")
+        }
     }
 
     /// Formats a lifetime of the retention commands, such as `90d` or `forever`.
@@ -151,6 +213,7 @@ extension ConsoleContext {
             : badge(t("Not end-to-end encrypted"))
         return HTML(joining: [
             room.erased ? badge(t("Erased"), .bad) : encryption,
+            room.archived ? badge(t("Archived")) : "",
             room.held ? badge(t("Legal hold"), .warning) : "",
         ])
     }

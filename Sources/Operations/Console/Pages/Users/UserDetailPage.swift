@@ -5,7 +5,7 @@ import MatrixModel
 import WebUI
 
 extension ConsolePage {
-    /// One account, with its sign-in methods and devices.
+    /// One account, with its sign-in methods, rooms and devices.
     static let user = ConsolePage(
         "users/show",
         Text("User"),
@@ -20,7 +20,7 @@ extension ConsolePage {
             actions: view.links
         )
         return
-            "\(header)\(c.columns([view.account, view.signIn]))\(view.devices)\(view.restrictions)"
+            "\(header)\(c.columns([view.account, view.signIn]))\(view.rooms)\(view.devices)\(view.restrictions)"
     }
 }
 
@@ -54,16 +54,20 @@ private struct UserDetails {
             c.t("Audit entries"),
             c.url("audit", ["user": name])
         )
-        return [c.can(\.mediaList) ? files : "", c.can(\.auditList) ? audit : ""]
+        let group = user.summary.deactivated ? "" : c.button(.addGroupMembers, ["users": name])
+        return [group, c.can(\.mediaList) ? files : "", c.can(\.auditList) ? audit : ""]
     }
 
     var account: HTML {
         c.card(
             c.t("Account"),
-            actions: [button(.assignRole)],
+            actions: [button(.editUser), button(.assignRole)],
             c.facts([
                 (c.statusLabel, c.status(of: user.summary)),
                 (c.roleLabel, c.roleName(user.summary.role)),
+                (c.t("Email address"), "\(user.summary.email ?? c.t("None"))"),
+                (c.t("Groups"), c.list(of: user.summary.groups.map(c.groupLink))),
+                (c.lastActivityLabel, c.lastActivity(user.summary.lastActiveAt)),
                 (c.createdLabel, "\(c.time(user.summary.createdAt))"),
                 (c.t("Rooms"), "\(c.number(user.roomsJoined))"),
                 (c.t("Single sign-on"), c.list(user.linkedIdentities)),
@@ -74,7 +78,10 @@ private struct UserDetails {
     var signIn: HTML {
         c.card(
             c.t("Sign-in"),
-            actions: [c.isOwnAccount(user) ? "" : button(.recoverUser)],
+            actions: [
+                user.summary.status == .neverSignedIn ? button(.signInLinks) : "",
+                button(.linkUser), c.isOwnAccount(user) ? "" : button(.recoverUser),
+            ],
             c.facts([
                 (c.t("Two-factor"), c.mfaBadge(user.summary.mfaEnabled)),
                 (
@@ -89,6 +96,15 @@ private struct UserDetails {
                 (c.t("App passwords"), c.list(user.appPasswords)),
             ])
         )
+    }
+
+    var rooms: HTML {
+        guard let rooms = user.rooms, !rooms.isEmpty else { return "" }
+        let page = c.page(of: rooms, parameter: "skip_rooms")
+        let rows = page.items.map { room -> [HTML] in
+            [c.roomLink(room.roomID.raw, name: room.name), "\(c.label(ofKind: room.kind))"]
+        }
+        return c.card(c.t("Rooms"), "\(c.table([c.roomLabel, c.t("Kind")], rows))\(page.pager)")
     }
 
     var devices: HTML {

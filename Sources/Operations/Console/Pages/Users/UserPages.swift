@@ -12,46 +12,34 @@ extension ConsolePage {
         icon: .users,
         isAllowed: { $0.can(\.userList) }
     ) { c in
-        let request = UserListRequest(
-            withoutMFA: c["mfa"] == "off",
-            search: c["q"],
-            after: c["after"],
-            limit: ConsoleContext.rowsPerPage
-        )
-        let page = try c.run(\.userList, request)
+        let page = try c.run(\.userList, c.userListRequest)
         let rows = page.users.map { user -> [HTML] in
-            [
-                c.titled(c.userLink(user.userID.raw), user.displayName ?? ""),
+            let id = user.userID.raw
+            let details = [user.displayName, user.email].compactMap { $0 }.joined(separator: " · ")
+            return [
+                BulkActions.users.cell(c.titled(c.userLink(id), details), id: id, label: id, c),
+                "<span class=\"long\">\(user.groups.joined(separator: ", "))</span>",
                 c.roleName(user.role),
-                c.status(of: user), c.mfaBadge(user.mfaEnabled), "\(c.time(user.createdAt))",
+                c.status(of: user), c.mfaBadge(user.mfaEnabled), c.lastActivity(user.lastActiveAt),
             ]
         }
-        let filters = c.filterForm([
-            c.textField(
-                "q",
-                c.t("Name or user ID"),
-                type: "search"
-            ),
-            c.selectField(
-                "mfa",
-                c.t("Show"),
-                [
-                    ("", c.t("All users")),
-                    ("off", c.t("Without two-factor")),
-                ]
-            ),
-        ])
-        let table = c.table(
-            [
-                c.userLabel, c.roleLabel, c.statusLabel,
-                c.t("Two-factor"),
-                c.createdLabel,
-            ],
-            rows,
-            empty: c.noMatches(hasMore: page.next != nil)
+        let headings = [
+            c.userLabel, c.t("Groups"), c.roleLabel, c.statusLabel, c.t("Two-factor"),
+            c.lastActivityLabel,
+        ]
+        let table =
+            rows.isEmpty
+            ? c.noMatches(hasMore: false) : BulkActions.users.enclosing(c.table(headings, rows), c)
+        let note = c.hint(c.t("Activity is recorded once a day, for devices that are signed in."))
+        let list = c.listCard(
+            c.accountsLabel,
+            total: page.total,
+            next: page.next,
+            "\(c.userFilters)\(table)\(note)"
         )
-        let list = c.card(c.accountsLabel, "\(filters)\(table)\(c.cursorPager(next: page.next))")
         return "\(c.usersHeader)\(list)"
+    }.exporting { c in
+        CSVWriter.text(of: try c.userListRequest.all { try c.run(\.userList, $0) })
     }
 
     static let invitations = ConsolePage(
@@ -133,12 +121,47 @@ extension ConsoleContext {
         return "\(heading)\(tabs([.users, .invitations, .roles], firstLabel: accountsLabel))"
     }
 
+    fileprivate var userListRequest: UserListRequest {
+        var request = UserListRequest(withoutMFA: self["mfa"] == "off", search: self["q"])
+        request.status = self["status"].flatMap { UserStatus(rawValue: $0) }
+        request.inactiveDays = self["inactive"].flatMap { Int64($0) }
+        (request.role, request.group) = (self["role"], self["group"])
+        (request.sort, request.descending) = order(default: "id")
+        (request.after, request.limit) = (self["after"], Self.rowsPerPage)
+        return request
+    }
+
+    fileprivate var userFilters: HTML {
+        let all = [("", t("All"))]
+        let states = UserStatus.allCases.map { ($0.rawValue, appearance(of: $0).label) }
+        let orders = [
+            ("id", t("Username")), ("name", t("Name")), ("-created", t("Newest")),
+            ("-activity", t("Recently active")), ("activity", t("Longest inactive")),
+        ]
+        return filterForm([
+            textField("q", t("Name or email"), type: "search"),
+            textField("group", t("Group")),
+            selectField("status", statusLabel, all + states),
+            selectField("role", roleLabel, all + Role.allCases.map { ($0.name, name(of: $0)) }),
+            selectField("mfa", t("Two-factor"), all + [("off", t("Off", context: "user"))]),
+            inactivityField, selectField("sort", t("Sort by"), orders),
+        ])
+    }
+
     func status(of user: UserSummary) -> HTML {
-        if user.deactivated { return badge(t("Deactivated")) }
-        if user.locked { return badge(t("Locked"), .bad) }
-        if user.suspended { return badge(t("Suspended", context: "user"), .warning) }
-        if user.note != nil { return badge(t("System account")) }
-        return badge(t("Active", context: "user"), .good)
+        let (label, tone) = appearance(of: user.status ?? .active)
+        return badge(label, tone)
+    }
+
+    private func appearance(of status: UserStatus) -> (label: String, tone: Tone) {
+        switch status {
+        case .active: (t("Active", context: "user"), .good)
+        case .neverSignedIn: (t("Never signed in"), .information)
+        case .suspended: (t("Suspended", context: "user"), .warning)
+        case .locked: (t("Locked"), .bad)
+        case .system: (t("System account"), .neutral)
+        case .deactivated: (t("Deactivated"), .neutral)
+        }
     }
 
     func mfaBadge(_ isEnabled: Bool) -> HTML {

@@ -1,0 +1,153 @@
+import Accounts
+import AdminProtocol
+import GatewayCore
+import Homeserver
+import MatrixModel
+import Primitives
+import Queries
+import UnicodeText
+
+/// The commands that list and inspect accounts.
+extension AdminCommands {
+    func listUsers(_ request: UserListRequest) throws(AdminFailure) -> UserListResponse {
+        let paging = try Paging(search: request.search, after: request.after, limit: request.limit)
+        let inactivity = try Paging.inactivity(days: request.inactiveDays)
+        if let role = request.role, Role(name: role) == nil {
+            let names = Role.allCases.map(\.name).joined(separator: ", ")
+            throw .badArgument("The argument `role` must be one of: \(names).")
+        }
+        return try waiting { [gateway] in
+            let groups = try await GroupAdministration(gateway).groupNamesByUser()
+            let view = try await gateway.reading.latestOfShared()
+            let (activity, now) = (try view.lastActivityByUser(), gateway.time)
+            let needsNames = !paging.search.isEmpty || request.sort == .name
+            let names = needsNames ? try view.displayNames() : [:]
+            var found = try view.accounts()
+            if let group = request.group {
+                let members = Set(try await GroupAdministration(gateway).members(ofGroup: group))
+                found = found.filter { members.contains($0.userID) }
+            }
+            if let inactivity {
+                found = found.filter {
+                    (activity[$0.userID] ?? $0.createdAt).adding(milliseconds: inactivity) <= now
+                }
+            }
+            found = try search(found, for: paging.search, names).filter { try matches($0, request) }
+            let page = paging.page(of: found, descending: request.descending == true) { account in
+                let id = account.userID
+                return switch request.sort ?? .id {
+                case .id: ListPosition(id)
+                case .name: ListPosition(id, name: names[id] ?? String(id.localpart))
+                case .created: ListPosition(id, number: account.createdAt.milliseconds)
+                case .activity: ListPosition(id, number: activity[id]?.milliseconds ?? 0)
+                }
+            }
+            let users = try page.items.map { account in
+                var user = try summary(of: account, account.factors())
+                user.groups = groups[account.userID] ?? []
+                user.lastActiveAt = activity[account.userID].map { Int64($0.milliseconds) }
+                return user
+            }
+            return UserListResponse(users: users, total: found.count, next: page.next)
+        }
+    }
+
+    private func search(
+        _ accounts: [AccountView],
+        for text: String,
+        _ names: [UserID: String]
+    ) throws -> [AccountView] {
+        let query = SearchQuery(text)
+        guard !query.isEmpty else { return accounts }
+        // All users share the server name and most share an email domain, so neither is compared
+        // with an ordinary word.
+        let (isID, isAddress) = (text.contains(":"), text.dropFirst().contains("@"))
+        return try accounts.filter { account in
+            let user = account.userID
+            let address = isAddress ? try account.email() : nil
+            return query.matches(
+                SearchText(isID ? user.raw : "@\(user.localpart)", names[user], address)
+            )
+        }
+    }
+
+    private func matches(_ account: AccountView, _ request: UserListRequest) throws -> Bool {
+        if let role = request.role, gateway.role(of: account.userID).name != role { return false }
+        if let status = request.status, try account.status() != status { return false }
+        if request.exposed == true, try !LoginRules(gateway).isExposed(account) { return false }
+        guard request.withoutMFA else { return true }
+        return try !account.isDeactivated && !account.isServerNoticesUser
+            && !account.factors().requiresSecondFactor
+    }
+
+    func showUser(_ request: NameRequest, as role: Role) throws(AdminFailure) -> UserResponse {
+        try waiting { [gateway] in
+            let account = try await AccountAdministration(accountService).find(request.name)
+            let (factors, rooms) = try (account.factors(), account.roomsJoined())
+            let devices = try account.devices().map { device in
+                DeviceSummary(
+                    id: device.id.raw,
+                    name: device.name,
+                    createdAt: Int64(device.createdAt.milliseconds),
+                    lastUsedAt: Int64(try account.lastUse(of: device).milliseconds)
+                )
+            }
+            var user = try summary(of: account, factors)
+            user.lastActiveAt = devices.map(\.lastUsedAt).max()
+            user.groups = try await GroupAdministration(gateway).groupNames(of: account.userID)
+            var response = UserResponse(
+                summary: user,
+                authenticatorApp: factors.authenticator != nil,
+                passkeys: Int64(factors.passkeys.count),
+                recoveryCodes: Int64(factors.recoveryCodes.count),
+                appPasswords: factors.appPasswords.map(\.name),
+                linkedIdentities: linked(factors),
+                devices: devices,
+                roomsJoined: Int64(rooms.count)
+            )
+            if role.has(.moderateRooms) { response.rooms = joinedRooms(rooms) }
+            return response
+        }
+    }
+
+    /// Describes rooms from the local replicas. The console reads an account before it locks the
+    /// account, so an unavailable room must not cause an error.
+    private func joinedRooms(_ ids: [RoomID]) -> [JoinedRoom] {
+        let view = gateway.reading.localView()
+        return ids.map { id in
+            var joined = JoinedRoom(roomID: id)
+            guard let room = try? view.metadata(of: id) else { return joined }
+            joined.name = try? room.name() ?? room.alias()
+            joined.kind = try? room.kind()
+            return joined
+        }.sorted { ($0.name ?? "\u{10FFFF}") < ($1.name ?? "\u{10FFFF}") }
+    }
+
+    private func summary(of account: AccountView, _ factors: Factors) throws -> UserSummary {
+        var summary = UserSummary(
+            userID: account.userID,
+            createdAt: Int64(account.createdAt.milliseconds),
+            role: gateway.role(of: account.userID).name,
+            deactivated: account.isDeactivated,
+            locked: !account.locks.isEmpty,
+            suspended: account.isSuspended,
+            mfaEnabled: factors.requiresSecondFactor,
+            note: account.isServerNoticesUser
+                ? "server notices user" : account.isIntegration ? "bot of an integration" : nil
+        )
+        summary.displayName = try account.profile().displayName
+        summary.email = try account.email()
+        summary.status = try account.status()
+        return summary
+    }
+}
+
+extension AccountView {
+    fileprivate func status() throws -> UserStatus {
+        if isDeactivated { return .deactivated }
+        if isServerNoticesUser || isIntegration { return .system }
+        if !locks.isEmpty { return .locked }
+        if isSuspended { return .suspended }
+        return try isBridged || hasSignedIn ? .active : .neverSignedIn
+    }
+}
