@@ -85,6 +85,41 @@ def test_oidc_login_logout_and_provider_outage_work_with_lemonldap(context):
         assert device_of(ports[0], app.refresh(tokens["refresh_token"])["access_token"]) == "PIGEON"
 
 
+def test_configured_claims_identify_name_and_restrict_users(context):
+    base = f"http://127.0.0.1:{free_port()}"
+    with Lemonldap(context.scratch / "provider", free_port(), f"{base}{PAGES}/callback/company") as provider:
+        settings = {**FEW, "server": {"public_base_url": base}, **provider_settings(provider.issuer)}
+        entry = settings["oidc_providers"][0]
+        entry |= {
+            "subject_claim": "profile", "username_claim": "email", "display_name_claim": "email",
+            "required_claims": ["sub=dwho", "sub=rtyler"],
+        }  # fmt: skip
+        node = context.node(settings=settings).start()
+
+        def visit(name):
+            browser = Browser([node.port])
+            browser.open(App([node.port], "PIGEON").address())
+            return visit_provider(browser, provider, name)
+
+        assert b"@dwho:" in visit("dwho").body
+        with Client.register(node.port, "rose", PASSWORD) as rose:
+            assert rose.get("/_matrix/client/v3/profile/@dwho:warbler.test")["displayname"] == "dwho@badwolf.org"
+        node.cli("user", "link", "rose", "company", "rtyler@badwolf.org")
+        assert b"@rose:" in visit("rtyler").body
+        assert visit("msmith").status == 403
+        eventually(lambda: "required_claims" in node.log_text(), "the log names the reason")
+
+    for unsafe, reason in (
+        ({"subject_claim": "email"}, "permanent identifier"),
+        ({"required_claims": ["hd="]}, "CLAIM=VALUE"),
+        ({"issuer": "https://accounts.google.com", "required_claims": []}, "every Google user"),
+    ):
+        settings["oidc_providers"] = [entry | unsafe]
+        node.write_config()
+        checked = node.cli("config", "check", str(node.config), check=False)
+        assert checked.returncode != 0 and reason in checked.stdout + checked.stderr
+
+
 @pytest.mark.timeout(240)
 def test_cross_site_oidc_callback_works_only_in_the_browser_that_started_it(context):
     name, port, callback = "login.company.example", free_port(), f"{SERVER}{PAGES}/callback/company"

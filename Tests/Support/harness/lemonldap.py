@@ -66,7 +66,9 @@ class Lemonldap:
             "oidcRPMetaDataOptions": {
                 "warbler": {f"oidcRPMetaDataOptions{name}": value for name, value in client.items()}
             },
-            "oidcRPMetaDataExportedVars": {"warbler": {"name": "cn", "preferred_username": "uid"}},
+            "oidcRPMetaDataExportedVars": {
+                "warbler": {"name": "cn", "preferred_username": "uid", "email": "mail", "profile": "mail"},
+            },
             "globalStorage": "Apache::Session::File", "globalStorageOptions": store("sessions"),
             "persistentStorage": "Apache::Session::File", "persistentStorageOptions": store("psessions"),
             "localSessionStorageOptions": {

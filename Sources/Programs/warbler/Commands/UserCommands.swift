@@ -340,8 +340,8 @@ struct ExternalIdentityOptions: ParsableArguments {
     @Argument(help: "The `idp_id` of an entry in `oidc_providers`, or `ldap`.") var provider: String
     @Argument(
         help: """
-            The user's permanent ID at the provider: the OIDC `sub` claim, or the value of the LDAP \
-            attribute named by `ldap.id_attribute`.
+            The user's permanent ID at the provider: the value of the OIDC `subject_claim` or of \
+            the LDAP attribute named by `ldap.id_attribute`.
             """
     )
     var subject: String
