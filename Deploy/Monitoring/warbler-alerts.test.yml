@@ -265,6 +265,22 @@ tests:
               runbook: Specs/Reference/Runbook.md#warblerslowdisk
       - {alertname: WarblerSlowDisk, eval_time: 59m}
 
+  - name: WarblerConnectionsRefused fires and resolves
+    interval: 1m
+    input_series:
+      - series: warbler_http_connections_refused_total{job="warbler", instance="a:9008"}
+        values: 0x9 1+1x19 20x9
+    alert_rule_test:
+      - {alertname: WarblerConnectionsRefused, eval_time: 9m}
+      - alertname: WarblerConnectionsRefused
+        eval_time: 29m
+        exp_alerts:
+          - exp_labels: {severity: warning, job: warbler, instance: "a:9008"}
+            exp_annotations:
+              summary: Node a:9008 refuses client connections.
+              runbook: Specs/Reference/Runbook.md#warblerconnectionsrefused
+      - {alertname: WarblerConnectionsRefused, eval_time: 39m}
+
   - name: WarblerPartitionUnavailable fires and resolves
     interval: 1m
     input_series:
