@@ -15,6 +15,8 @@ package struct AccountCall: Sendable {
     package let accounts: AccountService
     /// The evidence, other than its network, that the request comes from an account's own user.
     package var recognition: Recognition?
+    /// The result of `resolvingLoginName`.
+    var resolvedName: (name: String, user: UserID)?
 
     package init(_ base: Call, _ accounts: AccountService) {
         self.base = base

@@ -122,12 +122,14 @@ extension AccountCall {
     package func deactivate(confirmedBy proof: some AccountProof, erase: Bool) async throws {
         let (user, subject) = (proof.userID, ByteString(proof.userID))
         func close(erasing: Bool) async throws {
+            let account = try await gateway.account(user)
             try await RoleDirectory(gateway).keepingAnOwner(without: user) {
                 try await perform(
                     .deactivateAccount(DeactivateAccount(userID: user, erase: erasing)),
                     confirmedBy: proof
                 )
             }
+            if let account { await EmailDirectory(accounts).removeEntry(of: account) }
         }
         guard erase else { return try await close(erasing: false) }
         guard settings.approvals.selfServiceErasure else {

@@ -41,6 +41,11 @@ package struct CommandHandlers: Sendable {
 
         add(\.userCreate) { .completed(try $0.server.createUser($1, by: $0.caller)) }
         add(\.userInvite) { .completed(try $0.server.invite($1, by: $0.caller)) }
+        add(\.userEdit) { .completed(try $0.server.editUser($1, by: $0.caller)) }
+        add(\.userImport) { .completed(try $0.server.importUsers($1, by: $0.caller, $0.progress)) }
+        add(\.userSignInLinks) {
+            .completed(try $0.server.signInLinks($1, by: $0.caller, $0.progress))
+        }
         add(\.userRecover) { .completed(try $0.server.recoverAccount($1, by: $0.caller)) }
         add(\.userLock) { try $0.server.lock($1, true) }
         add(\.userUnlock) { try $0.server.lock($1, false) }

@@ -33,9 +33,10 @@ extension ConfigurationSchema {
                 path: "approvals.required_for",
                 documentation: """
                     Further actions that a second administrator must approve. The values are
-                    password_reset (`warbler user reset-password`, `warbler user recover` and
-                    `warbler user link`), role_change (`warbler role assign`, and creating or
-                    inviting an owner), deactivation, backup_stop and node_removal. The value
+                    password_reset (the `warbler user` commands reset-password, recover, link and
+                    sign-in-links, and changes of an email address or sign-on identifier),
+                    role_change (`warbler role assign`, and creating or inviting a user with a
+                    role), deactivation, backup_stop and node_removal. The value
                     media_purge has no effect, because a purge always needs approval.
                     """
             ) { root, raw throws(SettingProblem) in

@@ -44,7 +44,7 @@ def test_login_page_works_with_a_screen_reader_and_can_be_cancelled(context):
         window.open(app.address())
         assert [line for line in window.accessibility_tree() if line.startswith(("heading", "textbox", "button"))] == [
             "heading Sign in to warbler.test",
-            "textbox Username (focused) (required)",
+            "textbox Username or email address (focused) (required)",
             "textbox Password (required)",
             "button Sign in",
             "button Create account",
@@ -52,7 +52,7 @@ def test_login_page_works_with_a_screen_reader_and_can_be_cancelled(context):
         ]
         with window.arriving():
             window.choose("Create account")
-        assert "textbox Username (focused) (required)" in window.accessibility_tree(), window.accessibility_tree()
+        assert "textbox Username or email address (focused) (required)" in window.accessibility_tree(), window.accessibility_tree()
         with window.arriving():
             window.choose("Sign in instead")
         log_in(window, "anna", "wrong")

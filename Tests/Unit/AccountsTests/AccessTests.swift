@@ -47,7 +47,7 @@ struct AccessTests {
     func invited() async throws {
         try await TestServer.run { server in
             let accounts = AccountAdministration(server.accounts)
-            let link = try await accounts.invite("carol", isAdministrator: false)
+            let link = try await accounts.invite("carol")
             let text = String(link.drop { $0 != "=" }.dropFirst())
             var browser = Browser(server)
             try await browser.open(["token": text], at: "link")

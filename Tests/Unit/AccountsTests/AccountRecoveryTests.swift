@@ -354,7 +354,7 @@ struct AccountRecoveryTests: ProviderVisiting {
             to: "alice"
         )
         let invitation = try await AccountAdministration(server.accounts)
-            .invite("accomplice", isAdministrator: false, by: UserID(trusted: account.user.id))
+            .invite("accomplice", by: UserID(trusted: account.user.id))
         account.works[.invitationLink] = {
             var browser = Browser(server)
             let link = String(invitation.drop { $0 != "=" }.dropFirst())

@@ -141,7 +141,7 @@ struct RoleTests {
             let accounts = AccountAdministration(server.accounts)
             let invitation = try await accounts.invite(
                 "spare",
-                isAdministrator: true,
+                role: .owner,
                 by: UserID(trusted: otto.id)
             )
             let rescue = try #require(

@@ -61,7 +61,8 @@ struct CommandDefinitionTests {
         var settings = Configuration().approvals
         settings.requiredFor = [.passwordReset, .roleChange]
         for rule in CommandRule.all.values where rule.opens != nil {
-            let request = AdminRequest(command: rule.name, arguments: ["admin": true])
+            let arguments: JSONValue = ["admin": true, "email": "", "sign_in_changes": ["@a:t"]]
+            let request = AdminRequest(command: rule.name, arguments: arguments)
             #expect(rule.needsApproval(request, under: settings), "\(rule.name)")
         }
     }

@@ -194,6 +194,10 @@ struct GoldenCommand: Sendable, CustomStringConvertible {
             hex: "4f010440613a74"
         ),
         GoldenCommand(
+            action: .setEmail(SetEmail(of: alice, to: EmailAddress("A@t"))),
+            hex: "72010440613a740103614074"
+        ),
+        GoldenCommand(
             action: .setProfile(
                 SetProfile(
                     userID: alice,

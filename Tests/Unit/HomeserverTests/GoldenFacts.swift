@@ -174,6 +174,10 @@ struct GoldenFact: Sendable, CustomStringConvertible {
             hex: "4f010440613a74"
         ),
         GoldenFact(
+            fact: .emailSet(EmailSet(userID: alice, ciphertext: [1, 2])),
+            hex: "72010440613a74020102"
+        ),
+        GoldenFact(
             fact: .deviceAdded(
                 DeviceAdded(
                     userID: alice,

@@ -278,6 +278,8 @@ struct RandomFacts {
         case 11 where below(3) == 0:
             return .factorsSet(FactorsSet(userID: user, ciphertext: sealed()))
         case 11 where below(3) == 0:
+            return .emailSet(EmailSet(userID: user, ciphertext: below(4) == 0 ? [] : sealed()))
+        case 11 where below(3) == 0:
             let locks = AccountLocks(rawValue: UInt8(below(4)))
             return .accountLocked(AccountLocked(userID: user, locks: locks))
         case 11 where below(3) == 0:

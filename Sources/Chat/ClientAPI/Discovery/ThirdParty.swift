@@ -6,7 +6,7 @@ import Primitives
 /// `GET /_matrix/client/v3/account/3pid`
 /// <https://spec.matrix.org/v1.19/client-server-api/#get_matrixclientv3account3pid>
 ///
-/// This server stores no such IDs, but clients call the endpoint at startup and treat an error as a
+/// Users cannot add such IDs, but clients call the endpoint at startup and treat an error as a
 /// server failure.
 extension Endpoint {
     static let thirdPartyIDs = Endpoint(.get, "/account/3pid", by: .userOrService, counts: .request)

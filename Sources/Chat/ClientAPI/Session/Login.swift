@@ -28,9 +28,7 @@ extension Endpoint {
             let (user, tokens) =
                 switch type {
                 case "m.login.password":
-                    try await call.countingFailure(of: try body.loginName()) {
-                        try await passwordLogin(call, body, device)
-                    }
+                    try await namedLogin(call, body, device)
                 case "m.login.token":
                     try await call.countingFailure(of: "", as: .wrongToken) {
                         try await tokenLogin(call, try body.requiredText("token"), device)
@@ -50,6 +48,18 @@ extension Endpoint {
             return Reply(response)
         }
     )
+
+    private static func namedLogin(
+        _ call: AccountCall,
+        _ body: JSONView,
+        _ device: NewDevice
+    ) async throws -> (user: UserID, tokens: DeviceTokens) {
+        let name = try body.loginName()
+        let call = try await call.resolvingLoginName(name)
+        return try await call.countingFailure(of: name) {
+            try await passwordLogin(call, body, device)
+        }
+    }
 
     private static func passwordLogin(
         _ call: AccountCall,

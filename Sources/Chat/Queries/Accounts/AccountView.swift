@@ -124,6 +124,31 @@ package struct AccountView: Sendable {
         get throws(MatrixError) { try passwordHash()?.hasPrefix("$") ?? false }
     }
 
+    /// Returns the account's email address in lower case, or nil if it has none.
+    package func email() throws(MatrixError) -> String? {
+        try item({ $0.email(userID) }, boundTo: .email(userID)).map {
+            String(decoding: $0, as: UTF8.self)
+        }
+    }
+
+    /// Whether a device has ever logged in to the account, or a browser session is on record.
+    package var hasSignedIn: Bool {
+        get throws(MatrixError) {
+            guard networks.isEmpty, try deviceIDs().isEmpty else { return true }
+            return try !view.credentialHashes(.browserSession, of: userID).isEmpty
+        }
+    }
+
+    /// Whether the account was provisioned for a user who has neither used it nor set credentials.
+    package var awaitsFirstSignIn: Bool {
+        get throws(MatrixError) {
+            guard !isDeactivated, !isServerNoticesUser, !isIntegration, !isBridged,
+                try !hasSignedIn, try !hasPassword
+            else { return false }
+            return try !factors().requiresSecondFactor
+        }
+    }
+
     package func profile() throws(MatrixError) -> Profile { try storedProfile().value }
 
     /// Returns the profile with its version, for a read-modify-write update.

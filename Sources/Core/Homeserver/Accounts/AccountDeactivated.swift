@@ -34,6 +34,7 @@ package struct AccountDeactivated: FactPayload {
         row.encryptedCredentials = []
         rows.put(rows.keys.account(userID), row)
         rows.delete(rows.keys.profile(userID))
+        rows.delete(rows.keys.email(userID))
         rows.delete(rows.keys.spentCodes(userID))
         rows.delete(rows.keys.cliLogins(userID))
         rows.delete(rows.keys.agentGrants(userID))

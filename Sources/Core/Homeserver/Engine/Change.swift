@@ -22,7 +22,7 @@ package enum Change: Sendable, Hashable {
     /// in again.
     case tokensRevoked(userID: UserID, deviceIDs: [DeviceID])
     case role(userID: UserID, given: Role)
-    /// An account was created with `--admin`.
+    /// An account was created as an owner.
     case initialOwner(userID: UserID)
     /// An account was created, or its profile changed.
     case profile(userID: UserID)

@@ -44,6 +44,7 @@ package struct Command: Hashable, Sendable {
         case changePassword(ChangePassword)
         case revokeCredentials(RevokeCredentials)
         case deactivateAccount(DeactivateAccount)
+        case setEmail(SetEmail)
         case reactivateAccount(ReactivateAccount)
         case setProfile(SetProfile)
         case issueLoginToken(IssueLoginToken)
@@ -182,6 +183,7 @@ extension Command.Action {
         case .changePassword(let command): command
         case .revokeCredentials(let command): command
         case .deactivateAccount(let command): command
+        case .setEmail(let command): command
         case .reactivateAccount(let command): command
         case .setProfile(let command): command
         case .issueLoginToken(let command): command
@@ -312,6 +314,7 @@ extension Command.Action {
             self = .revokeCredentials(try .read(version, from: &reader))
         case DeactivateAccount.kind:
             self = .deactivateAccount(try .read(version, from: &reader))
+        case SetEmail.kind: self = .setEmail(try .read(version, from: &reader))
         case ReactivateAccount.kind:
             self = .reactivateAccount(try .read(version, from: &reader))
         case SetProfile.kind: self = .setProfile(try .read(version, from: &reader))

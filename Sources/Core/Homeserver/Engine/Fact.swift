@@ -20,6 +20,7 @@ package enum Fact: Sendable, Hashable {
     case accountCreated(AccountCreated)
     case credentialsChanged(CredentialsChanged)
     case accountDeactivated(AccountDeactivated)
+    case emailSet(EmailSet)
     case accountReactivated(AccountReactivated)
     case deviceAdded(DeviceAdded)
     case deviceRenamed(DeviceRenamed)
@@ -147,6 +148,7 @@ package enum Fact: Sendable, Hashable {
         case .accountCreated(let fact): fact
         case .credentialsChanged(let fact): fact
         case .accountDeactivated(let fact): fact
+        case .emailSet(let fact): fact
         case .accountReactivated(let fact): fact
         case .deviceAdded(let fact): fact
         case .deviceRenamed(let fact): fact
@@ -287,6 +289,7 @@ package enum Fact: Sendable, Hashable {
         case AccountCreated.kind: self = .accountCreated(try read(version, &reader))
         case CredentialsChanged.kind: self = .credentialsChanged(try read(version, &reader))
         case AccountDeactivated.kind: self = .accountDeactivated(try read(version, &reader))
+        case EmailSet.kind: self = .emailSet(try read(version, &reader))
         case AccountReactivated.kind: self = .accountReactivated(try read(version, &reader))
         case DeviceAdded.kind: self = .deviceAdded(try read(version, &reader))
         case DeviceRenamed.kind: self = .deviceRenamed(try read(version, &reader))

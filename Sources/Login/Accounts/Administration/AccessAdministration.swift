@@ -1,3 +1,4 @@
+import Commands
 import Credentials
 import Encryption
 import GatewayCore
@@ -17,18 +18,25 @@ extension AccountAdministration {
     /// `name`. An earlier link for the same name becomes invalid.
     package func invite(
         _ name: String,
-        isAdministrator: Bool,
+        role: Role = .user,
         by creator: UserID? = nil,
         serviceToken: String? = nil
     ) async throws -> String {
         let user = try userID(name)
-        guard try await gateway.account(user) == nil else {
-            throw MatrixError(.userInUse, "User \(user) already exists.")
+        if let account = try await gateway.account(user) {
+            let remedy =
+                if account.isDeactivated {
+                    " It is deactivated; see `warbler user reactivate`."
+                } else if try account.awaitsFirstSignIn {
+                    " Use `warbler user sign-in-links`."
+                } else { "" }
+            throw MatrixError(.userInUse, "User \(user) already exists.\(remedy)")
         }
+        let random: UInt64 = gateway.node.random(7).reduce(0) { $0 << 8 | UInt64($1) }
         let lifetime = UInt64(Self.invitationDays) * 24 * Self.hour
         let row = InvitationRow(
-            serial: gateway.node.random(7).reduce(0) { $0 << 8 | UInt64($1) },
-            isOwner: isAdministrator,
+            serial: role.invitationBits | random,
+            isOwner: role == .owner,
             creator: creator,
             expiresAt: gateway.time.adding(milliseconds: lifetime)
         )
@@ -36,7 +44,7 @@ extension AccountAdministration {
             AccountLink(
                 kind: .invitation,
                 userID: user,
-                isAdministrator: isAdministrator,
+                isAdministrator: row.isOwner,
                 passwordVersion: row.serial,
                 creator: creator,
                 serviceToken: serviceToken
@@ -47,6 +55,22 @@ extension AccountAdministration {
             try await setInvitation(of: user, to: row)
         }
         return text
+    }
+
+    /// Assigns the role of a verified invitation to the account that the invitation has created.
+    package func assignRole(of link: AccountLink) async throws {
+        guard let role = link.invitedRole, role != .user, role != .owner else { return }
+        let event = AuditEvent("role.assign", actor: link.creator, subject: link.userID)
+        try await gateway.retryingOnConflict {
+            let holder = try await RoleDirectory(gateway).holder(link.userID)
+            var row = holder.row
+            (row.role, row.provider, row.expiresAt) = (role, "", .zero)
+            row.provisionedAt = gateway.time
+            let change = SetRole(holder, to: row)
+            _ = try await AuditScope.recording(event) {
+                try await gateway.perform(.setRole(change), in: .control)
+            }
+        }
     }
 
     /// Returns the invitations that have neither expired nor been used, ordered by user ID.
@@ -130,6 +154,7 @@ extension AccountAdministration {
     /// - Returns: The updated account, which may still be locked by LDAP or OIDC.
     package func lock(_ name: String, _ isLocked: Bool) async throws -> AccountView {
         let account = try await find(name)
+        guard !account.isDeactivated else { throw MatrixError.needsReactivation }
         try await RoleDirectory(gateway).lock(account.userID, for: .byAdministrator, isLocked)
         return try await find(name)
     }
@@ -153,21 +178,12 @@ extension AccountAdministration {
     ) async throws -> AccountView {
         let account = try await isLinked ? findLoginAccount(name) : find(name)
         let user = account.userID
-        try MatrixError.checkKey(provider, "A provider name")
-        let providers =
-            accounts.providers.providers.map(\.id)
-            + (accounts.ldap == nil ? [] : [ExternalIdentity.directory])
-        guard !isLinked || providers.contains(provider) else {
-            throw MatrixError.invalidParam(
-                "The provider \(provider) is not configured. Configured providers: "
-                    + (providers.isEmpty ? "none" : providers.joined(separator: ", "))
-            )
+        var identity = ExternalIdentity(provider: provider, subject: subject)
+        if isLinked {
+            identity = try await linkableIdentity(identity)
+        } else {
+            try checkSyntax(of: identity)
         }
-        guard let externalUser = ExternalUser(subject: subject) else {
-            throw MatrixError.invalidParam("The subject is not a valid OIDC or LDAP identifier.")
-        }
-        var identity = ExternalIdentity(provider: provider, subject: externalUser.subject)
-        if isLinked, identity.isLDAP { identity = try await canonicalIdentity(identity) }
         // Without this check, a mistyped subject would appear to remove an intruder's link.
         let liftsLock = account.locks.contains(identity.isLDAP ? .byLDAP : .byOIDC)
         guard try isLinked || liftsLock || account.factors().identities.contains(identity) else {
@@ -209,11 +225,32 @@ extension AccountAdministration {
         return try await find(name)
     }
 
-    /// Returns the identity as the LDAP server writes it, because one identifier can have several
-    /// spellings.
-    private func canonicalIdentity(
+    /// The names of the configured identity providers.
+    package var providerNames: [String] {
+        accounts.providers.providers.map(\.id)
+            + (accounts.ldap == nil ? [] : [ExternalIdentity.directory])
+    }
+
+    private func checkSyntax(of identity: ExternalIdentity) throws(MatrixError) {
+        try MatrixError.checkKey(identity.provider, "A provider name")
+        guard ExternalUser(subject: identity.subject) != nil else {
+            throw .invalidParam("The subject is not a valid OIDC or LDAP identifier.")
+        }
+    }
+
+    /// Validates an identity and returns it as its provider writes it, because one LDAP identifier
+    /// can have several spellings.
+    func linkableIdentity(
         _ identity: ExternalIdentity
     ) async throws(MatrixError) -> ExternalIdentity {
+        try checkSyntax(of: identity)
+        guard providerNames.contains(identity.provider) else {
+            throw .invalidParam(
+                "The provider \(identity.provider) is not configured. Configured providers: "
+                    + (providerNames.isEmpty ? "none" : providerNames.joined(separator: ", "))
+            )
+        }
+        guard identity.isLDAP else { return identity }
         let found: LDAPDirectory.Candidate?
         do throws(LDAPFailure) {
             found = try await accounts.ldap?.find(knownBy: identity.subject)
@@ -228,7 +265,7 @@ extension AccountAdministration {
         return ExternalIdentity(found.user)
     }
 
-    private func link(
+    func link(
         _ link: AccountLink,
         for milliseconds: UInt64
     ) async throws -> String {

@@ -165,6 +165,7 @@ package struct AccountAdministration: Sendable {
                 in: gateway.node.map.partition(of: account.userID)
             )
         }
+        await EmailDirectory(accounts).removeEntry(of: account)
         if erase { try await Erasures(gateway).erase(account) }
     }
 
@@ -182,12 +183,7 @@ package struct AccountAdministration: Sendable {
                     + "Use another name."
             )
         }
-        guard try gateway.reading.localIntegrations().featureLevel() >= .integrations else {
-            throw MatrixError.invalidParam(
-                "Reactivation needs a finalized upgrade. Upgrade all nodes, and then run "
-                    + "`warbler cluster finalize`."
-            )
-        }
+        try checkFinalized("Reactivation")
         let approvals = try await roles.approvals()
         if approvals.contains(where: { $0.row.neverExpires && $0.row.subject == ByteString(user) })
         {
@@ -210,6 +206,16 @@ package struct AccountAdministration: Sendable {
         return user
     }
 
+    /// Throws unless the feature level allows `feature`, which begins the error message.
+    package func checkFinalized(_ feature: String) throws {
+        guard try gateway.reading.localIntegrations().featureLevel() >= .integrations else {
+            throw MatrixError.invalidParam(
+                "\(feature) needs a finalized upgrade. Upgrade all nodes, and then run "
+                    + "`warbler cluster finalize`."
+            )
+        }
+    }
+
     package func find(_ name: String) async throws -> AccountView {
         let user = try userID(name)
         guard let account = try await gateway.account(user) else {
@@ -221,17 +227,7 @@ package struct AccountAdministration: Sendable {
     /// Returns an account that may receive credentials. Throws if nobody could log in with them.
     func findLoginAccount(_ name: String) async throws -> AccountView {
         let account = try await find(name)
-        guard !account.isDeactivated else {
-            throw MatrixError.notFound(
-                "This account is deactivated. Unless it was erased, run `warbler user reactivate` first."
-            )
-        }
-        guard !account.isIntegration, !account.isBridged else {
-            throw MatrixError.forbidden(
-                "\(account.userID) belongs to an integration and cannot have login credentials. "
-                    + "Manage it with `warbler integration`."
-            )
-        }
+        try account.checkMayHaveCredentials()
         return account
     }
 
@@ -265,4 +261,23 @@ package struct AccountAdministration: Sendable {
         }
         return user
     }
+}
+
+extension AccountView {
+    /// Throws if the account is deactivated or belongs to an integration.
+    func checkMayHaveCredentials() throws(MatrixError) {
+        guard !isDeactivated else { throw .needsReactivation }
+        guard !isIntegration, !isBridged else {
+            throw .forbidden(
+                "\(userID) belongs to an integration and cannot have login credentials. "
+                    + "Manage it with `warbler integration`."
+            )
+        }
+    }
+}
+
+extension MatrixError {
+    static let needsReactivation = notFound(
+        "This account is deactivated. Unless it was erased, run `warbler user reactivate` first."
+    )
 }

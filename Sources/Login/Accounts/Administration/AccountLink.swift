@@ -1,9 +1,10 @@
 package import Credentials
 import Encryption
+package import Homeserver
 package import MatrixModel
 package import Primitives
 
-/// The content of an invitation link or an account recovery link.
+/// The content of a link for an invitation, an account recovery or a first sign-in.
 ///
 /// The link names its user, so it works only once: after use, the account exists or has a new
 /// password version.
@@ -12,6 +13,7 @@ package struct AccountLink: Sendable, Hashable {
     package enum Kind: UInt8, Sendable {
         case invitation = 1
         case recovery = 2
+        case firstSignIn = 3
     }
 
     package let kind: Kind
@@ -28,6 +30,12 @@ package struct AccountLink: Sendable, Hashable {
     /// The ID of the service token that created the link. The link works only while that token is
     /// valid and its role permits the link.
     package var serviceToken: String?
+
+    /// The role that the link grants, or nil if it is not an invitation.
+    package var invitedRole: Role? {
+        kind == .invitation
+            ? Role(invitationSerial: passwordVersion, isOwner: isAdministrator) : nil
+    }
 
     package func sealed(
         by codec: EncryptedTokenCodec,

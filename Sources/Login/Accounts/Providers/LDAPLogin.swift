@@ -167,7 +167,8 @@ extension AccountCall {
         if let known = identities.first(where: \.isLDAP) {
             return try await directory.find(knownBy: known.subject)
         }
-        return isUserID ? try await directory.find(String(user.localpart)) : nil
+        let isOtherName = user.localpart != name.lowercased()
+        return isOtherName ? try await directory.find(String(user.localpart)) : nil
     }
 
     /// Verifies the password of a logged-in user for user-interactive authentication. It accepts

@@ -43,7 +43,7 @@ extension AccountService {
         try await RoleDirectory(gateway).lock(user, for: .byOIDC, false)
     }
 
-    private func setDisplayName(_ name: String, of user: UserID) async throws {
+    func setDisplayName(_ name: String, of user: UserID) async throws {
         try await gateway.retryingOnConflict {
             guard let stored = try await gateway.account(user)?.storedProfile() else { return }
             var profile = stored.value

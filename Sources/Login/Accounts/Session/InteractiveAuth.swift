@@ -49,13 +49,13 @@ extension AccountCall {
         let name = try auth.loginName()
         let password = try auth.requiredText("password")
         try settings.checkPasswordSize(password)
-        guard localUser(name) == user else {
+        guard try await resolvingLoginName(name).localUser(name) == user else {
             throw challenge.refuse(
                 .forbidden("The user in the authentication data does not match the logged-in user")
             )
         }
         do {
-            return try await countingFailure(of: name) {
+            return try await countingFailure(of: user.raw) {
                 try await confirmPassword(password, of: account, factors)
             }
         } catch let error as MatrixError where error.code == .forbidden {
@@ -260,14 +260,20 @@ extension LoginRules {
 }
 
 extension JSONView {
-    /// Returns the user name from the `identifier` of a login or a password stage, or from the
-    /// legacy `user` field.
+    /// Returns the user name or email address from the `identifier` of a login or a password
+    /// stage, or from the legacy fields.
     package func loginName() throws(MatrixError) -> String {
-        guard let identifier = try object("identifier") else { return try requiredText("user") }
-        guard try identifier.requiredText("type") == "m.id.user" else {
+        guard let identifier = try object("identifier") else {
+            return try requiredText(text("medium") == "email" ? "address" : "user")
+        }
+        let type = try identifier.requiredText("type")
+        if type == "m.id.thirdparty", try identifier.text("medium") == "email" {
+            return try identifier.requiredText("address")
+        }
+        guard type == "m.id.user" else {
             throw MatrixError(
                 .unknown,
-                "Unsupported identifier type. This server supports only m.id.user.",
+                "Unsupported identifier type. This server supports only m.id.user and email addresses.",
                 status: 400
             )
         }

@@ -86,6 +86,7 @@ extension AccountCall {
     /// Parses `name` or `@name:server` as a local user ID with a lower-case localpart. Returns nil
     /// for an invalid ID or one of another server.
     package func localUser(_ name: String) -> UserID? {
+        if let resolvedName, resolvedName.name == name { return resolvedName.user }
         let text = name.hasPrefix("@") ? name : "@\(name):\(settings.serverName)"
         guard let id = UserID(text), id.serverName == settings.serverName else { return nil }
         return UserID(trusted: "@\(id.localpart.lowercased()):\(id.serverName)")

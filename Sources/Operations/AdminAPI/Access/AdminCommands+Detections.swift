@@ -76,11 +76,10 @@ extension AdminCommands {
         guard let user = request.remoteUser, rule.audit != .unaudited, rule.audit != .read else {
             return
         }
-        let grantsAccess = rule.opens == .existing || (rule.opens == .new && request.flag("admin"))
         let action = Activity.AdminAction(
             userID: user,
             command: rule.name,
-            isSensitive: grantsAccess || Self.sensitiveActions.contains(rule.action)
+            isSensitive: rule.grantsAccess(request) || Self.sensitiveActions.contains(rule.action)
                 || Self.sensitiveCommands.contains(rule.name)
         )
         do throws(MatrixError) {

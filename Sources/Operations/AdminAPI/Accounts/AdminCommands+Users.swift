@@ -63,20 +63,32 @@ extension AdminCommands {
         let name = request.name
         let password = try password(request.password, generate: request.generatePassword)
         let displayName = request.displayName == "" ? nil : request.displayName
-        let isAdministrator = request.admin
+        let role = try initialRole(request.role, isOwner: request.admin)
         let user = try waiting { [accounts = administration(by: caller)] in
             try await accounts.create(
                 name,
                 password: password,
                 displayName: displayName,
-                isAdministrator: isAdministrator
+                isAdministrator: role == .owner
             )
+        }
+        if role != .user, role != .owner {
+            _ = try waiting { [roles = roles(caller)] in try await roles.assign(role, to: name) }
         }
         return AccountResponse(
             userID: user,
             password: request.generatePassword ? password : nil,
             phoneLink: phoneLink
         )
+    }
+
+    private func initialRole(_ name: String?, isOwner: Bool) throws(AdminFailure) -> Role {
+        guard let name else { return isOwner ? .owner : .user }
+        guard let role = Role(name: name), !isOwner else {
+            let names = Role.allCases.map(\.name).joined(separator: ", ")
+            throw .badArgument("Specify exactly one of these roles: \(names).")
+        }
+        return role
     }
 
     /// A link that opens Element on a phone, or its app store page, with this server selected. It
@@ -157,11 +169,11 @@ extension AdminCommands {
         by caller: AdminCaller
     ) throws(AdminFailure) -> InvitationResponse {
         let name = request.name
-        let isAdministrator = request.admin
+        let role = try initialRole(request.role, isOwner: request.admin)
         let link = try waiting { [accounts = administration(by: caller)] in
             try await accounts.invite(
                 name,
-                isAdministrator: isAdministrator,
+                role: role,
                 by: caller.remoteUser,
                 serviceToken: caller.serviceToken?.id
             )
@@ -178,7 +190,7 @@ extension AdminCommands {
             invitations: all.map {
                 InvitationSummary(
                     userID: $0.userID,
-                    role: $0.row.isOwner ? Role.owner.name : Role.user.name,
+                    role: Role(invitationSerial: $0.row.serial, isOwner: $0.row.isOwner).name,
                     createdBy: $0.row.creator?.raw,
                     expiresAt: Int64($0.row.expiresAt.milliseconds)
                 )

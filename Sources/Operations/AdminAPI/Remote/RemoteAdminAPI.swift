@@ -21,7 +21,7 @@ package final class RemoteAdminAPI: Sendable {
     /// disconnected.
     private static let commandsMax = 32
     private static let commandsPerUserMax = 4
-    /// The maximum size of a request, which corresponds to one line on the local socket.
+    /// The maximum size of a request other than an import.
     private static let requestBytesMax = 1 << 20
 
     private static let busy = MatrixError(
@@ -107,7 +107,7 @@ package final class RemoteAdminAPI: Sendable {
             ),
             from: .admin,
             counts: .request,
-            body: .bytes(Self.requestBytesMax),
+            body: .bytes(UserImportRequest.encodedBytesMax),
             work: .deferred { call, responder, _ in
                 try await call.reconfirmIfLate()
                 try handle(call, responder)
@@ -126,6 +126,7 @@ package final class RemoteAdminAPI: Sendable {
             return AdminResponseStream(to: responder, gateway.timers)
                 .send(AdminReply.failure(failure).line, isLast: true)
         }
+        try checkSize(of: command, in: call)
         try reserveSlot(for: caller)
         let lines = AdminResponseStream(to: responder, gateway.timers)
         start(command, by: caller) {
@@ -142,10 +143,18 @@ package final class RemoteAdminAPI: Sendable {
         do throws(AdminFailure) {
             command = try JSONAPI.request(name, body: call.request.body)
         } catch { return responder.respond(JSONAPI.response(to: name, .failure(error))) }
+        try checkSize(of: command, in: call)
         try reserveSlot(for: caller)
         start(command, by: caller) { _ in
         } finish: {
             responder.respond(JSONAPI.response(to: name, $0))
+        }
+    }
+
+    private func checkSize(of command: AdminRequest, in call: Call) throws(MatrixError) {
+        guard call.request.body.count <= Self.requestBytesMax || command.matches(\.userImport)
+        else {
+            throw .tooLarge("The request must not be larger than \(Self.requestBytesMax) bytes.")
         }
     }
 

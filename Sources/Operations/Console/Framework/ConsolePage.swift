@@ -81,6 +81,8 @@ struct ActionForm {
     var typedConfirmation: String?
     /// The label of the submit button, if it differs from the action's title.
     var buttonLabel: HTML?
+    /// Whether a field uploads a text file.
+    var uploadsFile = false
 }
 
 /// The outcome of an action, which the console shows on a result page.
@@ -89,6 +91,8 @@ enum ActionResult {
     case done(String, details: HTML = "")
     /// The action produced a link or a password that is shown only once.
     case secret(String, label: String, value: String)
+    /// The action produced a table with secrets, which the browser saves as a CSV file.
+    case secretFile(name: String, rows: [[String]])
     /// The action waits for the approval of a second administrator.
     case pending(ApprovalResponse)
     /// The action ran for several objects, each with its own outcome.

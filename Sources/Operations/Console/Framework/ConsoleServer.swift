@@ -1,5 +1,6 @@
 package import Accounts
 package import AdminAPI
+import AdminProtocol
 import GatewayCore
 package import HTTPService
 import Homeserver
@@ -68,7 +69,7 @@ package final class ConsoleServer: Sendable {
                 byHolderOf: session,
                 from: .admin,
                 counts: .request,
-                body: .bytes(Self.formBytesMax),
+                body: .bytes($0 == .post ? UserImportRequest.encodedBytesMax : Self.formBytesMax),
                 work: work
             )
         }
@@ -82,7 +83,21 @@ package final class ConsoleServer: Sendable {
         // Sessions cannot be verified now, so every visitor receives the same text.
         guard !lacksQuorum() else { return call.response(.noQuorum) }
         let request = call.request
-        let form = request.method == .post ? (try? request.formItems) ?? [] : nil
+        var form: [(name: String, value: String)]?
+        if request.method == .post, let boundary = request.formBoundary,
+            request.path.hasSuffix(ConsoleAction.importUsers.path)
+        {
+            // Only a signed-in user may make the server decode a file.
+            guard (try? call.base.credential(RoleHolder.self)) != nil else {
+                return call.consoleLoginRedirect
+            }
+            form = request.multipartItems(boundary: boundary)
+        } else if request.method == .post {
+            guard request.body.count <= Self.formBytesMax else {
+                return gateway.response(to: MatrixError.tooLarge("The form is too large."))
+            }
+            form = (try? request.formItems) ?? []
+        }
         if let form, !call.isConsoleForm(token: form.first { $0.name == "csrf" }?.value ?? "") {
             return call.response(.staleForm)
         }

@@ -17,6 +17,7 @@ extension ConsoleAction {
         silenceAlert, unsilenceAlert, drainNode, undrainNode, removeNode, runDrill,
         inviteUser, revokeInvitation, assignRole, recoverUser, endSessions, lockUser, unlockUser,
         suspendUser, unsuspendUser, deactivateUser, reactivateUser,
+        editUser, linkUser, importUsers, signInLinks,
         closeReport, quarantineFile, releaseFile, placeHold, liftHold,
         pauseIntegration, resumeIntegration, removeIntegration, stopAgents, resumeAgents,
         skipEvents, resendEvents, discardEvents,

@@ -67,12 +67,15 @@ struct RequestHandler: Sendable {
             let result = try action.perform(context)
             // A token or a link that was created just after the session was revoked would outlast
             // the revocation. It is therefore shown only to a session that is still valid.
-            if case .secret = result, !call.base.isStillAdmitted {
-                return call.consoleLoginRedirect
+            switch result {
+            case .secret, .secretFile:
+                guard call.base.isStillAdmitted else { return call.consoleLoginRedirect }
+            case .done, .pending: break
             }
             return resultPage(of: action, result)
         } catch let failure as AdminFailure where failure.errorCode != .clusterQuorum {
-            let problem = context.message(failure.message)
+            let lines = failure.message.split(separator: "\n").map { context.message(String($0)) }
+            let problem = HTML(joining: lines, separator: "<br>")
             return try formPage(of: action, problem: problem, status: failure.status)
         }
     }
@@ -93,10 +96,11 @@ struct RequestHandler: Sendable {
         }
         let alert: HTML = problem.map { "<p role=\"alert\">\($0)</p>" } ?? ""
         let style = action.isDestructive ? "destructive" : "primary"
+        let encoding: HTML = form.uploadsFile ? " enctype=\"multipart/form-data\"" : ""
         let label: HTML = form.buttonLabel ?? "\(title)"
         let content: HTML = """
             <div class="dialog">\(c.header(title))
-            <form class="card" method="post" action="\(c.url(changing: [:]))">\(alert)
+            <form class="card" method="post" action="\(c.url(changing: [:]))"\(encoding)>\(alert)
             <p class="summary">\(form.summary)</p>\(form.details)
             \(HTML(joining: form.fields))\(confirmation ?? "")
             <input type="hidden" name="csrf" value="\(c.formToken)">
@@ -123,6 +127,7 @@ struct RequestHandler: Sendable {
             return resultPage(of: action, content: content)
         case .outcomes(let content):
             return resultPage(of: action, content: content)
+        case .secretFile(let name, let rows): return .csv(CSVWriter.text(rows), named: name)
         case .pending(let approval):
             return resultPage(of: action, content: waiting(for: approval), status: 202)
         }

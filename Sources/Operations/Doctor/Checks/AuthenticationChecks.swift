@@ -51,7 +51,7 @@ extension DoctorCheck {
             "auth-owners",
             .warning,
             "The server has at least two owners",
-            fix: "Run `warbler user invite NAME --admin` or `warbler role assign NAME owner`."
+            fix: "Run `warbler user invite NAME --role owner` or `warbler role assign NAME owner`."
         ) { snapshot in
             let owners = try snapshot.accounts.get().activeOwners
             guard owners < 2 else { return nil }
@@ -63,7 +63,7 @@ extension DoctorCheck {
             .warning,
             "Every administrator has an eligible approver",
             fix: """
-                As root on a node, invite a second person with `warbler user invite NAME --admin`. \
+                As root on a node, invite a second person with `warbler user invite NAME --role owner`. \
                 If an existing administrator is a different person and has sole control of the \
                 account, confirm that there with `warbler role assign NAME ROLE`.
                 """

@@ -18,7 +18,7 @@ extension AuditEvent {
         "reach": 1 << 20, "discard": 1 << 20, "confirm": 1 << 20,
     ]
     /// The arguments that contain personal data, which is stored encrypted.
-    private static let personalArguments = ["subject", "address", "networks"]
+    private static let personalArguments = ["sign_in_changes", "subject", "address", "networks"]
 
     /// Creates the audit event for a `warbler` CLI command.
     package init(_ request: AdminRequest, on server: String, role: String) {

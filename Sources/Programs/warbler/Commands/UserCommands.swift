@@ -6,7 +6,7 @@ import MatrixModel
 struct UserCommands: ParsableCommand {
     static let configuration = CommandConfiguration(
         commandName: "user",
-        abstract: "Create, inspect, recover, lock, suspend and deactivate user accounts.",
+        abstract: "Create, import, edit, recover, lock, suspend and deactivate user accounts.",
         discussion: """
             Identify an account by its user name (alice) or its full user ID \
             (@alice:example.org). Passwords are never passed as arguments, because other users of \
@@ -15,6 +15,7 @@ struct UserCommands: ParsableCommand {
             """,
         subcommands: [
             UserCreate.self, UserInvite.self, UserList.self, UserShow.self,
+            UserEdit.self, UserImport.self, UserSignInLinks.self,
             UserResetPassword.self, UserRecover.self, UserLock.self, UserUnlock.self,
             UserSuspend.self, UserUnsuspend.self, UserLink.self, UserUnlink.self,
             UserLogout.self, UserDeactivate.self, UserReactivate.self,
@@ -40,6 +41,19 @@ struct PasswordOptions: ParsableArguments {
     }
 }
 
+/// The option that selects the role of a new account.
+struct RoleOptions: ParsableArguments {
+    @Option(
+        help: """
+            The role of the account, such as owner or administrator. The default is user. If the \
+            server has a login page, an administrative role by default requires two-factor \
+            authentication.
+            """
+    ) var role: String?
+    /// The earlier spelling of `--role owner`.
+    @Flag(help: .private) var admin = false
+}
+
 struct UserCreate: ParsableCommand {
     static let configuration = CommandConfiguration(
         commandName: "create",
@@ -54,19 +68,15 @@ struct UserCreate: ParsableCommand {
     @Argument(help: "The user name (alice) or full user ID (@alice:example.org).") var name: String
     @Option(help: ArgumentHelp("The name that other users see.", valueName: "text"))
     var displayName: String?
-    @Flag(
-        help: """
-            Assign the role `owner` (not `administrator`). If the server has a login page, an \
-            owner must by default set up two-factor authentication at the first login.
-            """
-    ) var admin = false
+    @OptionGroup var initial: RoleOptions
     @OptionGroup var password: PasswordOptions
     @OptionGroup var node: NodeOptions
 
     func run() throws {
         let request = UserCreateRequest(
             name: name,
-            admin: admin,
+            admin: initial.admin,
+            role: initial.role,
             displayName: displayName,
             password: try password.read(for: name),
             generatePassword: password.generatePassword
@@ -208,16 +218,12 @@ struct UserInvite: ParsableCommand {
     @Argument(
         help: "The user name (alice) or full user ID (@alice:example.org) of the new account."
     ) var name: String
-    @Flag(
-        help: """
-            Assign the role `owner` (not `administrator`). If the server has a login page, an \
-            owner must by default set up two-factor authentication at the first login.
-            """
-    ) var admin = false
+    @OptionGroup var initial: RoleOptions
     @OptionGroup var node: NodeOptions
 
     func run() throws {
-        let response = try node.call(\.userInvite, .init(name: name, admin: admin))
+        let request = UserInviteRequest(name: name, admin: initial.admin, role: initial.role)
+        let response = try node.call(\.userInvite, request)
         node.show(response)
         guard !node.json, case .completed(let invitation) = response else { return }
         Terminal.endWithQRCode(of: invitation.link)

@@ -53,6 +53,7 @@ package enum Table: UInt8, Sendable, CaseIterable {
     case spentCodes = 0x2E
     case credentialHashes = 0xC5
     case factors = 0x2F
+    case email = 0x61
     case delayedEvent = 0x33
     case assistantUsage = 0xE3
     case agentGrants = 0xE5

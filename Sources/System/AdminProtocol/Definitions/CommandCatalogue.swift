@@ -37,12 +37,25 @@ package struct CommandCatalogue: Sendable {
         effect: .sensitive(.passwordReset), about: [.user("name")], opens: .existing)
     package let userCreate = AdminCommand<UserCreateRequest, Approvable<AccountResponse>>(
         "user.create", .manageUsers, .atomicWrite(Text("Create user")),
-        effect: .sensitive(.roleChange, flag: "admin"), about: [.user("name")], audited: ["admin"],
-        opens: .new)
+        effect: .sensitive(.roleChange, when: { $0.assignsRole }), about: [.user("name")],
+        audited: ["admin", "role"], opens: .new)
     package let userInvite = AdminCommand<UserInviteRequest, Approvable<InvitationResponse>>(
         "user.invite", .manageUsers, .atomicWrite(Text("Invite user")),
-        effect: .sensitive(.roleChange, flag: "admin"), about: [.user("name")], audited: ["admin"],
-        opens: .new)
+        effect: .sensitive(.roleChange, when: { $0.assignsRole }), about: [.user("name")],
+        audited: ["admin", "role"], opens: .new)
+    package let userEdit = AdminCommand<UserEditRequest, Approvable<UserEditResponse>>(
+        "user.edit", .manageUsers, .atomicWrite(Text("Edit user")),
+        effect: .sensitive(.passwordReset, when: { $0.has("email") }), about: [.user("name")],
+        concealed: ["display_name", "email"], opens: .existing)
+    package let userImport = AdminCommand<UserImportRequest, Approvable<UserImportResponse>>(
+        "user.import", .manageUsers, .write(Text("Import users")),
+        effect: .sensitive(.passwordReset, when: { $0.has("sign_in_changes") }),
+        about: [.fixed("users")], audited: ["provider", "dry_run", "sign_in_changes"],
+        concealed: ["csv"], opens: .existing)
+    package let userSignInLinks = AdminCommand<SignInLinksRequest, Approvable<SignInLinksResponse>>(
+        "user.sign-in-links", .manageUsers, .write(Text("Download sign-in links")),
+        effect: .sensitive(.passwordReset), about: [.user("name"), .fixed("users")],
+        opens: .existing)
     package let userLink = AdminCommand<UserLinkRequest, Approvable<UserLinkResponse>>(
         "user.link", .manageUsers, .atomicWrite(Text("Link identity")),
         effect: .sensitive(.passwordReset), about: [.user("name")],

@@ -44,8 +44,11 @@ package struct CommandRule: Sendable {
         /// The command changes something, but destroys and discloses no content.
         case nonDestructive
         /// Like `nonDestructive`, but the command needs approval if `approvals.required_for` lists
-        /// the action and the argument `flag`, if any, is true.
-        case sensitive(Configuration.Approvals.Action, flag: String? = nil)
+        /// the action and the request matches.
+        case sensitive(
+            Configuration.Approvals.Action,
+            when: @Sendable (AdminRequest) -> Bool = { _ in true }
+        )
         /// A matching request gives access to content, and always needs approval.
         case disclosesContent(when: @Sendable (AdminRequest) -> Bool = { _ in true })
         /// A matching request irreversibly destroys content, and always needs approval.
@@ -117,6 +120,12 @@ package struct CommandRule: Sendable {
         concealedArguments.filter(request.has)
     }
 
+    /// Returns whether a request can give its caller access to an existing account or to a role.
+    package func grantsAccess(_ request: AdminRequest) -> Bool {
+        guard opens != nil, case .sensitive(_, let applies) = effect else { return false }
+        return applies(request)
+    }
+
     /// Whether the setting `approvals.required_for` determines the need for approval.
     package var hasConfigurableApproval: Bool {
         switch effect {
@@ -137,12 +146,14 @@ package struct CommandRule: Sendable {
         case .disclosesContent(let applies), .destroysContent(let applies): applies(request)
         case .destroysContentIfForced(let action):
             request.flag("force") || settings.requiredFor.contains(action)
-        case .sensitive(let action, let flag):
-            settings.requiredFor.contains(action) && (flag.map(request.flag) ?? true)
+        case .sensitive(let action, let applies):
+            settings.requiredFor.contains(action) && applies(request)
         }
     }
 }
 
 extension AdminRequest {
     func has(_ name: String) -> Bool { (arguments[name] ?? .null) != .null }
+
+    var assignsRole: Bool { flag("admin") || (arguments["role"]?.string ?? "user") != "user" }
 }

@@ -37,15 +37,17 @@ package struct UserLogoutRequest: Codable, Sendable {
 /// The arguments of `user.create`. `password` is required unless `generatePassword` is true.
 package struct UserCreateRequest: Codable, Sendable {
     package let name: String
+    /// The same as the role `owner`.
     package let admin: Bool
+    package let role: String?
     package let displayName: String?
     package let password: String?
     package let generatePassword: Bool
     package init(
-        name: String, admin: Bool = false, displayName: String? = nil, password: String? = nil,
-        generatePassword: Bool = false
+        name: String, admin: Bool = false, role: String? = nil, displayName: String? = nil,
+        password: String? = nil, generatePassword: Bool = false
     ) {
-        (self.name, self.admin, self.displayName) = (name, admin, displayName)
+        (self.name, self.admin, self.role, self.displayName) = (name, admin, role, displayName)
         (self.password, self.generatePassword) = (password, generatePassword)
     }
 }
@@ -61,12 +63,14 @@ package struct PasswordResetRequest: Codable, Sendable {
     }
 }
 
-/// The arguments of `user.invite`. `admin` assigns the role `owner`.
+/// The arguments of `user.invite`.
 package struct UserInviteRequest: Codable, Sendable {
     package let name: String
+    /// The same as the role `owner`.
     package let admin: Bool
-    package init(name: String, admin: Bool = false) {
-        (self.name, self.admin) = (name, admin)
+    package let role: String?
+    package init(name: String, admin: Bool = false, role: String? = nil) {
+        (self.name, self.admin, self.role) = (name, admin, role)
     }
 }
 

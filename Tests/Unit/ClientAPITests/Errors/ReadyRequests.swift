@@ -141,7 +141,7 @@ enum ReadyRequests {
         },
         "POST /warbler/link": { scene in
             let accounts = AccountAdministration(scene.server.accounts)
-            let link = try await accounts.invite("dave\(scene.number)", isAdministrator: false)
+            let link = try await accounts.invite("dave\(scene.number)")
             var browser = Browser(scene.server)
             let text = String(link.drop { $0 != "=" }.dropFirst())
             try await browser.open(["token": text], at: "link")

@@ -19,7 +19,7 @@ package struct RoleHolder: Sendable, Hashable {
 
     /// Creates a role holder.
     ///
-    /// - Parameter isInitialOwner: Whether the account was created with `--admin`.
+    /// - Parameter isInitialOwner: Whether the account was created as an owner.
     package init(
         _ userID: UserID,
         _ row: RoleRow,

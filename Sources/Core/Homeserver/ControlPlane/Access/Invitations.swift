@@ -5,7 +5,8 @@ package import Projections
 /// The current invitation for a user name. An invitation link works only while this row has the
 /// link's serial number.
 package struct InvitationRow: Row {
-    /// A random number that distinguishes the link from earlier links for the same name.
+    /// A random number that distinguishes the link from earlier links for the same name. Its
+    /// top byte holds the role (see `Role.invitationBits`).
     package var serial: UInt64
     /// Whether the account will have the role `owner`.
     package var isOwner: Bool
@@ -32,6 +33,19 @@ package struct InvitationRow: Row {
         isOwner = try reader.bool()
         creator = try reader.stringOrNil()
         expiresAt = try reader.wallTime()
+    }
+}
+
+extension Role {
+    /// The top byte of the serial number of an invitation for this role. Release 0.9.0 ignores it.
+    package var invitationBits: UInt64 {
+        self == .user || self == .owner ? 0 : UInt64(0x80 | rawValue) << 56
+    }
+
+    /// Creates the role that an invitation grants.
+    package init(invitationSerial serial: UInt64, isOwner: Bool) {
+        let byte = UInt8(serial >> 56)
+        self = isOwner ? .owner : byte < 0x80 ? .user : Role(rawValue: byte & 0x7F) ?? .user
     }
 }
 

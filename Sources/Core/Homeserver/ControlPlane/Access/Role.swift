@@ -55,7 +55,7 @@ package enum Role: UInt8, CaseIterable, Sendable, Hashable {
         self = role
     }
 
-    /// Resolves the effective role. An account created with `--admin`, an *initial owner*, is an
+    /// Resolves the effective role. An account created as an owner, an *initial owner*, is an
     /// owner until it is assigned another role.
     package init(assigned: Role?, isInitialOwner: Bool) {
         self = assigned ?? (isInitialOwner ? .owner : .user)

@@ -153,6 +153,12 @@ extension SetProfile {
     }
 }
 
+extension SetEmail {
+    package func auditDetails(in decider: Decider) throws -> [AuditDetail] {
+        [AuditDetail("change", address == nil ? "email address removed" : "email address set")]
+    }
+}
+
 extension SetRole {
     package func auditDetails(in decider: Decider) throws -> [AuditDetail] {
         AuditDetail.change(from: before.name, to: (row.role ?? before).name)

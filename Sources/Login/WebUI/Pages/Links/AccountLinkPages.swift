@@ -10,7 +10,7 @@ import MatrixModel
 import Primitives
 import Queries
 
-/// The pages on which a user redeems an invitation link or an account recovery link.
+/// The pages on which a user redeems a link for an invitation, a recovery or a first sign-in.
 extension Endpoint {
     static let accountLink = Endpoint(
         .get,
@@ -54,11 +54,12 @@ extension Endpoint {
                 let problem = call.gateway.matrixError(of: error, call.request.template)
                 return call.page(of: link, text, problem: problem)
             }
-            // Continue to My account or, for a new owner, to the console. Both ask for a second
+            // Continue to My account or, for an administrator, to the console. Both ask for a second
             // factor or set one up.
+            let role = link.invitedRole ?? .user
             let opensConsole =
-                link.kind == .invitation && link.isAdministrator
-                && call.gateway.admits(call.request.remoteAddress, as: .owner, at: .admin)
+                role.isPrivileged
+                && call.gateway.admits(call.request.remoteAddress, as: role, at: .admin)
             var login = PageLogin(
                 in: BrowserSession.digest(secret),
                 language: PageLanguage(call).rawValue,
@@ -89,6 +90,10 @@ extension AccountCall {
             guard account == nil, current?.serial == link.passwordVersion else {
                 throw PageError.linkExpired
             }
+        case .firstSignIn:
+            guard let account, account.passwordVersion == link.passwordVersion,
+                try account.awaitsFirstSignIn, try account.factors().identities.isEmpty
+            else { throw PageError.linkExpired }
         case .recovery:
             guard let account, !account.isDeactivated,
                 account.passwordVersion == link.passwordVersion,
@@ -105,9 +110,9 @@ extension AccountCall {
             }
             let decision = try await Access.decide(
                 .remoteCLI(holder),
-                link.kind == .invitation ? .manageUsers : .supportUsers,
+                link.kind == .recovery ? .supportUsers : .manageUsers,
                 on: RoleDirectory(gateway).holder(link.userID),
-                giving: link.isAdministrator ? .owner : nil
+                giving: link.invitedRole
             )
             guard decision.outcome == .yes,
                 try await gateway.account(creator)?.factors().revocationCount
@@ -137,7 +142,7 @@ extension AccountCall {
                     device: nil
                 )
             )
-        case .recovery:
+        case .recovery, .firstSignIn:
             action = .confirmed(
                 Confirmed(
                     userID: link.userID,
@@ -154,10 +159,11 @@ extension AccountCall {
             action: action
         )
         _ = try await gateway.perform(command, in: partition(of: link.userID))
+        try await AccountAdministration(accounts).assignRole(of: link)
         if link.kind == .recovery { notify(link.userID, .passwordChanged) }
         return AuthenticatedUser(
             userID: link.userID,
-            passwordVersion: link.kind == .recovery ? link.passwordVersion + 1 : 0,
+            passwordVersion: link.kind == .invitation ? 0 : link.passwordVersion + 1,
             authenticatedAt: time
         )
     }
@@ -169,7 +175,7 @@ extension AccountCall {
     ) -> HTTPResponse {
         let language = PageLanguage(self)
         let title =
-            link.kind == .invitation
+            link.kind != .recovery
             ? language.t("Set up your account") : language.t("Recover your account")
         let note = problem.map(language.alert) ?? ""
         return Page(

@@ -39,7 +39,7 @@ struct LoginForm: Sendable {
             \(providerLinks)
             <form method="post" action="login">
             \(errorMarkup.note)
-            <label for="user">\(language.t("Username"))</label>
+            <label for="user">\(language.t("Username or email address"))</label>
             <input id="user" name="user" value="\(name)" autocomplete="username" autocapitalize="none" \
             spellcheck="false" required\(first)\(errorMarkup.field)>
             <label for="password">\(language.t("Password"))</label>

@@ -152,8 +152,9 @@ extension AccountCall {
         do {
             switch try await step(of: &login) {
             case .credentials:
-                try await countingFailure(of: fields["user"] ?? "") {
-                    try await prove(&login, by: fields)
+                let call = try await resolvingLoginName(fields["user"] ?? "")
+                try await call.countingFailure(of: fields["user"] ?? "") {
+                    try await call.prove(&login, by: fields)
                 }
             case .secondFactor(let account, let factors):
                 try await countingFailure(of: account.userID.raw, as: .wrongSecondFactor) {

@@ -24,12 +24,18 @@ extension ConsoleAction {
                         "For example, anna becomes @anna:\(c.serverName). The name cannot be changed later."
                     ),
                     isRequired: true
-                )
+                ),
+                c.selectField(
+                    "role",
+                    c.roleLabel,
+                    c.holder.role.manageableRoles.map { ($0.name, c.name(of: $0)) },
+                    selected: "user"
+                ),
             ]
         )
     } perform: { c in
         let name = try c.required("name")
-        return try c.run(\.userInvite, UserInviteRequest(name: name)).result {
+        return try c.run(\.userInvite, UserInviteRequest(name: name, role: c["role"])).result {
             .secret(
                 c.t(
                     "Send this link to \(name). It works once and expires in \($0.validDays) days."

@@ -1,0 +1,219 @@
+import Commands
+import GatewayCore
+package import Homeserver
+package import MatrixModel
+import Primitives
+import Projections
+import Queries
+
+/// The unvalidated attributes that an account should have. A nil attribute stays unchanged.
+package struct AccountDetails: Sendable, Hashable {
+    /// A localpart or a full user ID.
+    package var name: String
+    package var displayName: String?
+    /// An empty string removes the address.
+    package var email: String?
+    /// The identity for single sign-on. It replaces the account's other identities at its provider.
+    package var identity: ExternalIdentity?
+
+    package init(
+        name: String,
+        displayName: String? = nil,
+        email: String? = nil,
+        identity: ExternalIdentity? = nil
+    ) {
+        (self.name, self.displayName) = (name, displayName)
+        (self.email, self.identity) = (email, identity)
+    }
+}
+
+/// The validated difference between an account and the details that it should have.
+package struct AccountChange: Sendable {
+    package let userID: UserID
+    package let isNew: Bool
+    /// Whether the change needs the rights and the approval of an account recovery, because it
+    /// alters the address or the identity of an account that is in use.
+    package fileprivate(set) var isRecovery = false
+    /// The new address, or nil if the address is removed or unchanged.
+    package fileprivate(set) var email: EmailAddress?
+    /// The new identity, or nil if it is unchanged.
+    package fileprivate(set) var identity: ExternalIdentity?
+    fileprivate var changesEmail = false
+    fileprivate var displayName: String?
+
+    /// Whether the account already has the details.
+    package var isEmpty: Bool { !isNew && !changesSignIn && displayName == nil }
+    fileprivate var changesSignIn: Bool { changesEmail || identity != nil }
+}
+
+/// A service that creates and updates accounts on behalf of an administrator or a service token.
+///
+/// A change consists of several commands. Repeating an interrupted change completes it.
+package struct AccountProvisioning: Sendable {
+    private let administration: AccountAdministration
+    private var roles: RoleAdministration { administration.roles }
+    private var accounts: AccountService { administration.accounts }
+    private var gateway: Gateway { administration.gateway }
+
+    package init(as roles: RoleAdministration) { administration = AccountAdministration(as: roles) }
+
+    /// Validates the details and the actor's permission, and returns what `apply` would change.
+    package func plan(_ details: AccountDetails) async throws -> AccountChange {
+        let user = try administration.userID(details.name)
+        let account = try await gateway.account(user)
+        try account?.checkMayHaveCredentials()
+        if account == nil {
+            guard user.isCompliant else {
+                throw MatrixError(
+                    .invalidUsername,
+                    "A user name may contain only a-z, 0-9 and the characters . _ = - / +"
+                )
+            }
+            try await gateway.checkNotReserved(user)
+        }
+        var change = AccountChange(userID: user, isNew: account == nil)
+        if let name = details.displayName, try name != account?.profile().displayName {
+            try gateway.settings.checkProfile(displayName: name)
+            guard !name.isEmpty,
+                !name.unicodeScalars.contains(where: { $0.properties.generalCategory == .control })
+            else { throw MatrixError.invalidParam("A display name must be one line of text.") }
+            change.displayName = name
+        }
+        if let text = details.email {
+            change.email = text.isEmpty ? nil : try await unusedAddress(text, for: user)
+            change.changesEmail = text.isEmpty ? try account?.email() != nil : change.email != nil
+        }
+        if let wanted = details.identity {
+            let identity = try await administration.linkableIdentity(wanted)
+            let owner = try await accounts.account(of: identity)?.userID
+            if let owner, owner != user {
+                throw MatrixError(
+                    .userInUse,
+                    "The sign-on identifier belongs to \(owner). Run `warbler user unlink` first."
+                )
+            }
+            if try owner == nil || !replaced(by: identity, in: account).isEmpty {
+                change.identity = identity
+            }
+        }
+        guard !change.isEmpty else { return change }
+        let holder = try await RoleDirectory(gateway).holder(user)
+        try await roles.require(.manageUsers, on: holder)
+        if let account, change.changesSignIn {
+            change.isRecovery = try holder.role.isPrivileged || !account.awaitsFirstSignIn
+        }
+        return change
+    }
+
+    /// Creates or updates an account. A new account has no password.
+    ///
+    /// - Parameter mayRecover: Whether the caller has passed the approval rule of a recovery of
+    ///   this account.
+    @discardableResult
+    package func apply(_ details: AccountDetails, mayRecover: Bool) async throws -> AccountChange {
+        let change = try await plan(details)
+        guard mayRecover || !change.isRecovery else {
+            throw PermissionDenied(
+                reason: "\(change.userID) is in use. Change its email address with `warbler user "
+                    + "edit`, and its sign-on identifier with `warbler user link`."
+            )
+        }
+        try await AuditScope.recording(auditEvent(about: change.userID)) {
+            try await perform(change)
+        }
+        return change
+    }
+
+    private func perform(_ change: AccountChange) async throws {
+        let user = change.userID
+        if change.isNew {
+            _ = try await administration.create(user.raw, passwordHash: "")
+        }
+        // The creation has already recorded the actor as a provisioner.
+        let actor = change.isNew ? AccountAdministration(accounts) : administration
+        if let name = change.displayName { try await accounts.setDisplayName(name, of: user) }
+        if change.changesEmail {
+            let account = try await actor.find(user.raw)
+            if try account.email() != nil, try account.awaitsFirstSignIn {
+                // This step revokes a sign-in link that was sent to the previous address.
+                _ = try await gateway.perform(
+                    .endBrowserSessions(EndBrowserSessions(of: user)),
+                    in: gateway.node.map.partition(of: user)
+                )
+            }
+            try await actor.roles.provisioning(user, by: .manageUsers, isNew: false) {
+                try await EmailDirectory(accounts).set(change.email, of: account)
+            }
+        }
+        if let identity = change.identity {
+            let account = try await actor.link(user.raw, identity.provider, identity.subject, true)
+            for old in try replaced(by: identity, in: account) {
+                _ = try await actor.link(user.raw, old.provider, old.subject, false)
+            }
+        }
+    }
+
+    /// Parses an address that no other account has. Returns nil if `user` already has it.
+    private func unusedAddress(_ text: String, for user: UserID) async throws -> EmailAddress? {
+        guard let address = EmailAddress(text) else {
+            throw MatrixError.invalidParam(
+                "The email address is not valid. Use the form name@example.org, in ASCII."
+            )
+        }
+        try administration.checkFinalized("An email address")
+        guard let owner = try await EmailDirectory(accounts).owner(of: address) else {
+            return address
+        }
+        guard owner == user else { throw MatrixError.emailInUse(by: owner) }
+        return nil
+    }
+
+    private func replaced(
+        by identity: ExternalIdentity,
+        in account: AccountView?
+    ) throws -> [ExternalIdentity] {
+        let linked = try account?.factors().identities ?? []
+        return linked.filter { $0.provider == identity.provider && $0 != identity }
+    }
+
+    /// Returns the current audit event for one account, without the data of other accounts.
+    private func auditEvent(about user: UserID) -> AuditEvent? {
+        var event = AuditScope.event
+        event?.subject = ByteString(user)
+        event?.personal = []
+        return event
+    }
+
+    /// Returns the link for the first sign-in to an account, or nil if the account is in use.
+    ///
+    /// The link lets the user choose a password, and is valid for as long as an invitation. For an
+    /// account with an external identity, it only opens the login page.
+    package func signInLink(of user: UserID, serviceToken: String? = nil) async throws -> String? {
+        try administration.checkFinalized("A sign-in link")
+        let account = try await administration.find(user.raw)
+        guard try account.awaitsFirstSignIn else { return nil }
+        if let oauth = gateway.settings.oauth, try !account.factors().identities.isEmpty {
+            return oauth.issuer + "account"
+        }
+        let holder = try await RoleDirectory(gateway).holder(user)
+        try await roles.require(.manageUsers, on: holder)
+        let link = AccountLink(
+            kind: .firstSignIn,
+            userID: user,
+            isAdministrator: false,
+            passwordVersion: account.passwordVersion,
+            creator: roles.actor,
+            serviceToken: serviceToken
+        )
+        let lifetime = UInt64(AccountAdministration.invitationDays) * millisecondsPerDay
+        let text = try await administration.link(link, for: lifetime)
+        // Role rows are written one at a time, so an existing record is not renewed without need.
+        if holder.role.isPrivileged || roles.tokenRole != nil
+            || !holder.row.provisioners.contains(where: { $0 == roles.actor })
+        {
+            try await roles.provisioning(user, by: .manageUsers, isNew: false) {}
+        }
+        if let event = auditEvent(about: user) { try await gateway.record(event) }
+        return text
+    }
+}

@@ -1,0 +1,109 @@
+import Commands
+import Credentials
+import GatewayCore
+import Homeserver
+import MatrixModel
+import Primitives
+import Projections
+import Queries
+
+/// The index from email addresses to accounts, which keeps the addresses unique.
+///
+/// The index shares the table of external identities, so it stores only a keyed hash of an address.
+/// An entry counts only while the account has that address.
+struct EmailDirectory: Sendable {
+    private let accounts: AccountService
+    private var gateway: Gateway { accounts.gateway }
+
+    init(_ accounts: AccountService) { self.accounts = accounts }
+
+    /// Returns the user who has an address.
+    func owner(of address: EmailAddress) async throws -> UserID? {
+        guard let user = try await entry(address), try await has(user, address) else { return nil }
+        return user
+    }
+
+    /// Replaces the address of an account. Throws if another account has the new address.
+    func set(_ address: EmailAddress?, of account: AccountView) async throws {
+        let (user, previous) = (account.userID, try account.email().flatMap { EmailAddress($0) })
+        // The account is written first, so that a concurrent claim never takes a new entry for a
+        // stale one.
+        try await store(address, of: user)
+        if let address {
+            try await gateway.retryingOnConflict {
+                let current = try await entry(address)
+                if let current, current != user, try await has(current, address) {
+                    try await store(previous, of: user)
+                    throw MatrixError.emailInUse(by: current)
+                }
+                try await setEntry(address, from: current, to: user)
+            }
+        }
+        if previous != address { await removeEntry(of: account) }
+    }
+
+    /// Removes the entry of an address that an account no longer has. A failure is ignored, because
+    /// a stale entry has no effect.
+    ///
+    /// - Parameter account: A view from before the change or the deactivation.
+    func removeEntry(of account: AccountView) async {
+        guard let text = try? account.email(), let address = EmailAddress(text) else { return }
+        try? await setEntry(address, from: account.userID, to: nil)
+    }
+
+    private func has(_ user: UserID, _ address: EmailAddress) async throws -> Bool {
+        try await gateway.account(user)?.email() == address.raw
+    }
+
+    private func store(_ address: EmailAddress?, of user: UserID) async throws {
+        let partition = gateway.node.map.partition(of: user)
+        _ = try await gateway.perform(.setEmail(SetEmail(of: user, to: address)), in: partition)
+    }
+
+    private func key(of address: EmailAddress) -> String {
+        // The ID of an identity provider cannot contain a space.
+        accounts.oauth.externalNames.name(of: address.raw, at: "email address")
+    }
+
+    private func entry(_ address: EmailAddress) async throws -> UserID? {
+        let name = key(of: address)
+        return try await gateway.reading.latest([ByteString(name)]).externalAccount(name)
+    }
+
+    private func setEntry(_ address: EmailAddress, from old: UserID?, to new: UserID?) async throws
+    {
+        let command = SetExternalAccount(key(of: address), userID: new, expectedUserID: old)
+        let partition = gateway.node.map.partition(of: command.name)
+        _ = try await AuditScope.recording(nil) {
+            try await gateway.perform(.setExternalAccount(command), in: partition)
+        }
+    }
+}
+
+extension MatrixError {
+    static func emailInUse(by user: UserID) -> MatrixError {
+        MatrixError(
+            .userInUse,
+            "The email address belongs to \(user). Change it there first with `warbler user edit`."
+        )
+    }
+}
+
+extension AccountCall {
+    /// Returns this call with a `localUser` that also accepts `name` if it is the email address of
+    /// an account or has the form `localpart@server`. All names of an account thus share its limits.
+    package func resolvingLoginName(_ name: String) async throws -> AccountCall {
+        var user: UserID?
+        if let address = EmailAddress(name) {
+            user = try await EmailDirectory(accounts).owner(of: address)
+        }
+        let parts = name.split(separator: "@", maxSplits: 1, omittingEmptySubsequences: false)
+        if user == nil, parts.count == 2, parts[1].lowercased() == settings.serverName.lowercased()
+        {
+            user = localUser(String(parts[0]))
+        }
+        var call = self
+        call.resolvedName = user.map { (name, $0) }
+        return call
+    }
+}

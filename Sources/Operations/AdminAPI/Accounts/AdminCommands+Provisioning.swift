@@ -1,0 +1,202 @@
+import Accounts
+import AdminProtocol
+import GatewayCore
+import Homeserver
+import MatrixModel
+import Primitives
+import Queries
+
+/// The commands that edit and import accounts, which delegate to `AccountProvisioning`.
+extension AdminCommands {
+    /// The number of accounts that are processed concurrently.
+    private static let batchSize = 16
+
+    func editUser(
+        _ request: UserEditRequest,
+        by caller: AdminCaller
+    ) throws(AdminFailure) -> UserEditResponse {
+        guard request.displayName != nil || request.email != nil else {
+            throw .badArgument("Specify a display name, an email address or both.")
+        }
+        let details = AccountDetails(
+            name: request.name,
+            displayName: request.displayName,
+            email: request.email
+        )
+        return try waiting { [roles = roles(caller)] in
+            _ = try await AccountAdministration(as: roles).find(details.name)
+            try await AccountProvisioning(as: roles).apply(details, mayRecover: true)
+            let account = try await AccountAdministration(as: roles).find(details.name)
+            return try UserEditResponse(
+                userID: account.userID,
+                displayName: account.profile().displayName,
+                email: account.email()
+            )
+        }
+    }
+
+    func importUsers(
+        _ request: UserImportRequest,
+        by caller: AdminCaller,
+        _ progress: (JSONValue) -> Void
+    ) throws(AdminFailure) -> UserImportResponse {
+        let allowed = Set((request.signInChanges ?? []).map { UserID(trusted: $0) })
+        let planned = try plan(request, allowing: allowed, by: caller, progress)
+        var memberships: [UserID: [String]] = [:]
+        for item in planned { memberships[item.change.userID] = item.row.groups }
+        let groups = GroupAdministration(gateway)
+        let assignment = try waiting { [memberships] in
+            try await groups.plan(assigning: memberships)
+        }
+        let pending = planned.filter { !$0.change.isEmpty }
+        var response = UserImportResponse(dryRun: request.dryRun)
+        response.created = Int64(pending.count { $0.change.isNew })
+        response.updated = Int64(pending.count) - response.created
+        response.unchanged = Int64(planned.count - pending.count)
+        response.groupsCreated = Int64(assignment.createdGroups.count)
+        response.groupMembersAdded = Int64(assignment.added.count)
+        response.groupMembersRemoved = Int64(assignment.removed.count)
+        let recovered = pending.filter(\.change.isRecovery).map(\.change.userID.raw)
+        response.signInChanges = recovered.isEmpty ? nil : recovered
+        guard !request.dryRun else { return response }
+        let provisioning = AccountProvisioning(as: roles(caller))
+        do throws(AdminFailure) {
+            _ = try inBatches(pending, step: "importing", progress) { item in
+                let mayRecover = item.change.isRecovery && allowed.contains(item.change.userID)
+                return try await provisioning.apply(item.row.details, mayRecover: mayRecover)
+            }
+            try waiting { try await groups.apply(assignment) }
+        } catch {
+            let advice = "\nThe import is incomplete. Import the same file again to complete it."
+            throw AdminFailure(code: error.code, message: error.message + advice)
+        }
+        return response
+    }
+
+    /// Returns the change for each row of a file, or throws an error that lists all invalid rows.
+    private func plan(
+        _ request: UserImportRequest,
+        allowing allowed: Set<UserID>,
+        by caller: AdminCaller,
+        _ progress: (JSONValue) -> Void
+    ) throws(AdminFailure) -> [(row: UserFile.Row, change: AccountChange)] {
+        let accounts = AccountAdministration(accountService)
+        try waiting { try accounts.checkFinalized("An import") }
+        let onlyProvider = accounts.providerNames.count == 1 ? accounts.providerNames.first : nil
+        var file = try UserFile(request.csv, provider: request.provider ?? onlyProvider)
+        let (rows, provisioning) = (file.rows, AccountProvisioning(as: roles(caller)))
+        let results = try inBatches(rows, step: "checking", progress) {
+            row -> Result<AccountChange, AdminFailure> in
+            do {
+                return .success(try await provisioning.plan(row.details))
+            } catch {
+                // An outage is not a problem of the row.
+                guard error is PermissionDenied || ((error as? MatrixError)?.status ?? 500) < 500
+                else { throw error }
+                return .failure(failure(for: error))
+            }
+        }
+        var planned: [(row: UserFile.Row, change: AccountChange)] = []
+        var firstLines: [[String]: Int] = [:]
+        for (row, result) in zip(rows, results) {
+            let change = try? result.get()
+            let uniqueValues: [(String, String?)] = [
+                ("username", try? accounts.userID(row.details.name).raw),
+                ("email address", row.details.email?.lowercased()),
+                ("sign-on identifier", (change?.identity ?? row.details.identity)?.subject),
+            ]
+            for case (let label, let value?) in uniqueValues {
+                if let other = firstLines.updateValue(row.line, forKey: [label, value]) {
+                    file.reject(row.line, "Line \(other) has the same \(label).")
+                }
+            }
+            if case .failure(let problem) = result { file.reject(row.line, problem.message) }
+            guard let change else { continue }
+            planned.append((row, change))
+            guard change.isRecovery else { continue }
+            // The approver of an import need not have the right to recover an administrator.
+            if caller.remoteUser != nil, gateway.role(of: change.userID).isPrivileged {
+                file.reject(
+                    row.line,
+                    "\(change.userID) has an administrative role. Change its email address with "
+                        + "`warbler user edit`, and its sign-on identifier with `warbler user link`."
+                )
+            } else if !request.dryRun, !allowed.contains(change.userID) {
+                file.reject(
+                    row.line,
+                    "\(change.userID) is in use. To change its email address or sign-on "
+                        + "identifier, allow sign-in changes (`--allow-sign-in-changes`)."
+                )
+            }
+        }
+        try file.checkValid()
+        return planned
+    }
+
+    func signInLinks(
+        _ request: SignInLinksRequest,
+        by caller: AdminCaller,
+        _ progress: (JSONValue) -> Void
+    ) throws(AdminFailure) -> SignInLinksResponse {
+        let accounts = AccountAdministration(accountService)
+        let candidates = try waiting { () -> [AccountView] in
+            if let name = request.name { return [try await accounts.find(name)] }
+            return try await accounts.list().filter {
+                try $0.awaitsFirstSignIn && !gateway.role(of: $0.userID).isPrivileged
+            }
+        }
+        let (provisioning, token) = (
+            AccountProvisioning(as: roles(caller)), caller.serviceToken?.id
+        )
+        let links = try inBatches(candidates, step: "creating links", progress) {
+            account -> SignInLink? in
+            guard
+                let link = try await provisioning.signInLink(
+                    of: account.userID,
+                    serviceToken: token
+                )
+            else { return nil }
+            return try SignInLink(
+                userID: account.userID,
+                displayName: account.profile().displayName,
+                email: account.email(),
+                link: link
+            )
+        }.compactMap { $0 }
+        guard request.name == nil || !links.isEmpty else {
+            throw .badArgument(
+                "This account is not waiting for its first sign-in. Use `warbler user recover`."
+            )
+        }
+        return SignInLinksResponse(
+            validDays: Int64(AccountAdministration.invitationDays),
+            links: links
+        )
+    }
+
+    /// Runs `body` for all items with limited concurrency, and returns the results in order.
+    private func inBatches<Item: Sendable, Value: Sendable>(
+        _ items: [Item],
+        step: String,
+        _ progress: (JSONValue) -> Void,
+        _ body: @escaping @Sendable (Item) async throws -> Value
+    ) throws(AdminFailure) -> [Value] {
+        var values: [Value] = []
+        for start in stride(from: 0, to: items.count, by: Self.batchSize) {
+            values += try waiting { () -> [Value] in
+                try await withThrowingTaskGroup(of: (Int, Value).self) { group in
+                    for index in items.indices.dropFirst(start).prefix(Self.batchSize) {
+                        group.addTask { (index, try await body(items[index])) }
+                    }
+                    var results: [(Int, Value)] = []
+                    for try await result in group { results.append(result) }
+                    return results.sorted { $0.0 < $1.0 }.map { $0.1 }
+                }
+            }
+            progress([
+                "step": .string(step), "accounts": .string("\(values.count) of \(items.count)"),
+            ])
+        }
+        return values
+    }
+}
