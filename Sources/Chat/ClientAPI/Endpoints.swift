@@ -12,7 +12,8 @@ extension Endpoint {
     ]
 
     private static let discovery: [Endpoint] = [
-        versions, wellKnown, getAlias, getListing, publicRooms, getProfile, getProfileField,
+        versions, wellKnown, wellKnownSupport, getAlias, getListing, publicRooms, getProfile,
+        getProfileField,
     ]
 
     private static let authentication: [Endpoint] = [

@@ -1,3 +1,4 @@
+import Configuration
 import Encryption
 import Primitives
 
@@ -8,6 +9,21 @@ package struct Branding: Sendable {
     /// The logo's URL, without scheme and host. It changes with the image, so browsers can cache
     /// the image indefinitely.
     package let logoPath: String
+    /// The email address or URL at which users get help.
+    package let supportContact: String?
+
+    /// Whether `supportContact` is a URL.
+    package var hasSupportPage: Bool { supportContact?.hasPrefix("https://") == true }
+
+    init(_ configuration: Configuration) {
+        let (server, branding) = (configuration.server, configuration.branding)
+        // A reverse proxy may serve the pages below a path.
+        let base = (server.publicBaseURL ?? "").drop { $0 != ":" }.dropFirst(3).drop { $0 != "/" }
+        name = branding.name ?? server.name
+        logo = branding.logo.map { Logo(bytes: $0.bytes, mediaType: $0.mediaType) } ?? .warbler
+        logoPath = "\(base)/_matrix/client/unstable/warbler/logo?v=\(logo.version)"
+        supportContact = branding.supportContact
+    }
 
     /// An image and its media type.
     package struct Logo: Sendable {
@@ -33,19 +49,6 @@ package struct Branding: Sendable {
                 """.utf8
             ),
             mediaType: "image/svg+xml"
-        )
-    }
-}
-
-extension GatewaySettings {
-    /// The name and logo for web pages.
-    package var branding: Branding {
-        // A reverse proxy may serve the pages below a path.
-        let base = (publicBaseURL ?? "").drop { $0 != ":" }.dropFirst(3).drop { $0 != "/" }
-        return Branding(
-            name: organisationName ?? serverName,
-            logo: logo,
-            logoPath: "\(base)/_matrix/client/unstable/warbler/logo?v=\(logo.version)"
         )
     }
 }

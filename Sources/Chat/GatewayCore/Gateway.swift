@@ -25,6 +25,7 @@ package final class Gateway: Sendable {
     let roles = RoleCache()
     let cachedRefreshTokens = Mutex<(generation: UInt32, tokens: RefreshTokens)?>(nil)
     let ipRuleCache = IPRuleCache()
+    package let policies: PolicyCache
     let emptyServerGuard = EmptyServerGuard()
     package let integrations: IntegrationRegistry
     package let limiter: RateLimiter
@@ -57,8 +58,10 @@ package final class Gateway: Sendable {
         self.reading = reading
         self.report = report
         sessions = SessionCache(sessionsMax: settings.sessionsCachedMax)
+        let policies = PolicyCache(settings.configuredPolicies)
+        self.policies = policies
         integrations = IntegrationRegistry(node, reading)
-        let addresses = AddressClassifier(isOffice: { _ in false })
+        let addresses = AddressClassifier(isOffice: { policies.current.isOffice($0) })
         self.addresses = addresses
         let limiter = RateLimiter(
             settings.rates,
@@ -92,6 +95,7 @@ package final class Gateway: Sendable {
         // A task that has started cannot be rejected. See `RequestExecutor`.
         fairQueue = FairQueue(on: { job in if !pool.submit(job) { job() } })
         do { try ipRuleCache.follow(reading) } catch { report(error, "lists") }
+        do { try policies.follow(reading) } catch { report(error, "policies") }
         reading.whenTokensEnd { [sessions] user, devices in
             sessions.remove(user, devices: devices)
         }

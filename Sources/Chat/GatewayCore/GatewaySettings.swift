@@ -25,15 +25,13 @@ package struct GatewaySettings: Sendable {
         get { server.publicBaseURL }
         set { server.publicBaseURL = newValue }
     }
-    /// The name that web pages show instead of `serverName`.
-    package var organisationName: String?
-    package var logo: Branding.Logo
+    /// The policies without the stored values. Requests must use `Gateway.policies` instead.
+    package var configuredPolicies: Policies
     /// Whether OAuth is advertised to clients. It also requires `publicBaseURL`.
     package var isOAuthAdvertised: Bool
     /// Whether users can connect AI agents. It also requires OAuth.
     package var isMCPEnabled: Bool
     package var defaultRoomVersion: RoomVersion
-    package var newRoomEncryption: NewRoomEncryption
     package var registration: Registration
     /// Whether push gateways on a private network may be contacted, including without TLS.
     package var allowsPrivatePushGateways: Bool
@@ -44,16 +42,6 @@ package struct GatewaySettings: Sendable {
     package var openIDProviders: [OpenIDProvider]
     /// The LDAP server whose users can log in with their LDAP password.
     package var ldap: LDAPSettings?
-
-    /// The users who must use a second factor to log in.
-    package var secondFactorFor: SecondFactorFor
-
-    /// The groups of users for which a second factor can be required.
-    package enum SecondFactorFor: String, Sendable, CaseIterable {
-        case noUsers = "nobody"
-        case administrators
-        case allUsers = "everybody"
-    }
 
     /// The localparts of the accounts that the role `support` cannot change.
     package var protectedUsers: Set<ByteString>
@@ -89,10 +77,7 @@ package struct GatewaySettings: Sendable {
         media = configuration.media
         isMCPEnabled = configuration.mcp.isEnabled
         rates = isBench ? .unlimited : Rates(configuration)
-        organisationName = configuration.branding.name
-        logo =
-            configuration.branding.logo.map { .init(bytes: $0.bytes, mediaType: $0.mediaType) }
-            ?? .warbler
+        configuredPolicies = Policies(configuration)
         isOAuthAdvertised = configuration.oauthDisabledReason == nil
         defaultRoomVersion =
             RoomVersion(rawValue: configuration.server.defaultRoomVersion.rawValue) ?? .v11
@@ -103,8 +88,6 @@ package struct GatewaySettings: Sendable {
         case .open: registration = .open
         case .token: registration = .token(configuration.server.registrationToken?.revealed ?? "")
         }
-        newRoomEncryption =
-            NewRoomEncryption(rawValue: configuration.server.encryptNewRooms.rawValue) ?? .all
         protectedUsers = Set(configuration.approvals.protectedUsers.map { ByteString($0) })
         if let secret = configuration.calls.turnSecret, !configuration.calls.turnURIs.isEmpty {
             turnServer = TURNServer(
@@ -115,12 +98,6 @@ package struct GatewaySettings: Sendable {
         }
         outbound = EgressPolicy(configuration.outbound)
         allowsPrivatePushGateways = !configuration.push.allowedPrivateNetworks.isEmpty
-        secondFactorFor =
-            switch configuration.effectiveSecondFactorPolicy {
-            case .noUsers: .noUsers
-            case .administrators: .administrators
-            case .allUsers, .auto: .allUsers
-            }
         passwordCost = PasswordCost(
             passes: UInt32(configuration.passwords.passes),
             memoryKiB: UInt32(configuration.passwords.memoryBytes >> 10),

@@ -208,6 +208,7 @@ extension Change {
         switch self {
         case .keysDestroyed, .tokensRevoked, .deactivated, .locked, .media, .user(_, .memberships):
             true
+        case .policy, .policiesReplaced: true
         case .role, .initialOwner, .initialOwnersReplaced, .profile, .partitionReplaced: true
         case .ipRules, .pendingIPRuleChange, .accessReplaced, .integrations: true
         default: false
@@ -360,6 +361,7 @@ extension ChangeFeed {
             case .ipRules, .pendingIPRuleChange, .accessReplaced, .integrations, .deliveryCursor,
                 .delayedEvent, .initialOwnersReplaced:
                 break
+            case .policy, .policiesReplaced: break
             case .messagesDropped(let count): messagesDropped += count
             case .outbox, .keyBlock, .keysDestroyed, .media, .role, .initialOwner, .profile: break
             }

@@ -23,7 +23,8 @@ package struct AlertEngine: Sendable {
 
     package private(set) var ledger = AlertLedger()
     private let holdMilliseconds: UInt64
-    private let channels: Set<AlertChannel>
+    /// The configured channels.
+    package var channels: Set<AlertChannel>
     private var election = NotifierElection()
     private var readiness = AlertReport.Readiness.listening
     private var firstStep: MonotonicTime?

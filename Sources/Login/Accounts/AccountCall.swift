@@ -27,6 +27,7 @@ package struct AccountCall: Sendable {
     package var request: HTTPRequest { base.request }
     package var authenticated: Call.Authenticated? { base.authenticated }
     package var settings: GatewaySettings { base.settings }
+    package var policies: Policies { base.policies }
     package var time: WallTime { base.time }
     package var session: Session { base.session }
     package var user: UserID { base.user }

@@ -121,6 +121,7 @@ extension AccountCall {
     /// to approve its erasure, depending on the settings.
     package func deactivate(confirmedBy proof: some AccountProof, erase: Bool) async throws {
         let (user, subject) = (proof.userID, ByteString(proof.userID))
+        try base.require(\.closeOwnAccount, to: "deactivate accounts", as: user)
         func close(erasing: Bool) async throws {
             let account = try await gateway.account(user)
             try await RoleDirectory(gateway).keepingAnOwner(without: user) {

@@ -1,3 +1,5 @@
+import GatewayCore
+import Configuration
 package import AdminProtocol
 import AuditService
 import BackupService
@@ -26,7 +28,9 @@ package struct CommandHandlers: Sendable {
         add(\.status) { try $0.status() }
         add(\.doctor) { $0.doctor() }
         add(\.clusterStatus) { try $0.clusterStatus($1) }
-        add(\.settingsShow) { try $0.view.settings(of: $0.dispatcher.configuration) }
+        add(\.settingsShow) {
+            try $0.view.settings(of: $0.dispatcher.configuration, $0.storedPolicies)
+        }
         add(\.historyShow) { try $0.view.history() }
         add(\.alertList) {
             let (alerts, health) = ($0.dispatcher.alerts, $0.dispatcher.health)
@@ -111,6 +115,9 @@ package struct CommandHandlers: Sendable {
         add(\.retentionPreview) { try $0.server.previewRetention($1, $0.progress) }
         add(\.retentionSet) { .completed(try $0.server.setRetention($1)) }
         add(\.retentionResume) { .completed(try $0.server.resumeExpiry()) }
+        add(\.policyList) { try $0.server.listPolicies() }
+        add(\.policySet) { try $0.server.setPolicy($1, as: $0.role) }
+        add(\.policyReset) { try $0.server.resetPolicy($1, as: $0.role) }
         add(\.accessList) { try $0.server.listIPRules(by: $0.caller) }
         add(\.accessChange) { try $0.server.changeIPRules($1, by: $0.caller) }
         add(\.accessConfirm) { try $0.server.confirmIPRules(by: $0.caller) }
@@ -222,6 +229,9 @@ package struct CommandContext {
     var recovery: ClusterRecovery {
         get throws { try started(dispatcher.recovery.withLock { $0 }) }
     }
+
+    /// The stored policies of the local replica, or none while the node starts.
+    var storedPolicies: [Policy: [String]] { ready?.gateway.policies.current.stored ?? [:] }
 
     private func started<Service>(_ service: Service?) throws -> Service {
         guard let service else { throw dispatcher.notReady }

@@ -47,7 +47,7 @@ struct Warbler: ParsableCommand {
             LDAPCommands.self, AuditCommands.self, StatusCommand.self, HealthCommand.self,
             DoctorCommand.self,
             ClusterCommands.self, RetentionCommands.self, HoldCommands.self,
-            AlertCommands.self,
+            AlertCommands.self, PolicyCommands.self,
             InvitationCommands.self, RoleCommands.self, AccessCommands.self, ApprovalCommands.self,
             DetectionCommands.self,
             ServiceTokenCommands.self,

@@ -252,7 +252,7 @@ extension Service {
             view: core.view,
             health: health,
             nodeStatus: NodeStatusReporter(
-                configuration: configuration,
+                policies: core.gateway.policies,
                 node: core.node,
                 reading: core.gateway.reading,
                 waitingSyncs: { core.client.waitingSyncs },

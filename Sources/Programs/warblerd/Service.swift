@@ -1,3 +1,4 @@
+import MatrixRules
 import Accounts
 import AdminAPI
 import AdminProtocol
@@ -299,6 +300,7 @@ final class Service: Sendable {
         _ cluster: ClusterLinks
     ) -> RocksNode {
         var settings = NodeSettings(configuration)
+        settings.accounts.forbidsPlaintext = { [self] in forbidsPlaintext(isEncrypted: $0) }
         settings.release = BuildInfo.release
         cluster.fill(&settings)
         metrics.observeLatencies(in: &settings)
@@ -331,6 +333,15 @@ final class Service: Sendable {
             },
             batchResponses: HTTPServer.batchingResponses
         )
+    }
+
+    /// Implements `AccountLimits.forbidsPlaintext`. It reads the row, because delayed events become
+    /// due before the gateway and its cache exist.
+    private func forbidsPlaintext(isEncrypted: Bool) -> Bool {
+        let rows = clusterView.withLock { $0 }?.node.view().reader(.control)
+        let stored = try? rows?.values(ofPolicy: ByteString(Policy.encryption.rawValue))
+        let policy = NewRoomEncryption(configuration.applying([.encryption: stored ?? ["all"]]))
+        return isEncrypted ? policy.isForced : policy.includes(.privateChat)
     }
 
     /// Makes the node's state visible while it waits for its peers, and returns the jobs that

@@ -20,8 +20,6 @@ extension NodeSettings {
     init(_ configuration: Configuration) {
         let server = configuration.server
         self.init(serverName: server.name, partitions: configuration.partitions.count)
-        accounts.requiresEncryption = server.encryptNewRooms != .off
-        accounts.encryptsPrivateRooms = accounts.requiresEncryption && server.encryptNewRooms != .dm
         accounts.sessionLifetime.ageMilliseconds = UInt64(server.sessionAgeSecondsMax) * 1_000
         accounts.sessionLifetime.idleMilliseconds = UInt64(server.sessionIdleSecondsMax) * 1_000
         accounts.devices = configuration.limits.devicesPerUser

@@ -5,11 +5,14 @@ extension Configuration {
         package var logoFile: String?
         /// The content of `logoFile`. It is present after `load` if that setting is not null.
         package var logo: Logo?
+        /// An email address or an HTTPS URL.
+        package var supportContact: String?
     }
 
     /// An image in one of the formats that are allowed for a logo.
     package struct Logo: Sendable, Equatable {
-        static let bytesMax = 256 << 10
+        /// The maximum size of the image.
+        package static let bytesMax = 256 << 10
 
         package let bytes: [UInt8]
         package let mediaType: String
@@ -35,7 +38,7 @@ extension Configuration {
 extension ConfigurationSchema {
     static let branding = Section(
         name: "branding",
-        documentation: "The name and logo on the login pages, My account and the console.",
+        documentation: "The name, logo and support contact that the web pages show.",
         settings: [
             .optionalText(
                 "branding.name",
@@ -55,6 +58,15 @@ extension ConfigurationSchema {
                 the Warbler logo.
                 """
             ),
+            .optionalText(
+                "branding.support_contact",
+                \.branding.supportContact,
+                """
+                The email address or https:// URL at which users get help. It is public: the login
+                pages, My account and /.well-known/matrix/support show it.
+                """,
+                check: checkSupportContact
+            ),
         ]
     )
 }
@@ -62,6 +74,17 @@ extension ConfigurationSchema {
 private func checkOrganisationName(_ text: String) throws(SettingProblem) {
     guard (1...64).contains(text.unicodeScalars.count), !text.contains(where: \.isNewline) else {
         throw SettingProblem(message: "must be one line of 1 to 64 characters")
+    }
+}
+
+private func checkSupportContact(_ text: String) throws(SettingProblem) {
+    let isAddress = text.split(separator: "@").count == 2 && !text.contains { ":/?".contains($0) }
+    guard text.utf8.count <= 255, text.utf8.allSatisfy({ (0x21...0x7E).contains($0) }),
+        isAddress || text.hasPrefix("https://") && text != "https://"
+    else {
+        throw SettingProblem(
+            message: "must be an email address or an https:// URL of at most 255 ASCII characters"
+        )
     }
 }
 

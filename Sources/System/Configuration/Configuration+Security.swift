@@ -3,15 +3,23 @@
 extension Configuration {
     /// The MFA policy that the server enforces. The result is never `auto`.
     package var effectiveSecondFactorPolicy: MFAPolicy {
-        guard server.secondFactorFor == .auto else { return server.secondFactorFor }
-        return oauthDisabledReason == nil ? .administrators : .noUsers
+        guard oauthDisabledReason == nil else { return .noUsers }
+        return server.secondFactorFor == .auto ? .administrators : server.secondFactorFor
     }
 
-    /// A warning for the operator if the default MFA policy cannot be enforced.
+    /// A warning for the operator if the default or stored MFA policy cannot be enforced.
     package var mfaWarning: String? {
-        guard server.secondFactorFor == .auto, oauthDisabledReason != nil else { return nil }
+        guard server.secondFactorFor != .noUsers, oauthDisabledReason != nil else { return nil }
         return "MFA is not enforced because the login page is disabled. "
             + "Set `server.public_base_url` to an https:// URL."
+    }
+
+    /// The error for an explicit MFA policy that cannot be enforced.
+    var mfaProblem: String? {
+        guard server.secondFactorFor != .auto, mfaWarning != nil else { return nil }
+        return "`server.mfa_required_for: \(server.secondFactorFor.rawValue)` cannot be enforced "
+            + "without the login page. Set `server.public_base_url` to an https:// URL, "
+            + "or set `server.mfa_required_for` to auto to run without MFA."
     }
 
     /// The files and directories that contain keys, passwords or user data.
@@ -32,6 +40,7 @@ extension Configuration {
         }
         var changed = Set(old.keys).union(new.keys).filter { old[$0] != new[$0] }
         if keys.command != running.keys.command { changed.insert("keys.command") }
+        changed.formUnion(Policy.allCases.filter { locks($0) != running.locks($0) }.map(\.rawValue))
         return changed.subtracting(["logging.level", "cluster.seeds"]).sorted()
     }
 }
@@ -39,21 +48,14 @@ extension Configuration {
 extension ConfigurationLoader {
     /// Rejects every security setting that another setting would silently disable.
     ///
-    /// Generated files contain every key, so a value counts as explicit if it differs from the default.
+    /// A file can contain every key, so a value counts as explicit if it differs from the default.
     mutating func checkSecuritySettings() {
         let settings = configuration
         let (server, keys, audit, ldap) = (
             settings.server, settings.keys, settings.audit, settings.ldap
         )
-        if [.administrators, .allUsers].contains(server.secondFactorFor),
-            settings.oauthDisabledReason != nil
-        {
-            addError(
-                whereSet("server.mfa_required_for"),
-                "`server.mfa_required_for: \(server.secondFactorFor.rawValue)` cannot be enforced "
-                    + "without the login page. Set `server.public_base_url` to an https:// URL, "
-                    + "or set `server.mfa_required_for` to auto to run without MFA."
-            )
+        if let problem = settings.mfaProblem {
+            addError(whereSet("server.mfa_required_for"), problem)
         }
         if server.registration == .open {
             reject(

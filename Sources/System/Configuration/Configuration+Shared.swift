@@ -14,10 +14,11 @@ extension Configuration {
             "cluster.max_auth_staleness_seconds", "outbound.allowed_hosts",
             "ldap.base", "ldap.filter", "ldap.username_attribute", "ldap.id_attribute",
             "ldap.roles", "branding.name", "cluster.auto_finalize",
+            "branding.support_contact", "server.well_known", "network.office_networks",
         ]
         let sections = [
             "login.", "approvals.", "detection.", "passwords.", "limits.", "rate_limits.", "calls.",
-            "media.",
+            "media.", "permissions.",
             "push.", "alerts.", "search.",
         ]
         var shared = ConfigurationSchema.settings.filter { path, _ in

@@ -9,6 +9,7 @@ package struct Configuration: Sendable, Equatable {
     /// The client listeners. The list is never empty after `load`.
     package var listen: [Listener] = [Listener()]
     package var branding = Branding()
+    package var permissions = Permissions()
     package var network = Network()
     package var outbound = Outbound()
     package var push = Push()
@@ -57,6 +58,8 @@ package struct Configuration: Sendable, Equatable {
         package var sessionIdleSecondsMax = 0
         package var secondFactorFor = MFAPolicy.auto
         package var encryptNewRooms = NewRoomEncryption.off
+        /// A JSON object.
+        package var wellKnown: String?
         package var directoryWithoutLogin = false
         package var publicProfiles = false
         package var presence = true
@@ -95,6 +98,8 @@ package struct Configuration: Sendable, Equatable {
     /// The kinds of new room that are end-to-end encrypted regardless of the client's request.
     package enum NewRoomEncryption: String, Sendable, CaseIterable {
         case off, dm, `private`, all
+        /// No room can become encrypted.
+        case never
     }
 
     /// One address to accept client connections on.
@@ -116,6 +121,7 @@ package struct Configuration: Sendable, Equatable {
         /// The peers whose `X-Forwarded-For` header is trusted. If the proxy is not listed, all
         /// users share its address and its limits.
         package var trustedProxies = ["127.0.0.0/8", "::1"].compactMap { IPNetwork($0) }
+        package var officeNetworks: [IPNetwork] = []
         package var tokenInQuery = false
     }
 

@@ -457,7 +457,7 @@ private func raw(_ node: YAMLNode) -> RawValue {
     if node.isNull { return .null }
     if let text = node.string { return .scalar(text) }
     if let items = node.sequence { return .list(items.map(raw)) }
-    return .mapping
+    return .mapping(json: node.json)
 }
 
 /// Parses a YAML list such as `[a, "b, c"]`. Returns nil if `text` is not a list.

@@ -13,8 +13,8 @@ package enum ConfigurationSchema {
     }
 
     package static let sections: [Section] = [
-        server, branding, network, outbound, push, data, keys, partitions, cluster, storage, login,
-        passwords,
+        server, branding, permissions, network, outbound, push, data, keys, partitions, cluster,
+        storage, login, passwords,
         ldap, audit, approvals, detection, alerts,
         limits, rateLimits, calls, media, search, mcp, logging, metrics, admin,
     ]
@@ -217,14 +217,17 @@ package enum ConfigurationSchema {
                 Selects the new rooms in which the server enables end-to-end encryption even if
                 the client does not request it. Existing rooms are not encrypted. Stored data is
                 always encrypted at rest, regardless of this setting. Spaces and server notice
-                rooms are not encrypted. With any value except off, the server rejects unencrypted
+                rooms are not encrypted. With dm, private or all, the server rejects unencrypted
                 messages in every encrypted room.
                   off: The client decides. Most clients encrypt rooms that are not public.
                   dm: Direct messages.
                   private: Direct messages and all other rooms that are not public.
                   all: All rooms.
+                  never: None. The server also prevents clients from enabling encryption, so that
+                    search, webhooks and legal holds work in every new room.
                 """
             ),
+            wellKnown,
             .flag(
                 "server.public_room_directory",
                 \.server.directoryWithoutLogin,
@@ -285,6 +288,15 @@ package enum ConfigurationSchema {
                 proxy's address. List only proxies that you control, because a listed host can
                 forge client addresses and so bypass rate limits and IP rules.
                 """
+            ),
+            .ranges(
+                "network.office_networks",
+                \.network.officeNetworks,
+                """
+                Up to 100 IP addresses or CIDR ranges that many of your users share, such as those
+                of an office or a VPN. The limits per address are relaxed for these networks.
+                """,
+                countMax: 100
             ),
             .flag(
                 "network.token_in_query",

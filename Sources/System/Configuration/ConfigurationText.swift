@@ -4,16 +4,21 @@ extension Configuration {
     /// gives the defaults.
     package static var defaultText: String { Configuration().text(commented: true) }
 
-    /// The text of the configuration file, including secrets, so that rewriting the file preserves
-    /// them.
-    package var fileText: String { Secret.$isRevealed.withValue(true) { text(commented: true) } }
+    /// The text of a configuration file that contains the secrets, and that omits default values
+    /// so that policies and the defaults of later releases apply.
+    package var fileText: String {
+        // These settings must match the stored data even if a default changes.
+        let fixed = ["server.name", "partitions.count", "data.directory"]
+        return Secret.$isRevealed.withValue(true) {
+            text(commented: true, showsDefault: fixed.contains)
+        }
+    }
 
-    /// Like `fileText`, but without the settings that have their default value and are absent from
-    /// the file at `path`. A rewrite during an upgrade thus adds nothing that the previous release
-    /// rejects.
+    /// Like `fileText`, but keeps the default values that the file at `path` contains or that lock
+    /// a policy. A rewrite during an upgrade thus adds nothing that the previous release rejects.
     package func fileText(replacing path: String) -> String {
         let previous = (try? readText(path).get()) ?? ""
-        var present: Set<String> = []
+        var present = Set(Policy.allCases.filter(locks).map(\.rawValue))
         for (key, section) in (try? YAMLNode.parse(previous))?.mapping ?? [] {
             let name = key.string ?? ""
             present.insert(name)
@@ -61,6 +66,9 @@ extension Configuration {
                 the node. Only `logging.level`, the entries of `cluster.seeds` and the join secret
                 can be changed without a restart. In a cluster, use the same policies and limits on
                 every node.
+
+                The settings that `warbler policy list` shows can instead be changed for the whole
+                cluster without a restart, unless this file sets them.
                 """,
                 indent: ""
             )
@@ -79,7 +87,12 @@ extension Configuration {
             for setting in settings {
                 if commented { lines += ListSection.comment(setting.documentation, indent: "  ") }
                 let key = setting.path.dropFirst(section.name.count + 1)
-                lines.append("  \(key): \(setting.show(shown))")
+                let value = setting.show(shown)
+                // A generated file must not lock a policy for which no value was chosen.
+                let isUnset =
+                    commented && Policy(rawValue: setting.path).map(locks) == false
+                    && value == setting.show(defaults)
+                lines.append("\(isUnset ? "#" : "")  \(key): \(value)")
             }
             for list in ConfigurationSchema.lists where list.follows == section.name {
                 let text = list.lines(shown, commented: commented, showsDefault: showsDefault)

@@ -5,7 +5,7 @@ enum RawValue: Sendable, Equatable {
     case null
     case scalar(String)
     case list([RawValue])
-    case mapping
+    case mapping(json: String)
 
     var kind: String {
         switch self {
@@ -213,7 +213,8 @@ package struct Setting<Root: Sendable>: Sendable {
     static func ranges(
         _ path: String,
         _ field: Field<[IPNetwork]>,
-        _ documentation: String
+        _ documentation: String,
+        countMax: Int = .max
     ) -> Setting {
         Setting(path: path, documentation: documentation) { root, raw throws(SettingProblem) in
             var ranges: [IPNetwork] = []
@@ -232,6 +233,9 @@ package struct Setting<Root: Sendable>: Sendable {
                     )
                 }
                 ranges.append(range)
+            }
+            guard ranges.count <= countMax else {
+                throw SettingProblem(message: "must have at most \(countMax) entries")
             }
             root[keyPath: field] = ranges
         } show: {
@@ -298,8 +302,20 @@ func quoted(_ text: String) -> String {
         case "\\": result += "\\\\"
         case "\n": result += "\\n"
         case "\t": result += "\\t"
+        case _ where scalar.isUnprintable:
+            result += "\\u\(("000" + String(scalar.value, radix: 16)).suffix(4))"
         default: result.unicodeScalars.append(scalar)
         }
     }
     return result + "\""
+}
+
+extension Unicode.Scalar {
+    /// Whether YAML rejects the character, or changes it unless it is escaped.
+    var isUnprintable: Bool {
+        switch value {
+        case ..<0x20, 0x7F...0x9F, 0x2028, 0x2029, 0xFFFE, 0xFFFF: true
+        default: false
+        }
+    }
 }

@@ -40,6 +40,23 @@ package struct YAMLNode {
         return Bool(text.lowercased())
     }
 
+    /// The value as JSON, which is also valid YAML.
+    var json: String {
+        switch content {
+        case .scalar(let text, let isPlain):
+            guard isPlain else { return quoted(text) }
+            if isNull { return "null" }
+            if let bool { return "\(bool)" }
+            if let number = Int(text) { return "\(number)" }
+            if let number = Double(text), number.isFinite { return "\(number)" }
+            return quoted(text)
+        case .sequence(let items): return "[\(items.map(\.json).joined(separator: ", "))]"
+        case .mapping(let pairs):
+            let members = pairs.map { "\(quoted($0.key.string ?? "")): \($0.value.json)" }
+            return "{\(members.joined(separator: ", "))}"
+        }
+    }
+
     /// Parses one YAML document. Returns nil if `text` contains only comments and white space.
     ///
     /// - Throws: The first syntax error, duplicate key or exceeded limit.

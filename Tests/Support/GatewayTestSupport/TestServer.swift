@@ -248,7 +248,7 @@ package final class TestServer: Sendable {
         return TestUser(
             server: self,
             id: try #require(response["user_id"]?.string),
-            token: gateway.settings.secondFactorFor == .allUsers
+            token: gateway.policies.current.secondFactorFor == .allUsers
                 ? "" : try #require(response["access_token"]?.string)
         )
     }
@@ -355,7 +355,8 @@ package func randomBytes(_ count: Int) -> [UInt8] {
 }
 
 extension GatewaySettings {
-    /// The shipped settings with open registration, cheap password hashes and no rate limits.
+    /// The shipped settings with open registration and deactivation, cheap password hashes and no
+    /// rate limits.
     static var forTests: GatewaySettings {
         var configuration = Configuration()
         configuration.server.name = TestServer.name
@@ -363,6 +364,7 @@ extension GatewaySettings {
         configuration.server.registration = .open
         // Many tests log a user in twice, and a new-device notice would add an unexpected room.
         configuration.server.notices = false
+        configuration.permissions.closeOwnAccount = .all
         configuration.passwords.passes = 1
         configuration.passwords.memoryBytes = 64 << 10
         return GatewaySettings(configuration, isBench: true)

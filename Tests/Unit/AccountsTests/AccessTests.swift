@@ -1,3 +1,4 @@
+import Configuration
 import Accounts
 import GatewayCore
 import GatewayTestSupport
@@ -128,7 +129,7 @@ struct AccessTests {
     )
     func confirmed() async throws {
         try await TestServer.run {
-            $0.secondFactorFor = .administrators
+            $0.policies.server.secondFactorFor = .administrators
         } _: { server in
             let alice = try await server.user("alice", as: .support)
             _ = try await server.user("bob")

@@ -1,3 +1,4 @@
+import Configuration
 import Accounts
 import GatewayCore
 import GatewayTestSupport
@@ -15,7 +16,7 @@ struct AdministrationTests {
     func accounts() async throws {
         try await TestServer.run {
             $0.registration = .closed
-            $0.secondFactorFor = .noUsers
+            $0.policies.server.secondFactorFor = .noUsers
         } _: { server in
             let accounts = AccountAdministration(server.accounts)
             #expect(

@@ -1,3 +1,4 @@
+import Configuration
 import Accounts
 import GatewayCore
 import GatewayTestSupport
@@ -19,7 +20,7 @@ struct ErasureTests {
         arguments: [true, false]
     )
     func selfService(isApproved: Bool) async throws {
-        try await TestServer.run({ $0.secondFactorFor = .noUsers }) { server in
+        try await TestServer.run({ $0.policies.server.secondFactorFor = .noUsers }) { server in
             let (alice, bob) = (try await server.user("alice"), try await server.user("bob"))
             let olga = try await server.user("olga", as: .owner)
             let room = try await alice.createRoom(#"{"preset":"public_chat"}"#)

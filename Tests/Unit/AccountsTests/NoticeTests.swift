@@ -87,7 +87,7 @@ struct NoticeTests {
     func device() async throws {
         try await TestServer.run {
             $0.server.notices = true
-            $0.newRoomEncryption = .all
+            $0.policies.server.encryptNewRooms = .all
         } _: { server in
             let alice = try await server.user("alice")
             let bob = try await server.user("bob")

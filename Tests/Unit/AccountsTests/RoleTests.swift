@@ -1,3 +1,4 @@
+import Configuration
 import Accounts
 import GatewayCore
 import GatewayTestSupport
@@ -10,7 +11,7 @@ import Testing
 struct RoleTests {
     @Test("The last owner cannot be demoted, locked, deactivated or erased by any route")
     func lastOwner() async throws {
-        try await TestServer.run({ $0.secondFactorFor = .noUsers }) { server in
+        try await TestServer.run({ $0.policies.server.secondFactorFor = .noUsers }) { server in
             let olga = try await server.user("olga", as: .owner)
             _ = try await server.user("otto", as: .owner)
             let accounts = AccountAdministration(server.accounts)
@@ -73,7 +74,7 @@ struct RoleTests {
 
     @Test("An owner cannot delete another user's alias through a Matrix session")
     func chatSession() async throws {
-        try await TestServer.run({ $0.secondFactorFor = .noUsers }) { server in
+        try await TestServer.run({ $0.policies.server.secondFactorFor = .noUsers }) { server in
             _ = try await AccountAdministration(server.accounts).create(
                 "olga",
                 password: "secret-olga",

@@ -23,7 +23,7 @@ struct SingleSignOnTests: ProviderVisiting {
         try await IdentityProvider.with { company in
             try await TestServer.run({
                 $0.openIDProviders = [company.settings()]
-                $0.secondFactorFor = .noUsers
+                $0.policies.server.secondFactorFor = .noUsers
             }) { server in
                 try await body(server, company)
             }

@@ -43,7 +43,7 @@ struct MonitoringJobTests {
         }) { test in
             let policy = EgressPolicy(test.configuration.outbound)
             let alerts = try AlertService(test.configuration, policy, test.logger)
-            alerts.attach(test.gateway.reading) { text, id, members in
+            alerts.attach(test.gateway) { text, id, members in
                 try test.gateway.waiting {
                     try await ServerNotices(test.gateway).sendAlert(text, as: id, to: members)
                 }

@@ -13,17 +13,20 @@ private let scope = IPRuleScope(role: .support, listener: .admin)
 private let origin = Origin(.owner, from: IPNetwork(address: IPAddress(number: 0xFFFF_0A01_0203)))
 private let login = ExpiringName([9, 8], until: time)
 
-/// Golden values for IP rules and remote CLI logins, whose rows are embedded whole in facts and
-/// commands.
+/// Golden values for policies, IP rules and remote CLI logins, whose rows are embedded whole in
+/// facts and commands.
 enum GoldenAdminAccess {
     static let list = IPRuleSet(scope, allowed: Networks([office]), denied: Networks([far]))
     static let listHex = "06020101040a01000010011020010db800000000000000000000000020"
     static let pendingChange = PendingRuleChange(IPRuleSet(IPRuleScope()), by: .owner, endsAt: time)
     static let pendingChangeHex = "000000000180d095ffbc31"
+    static let policy = PolicyRow("a", isSecurity: true, values: ["b", ""])
+    static let policyHex = "01610102016200"
     static let approval = DeviceCodeApproval(userID: "@a:t", passwordVersion: 3, expiresAt: time)
     static let approvalHex = "0440613a740380d095ffbc31"
 
     static let facts = [
+        GoldenFact(fact: .policySet(PolicySet(policy)), hex: "8e01\(policyHex)"),
         GoldenFact(fact: .ipRulesChanged(IPRulesChanged(list)), hex: "9601\(listHex)"),
         GoldenFact(
             fact: .pendingRuleChangeSet(PendingRuleChangeSet(pendingChange)),
@@ -41,6 +44,10 @@ enum GoldenAdminAccess {
     ]
 
     static let commands = [
+        GoldenCommand(
+            action: .setPolicy(SetPolicy(policy, replacing: policy)),
+            hex: "8e01\(policyHex)01\(policyHex)"
+        ),
         GoldenCommand(
             action: .changeIPRules(ChangeIPRules(scope, .deny, Networks([office]), by: origin)),
             hex: "960106020201040a010000100101040a01020320"

@@ -138,6 +138,7 @@ struct GoldenRowTests {
             "01000000000000000500000000000000060000000000000007"
         )
         try check(GroupRow(since: LogIndex(5), group: [1, 2]), "010000000000000005020102")
+        try check(GoldenAdminAccess.policy, "01" + GoldenAdminAccess.policyHex)
         try check(AlertSilences([AlertKey(.test, "a"): 300]), "0101" + "04746573740161" + "ac02")
         try check(
             CommandResultRow(expiresAt: time, result: CommandResult.done.encoded),

@@ -544,6 +544,11 @@ struct RandomFacts {
         let target = UInt16(below(3))
         switch below(12) {
         case 9 where target == 1:
+            if below(2) == 0 {
+                return .policySet(
+                    PolicySet(PolicyRow("a", isSecurity: true, values: ["\(below(3))"]))
+                )
+            }
             let silences = AlertSilences([AlertKey(.nodeDown, "n\(below(3))"): now])
             return .alertSilencesSet(AlertSilencesSet(silences))
         case 10 where target == 0:

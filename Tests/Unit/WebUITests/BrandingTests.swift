@@ -1,3 +1,5 @@
+import Primitives
+import Configuration
 import GatewayCore
 import GatewayTestSupport
 import Testing
@@ -7,16 +9,18 @@ import Testing
 struct BrandingTests {
     @Test("A page shows the escaped name, and links to the logo below the path of the public URL")
     func nameAndLogo() async throws {
+        let image: [UInt8] = [0xFF, 0xD8, 0xFF]
         try await TestServer.run {
             $0.publicBaseURL = "https://example.org/chat"
-            $0.organisationName = "<b>Northwind</b>"
-            $0.logo = Branding.Logo(bytes: [1, 2, 3], mediaType: "image/png")
+            $0.policies.server.publicBaseURL = $0.publicBaseURL
+            $0.policies.branding.name = "<b>Northwind</b>"
+            $0.policies = $0.policies.applying([.logo: [Base64.padded(image)]])
         } _: { server in
             let page = try await server.ask("GET", "/")
             #expect(page.text.contains("&lt;b&gt;Northwind&lt;/b&gt;"))
             #expect(page.text.contains("<img src=\"/chat/_matrix/client/unstable/warbler/logo?v="))
             let logo = try await server.ask("GET", "/_matrix/client/unstable/warbler/logo")
-            #expect(logo.body == [1, 2, 3])
+            #expect(logo.body == image)
             #expect(logo.head.contains("Content-Security-Policy: sandbox;"))
         }
     }

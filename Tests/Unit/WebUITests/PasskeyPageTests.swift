@@ -1,3 +1,4 @@
+import Configuration
 import Credentials
 import GatewayCore
 import GatewayTestSupport
@@ -159,7 +160,7 @@ struct PasskeyPageTests {
     @Test("A user who must have a second factor can register a passkey during login")
     func required() async throws {
         try await TestServer.run {
-            $0.secondFactorFor = .allUsers
+            $0.policies.server.secondFactorFor = .allUsers
         } _: { server in
             _ = try await server.user("alice")
             var (browser, passkey) = (Browser(server), try SoftPasskey())

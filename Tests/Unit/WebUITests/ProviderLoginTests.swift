@@ -235,7 +235,7 @@ struct ProviderLoginTests: ProviderVisiting {
             let settings = company.settings { $0.secondFactors = ["mfa"] }
             try await TestServer.run({
                 $0.openIDProviders = [settings]
-                $0.secondFactorFor = .allUsers
+                $0.policies.server.secondFactorFor = .allUsers
             }) { server in
                 let app = try await OAuthApp(at: server)
                 var browser = Browser(server)

@@ -1,3 +1,4 @@
+import Configuration
 import Accounts
 import Credentials
 import GatewayCore
@@ -202,7 +203,7 @@ struct SecondFactorTests {
     @Test("A user who must have a second factor sets it up during login")
     func required() async throws {
         try await TestServer.run {
-            $0.secondFactorFor = .allUsers
+            $0.policies.server.secondFactorFor = .allUsers
         } _: { server in
             _ = try await server.user("alice")
             let app = try await OAuthApp(at: server)

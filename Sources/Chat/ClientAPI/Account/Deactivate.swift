@@ -1,3 +1,4 @@
+import Configuration
 import Accounts
 import Credentials
 import GatewayCore
@@ -19,6 +20,8 @@ extension Endpoint {
         counts: .request,
         options: .whileSuspended,
         work: .account { call in
+            // The user should not enter a password for a request that must fail.
+            try call.base.require(\.closeOwnAccount, to: "deactivate accounts")
             let body = try call.optionalBody()
             let erase = try body.flag("erase") ?? false
             if erase, try await !call.mayAskForErasure(call.user) {

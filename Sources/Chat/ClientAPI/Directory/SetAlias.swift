@@ -1,3 +1,4 @@
+import Configuration
 import GatewayCore
 import HTTPService
 import Homeserver
@@ -16,6 +17,7 @@ extension Endpoint {
         rate: .message
     ) { call in
         let alias = try call.localAlias()
+        try call.require(\.publishRooms, to: "create room addresses")
         try await call.checkMayManage(alias)
         guard let roomID = RoomID(try call.body().requiredText("room_id")) else {
             throw MatrixError.invalidParam("room_id is not a valid room ID")

@@ -1,3 +1,4 @@
+import Configuration
 import GatewayCore
 import HTTPService
 import Homeserver
@@ -20,6 +21,7 @@ extension Endpoint {
         case "private": isPublic = false
         default: throw MatrixError.invalidParam("visibility must be public or private")
         }
+        if isPublic { try call.require(\.publishRooms, to: "publish rooms") }
         try await call.perform(
             .publishRoom(PublishRoom(roomID: roomID, userID: call.user, isPublic: isPublic)),
             in: call.partition(of: roomID)

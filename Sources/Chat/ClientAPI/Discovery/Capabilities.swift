@@ -1,3 +1,4 @@
+import Configuration
 import Accounts
 import GatewayCore
 import HTTPService
@@ -12,6 +13,9 @@ extension Endpoint {
         if call.settings.ldap != nil || !call.settings.openIDProviders.isEmpty {
             maySetPassword = try LoginRules(call.gateway).maySetOwnPassword(await call.ownAccount())
         }
+        let maySetName = call.may(\.changeNames)
+        var profileFields: JSONValue = ["enabled": true]
+        if !maySetName { profileFields["disallowed"] = ["displayname"] }
         return Reply([
             "capabilities": [
                 "m.change_password": ["enabled": .bool(maySetPassword)],
@@ -21,8 +25,8 @@ extension Endpoint {
                         RoomVersion.allCases.map { .init($0.identifier, "stable") }
                     ),
                 ],
-                "m.profile_fields": ["enabled": true],
-                "m.set_displayname": ["enabled": true],
+                "m.profile_fields": profileFields,
+                "m.set_displayname": ["enabled": .bool(maySetName)],
                 "m.set_avatar_url": ["enabled": true],
                 "m.3pid_changes": ["enabled": false],
                 "m.get_login_token": ["enabled": true],

@@ -16,7 +16,7 @@ extension Endpoint {
         call in
         Reply([
             "versions": .array(["r0.6.1"] + (1...15).map { .string("v1.\($0)") }),
-            "unstable_features": .object(servedFeatures + call.settings.newRoomEncryption.flags),
+            "unstable_features": .object(servedFeatures + call.policies.newRoomEncryption.flags),
         ])
     }
 

@@ -1,3 +1,4 @@
+import Configuration
 import GatewayCore
 import HTTPService
 import MatrixModel
@@ -16,7 +17,16 @@ extension Endpoint {
         guard let url = call.settings.publicBaseURL else {
             throw MatrixError.notFound("This server has no public base URL configured")
         }
-        var response: JSONValue = ["m.homeserver": ["base_url": .string(url)]]
+        let policies = call.policies
+        // Clients cannot log in without this document, so unusable extra keys must not break it.
+        let extra = Array((policies.configuration.server.wellKnown ?? "{}").utf8)
+        var response = (try? JSONValue(parsing: extra)) ?? .object([])
+        response["m.homeserver"] = ["base_url": .string(url)]
+        if policies.newRoomEncryption == .never {
+            var options = JSONValue.object(response["io.element.e2ee"]?.members ?? [])
+            options.merge([JSONValue.Member("default", false), .init("force_disable", true)])
+            response["io.element.e2ee"] = options
+        }
         if let transports = call.settings.rtcTransports {
             response["org.matrix.msc4143.rtc_foci"] = transports
         }

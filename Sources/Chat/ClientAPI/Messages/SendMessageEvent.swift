@@ -21,7 +21,7 @@ extension Endpoint {
         work: .start { call, responder in
             let type = ByteString(call.path("eventType"))
             // `call.settings` would copy all settings.
-            if !call.gateway.settings.newRoomEncryption.mayForbid(type) {
+            if !call.policies.newRoomEncryption.mayForbid(type) {
                 do throws(MatrixError) {
                     return call.sendMessage(try call.content(), responder)
                 } catch {

@@ -87,15 +87,20 @@ extension Call {
                 )
             }
             draft.subject = try await subject(target, view)
+            try await checkDisplayName(in: view, of: target)
+            if view["membership"]?.isString("invite") == true {
+                try await checkMayExtend(roomID, by: target)
+            }
             draft.content = try await authorised(view, content, target, in: roomID)
             isDirect = try view.flag("is_direct") ?? false
             if target == user, view["membership"]?.isString("join") == true {
                 let room = try await locally { try await $0.room(roomID) }
                 try await inheritPersonalSettings(in: room, roomID)
             }
-        case "m.room.encryption": try settings.newRoomEncryption.checkAlgorithm(in: view)
+        case "m.room.encryption": try await checkEnablingEncryption(view, in: roomID)
         case "m.room.join_rules" where stateKey.isEmpty:
             try await checkEncryption(under: JoinRules(view), in: roomID)
+            if JoinRules(view).rule != .invite { try await checkMayExtend(roomID, by: nil) }
         case "m.room.tombstone":
             guard view["replacement_room"]?.string.flatMap({ RoomID($0) }) != roomID else {
                 throw MatrixError.badJSON("replacement_room must not be the room itself")

@@ -1,3 +1,4 @@
+import Configuration
 import Accounts
 import Credentials
 import GatewayCore
@@ -33,6 +34,9 @@ extension Call {
             var profile = stored.value
             edit(&profile)
             guard profile != stored.value else { return }
+            if profile.displayName != stored.value.displayName {
+                try require(\.changeNames, to: "change display names")
+            }
             guard profile.encoded.count <= Profile.bytesMax else {
                 throw MatrixError(.profileTooLarge, "A profile must not be larger than 64 KiB")
             }

@@ -26,7 +26,8 @@ extension Endpoint {
             server: call.settings.serverName,
             limits: call.settings.limits
         )
-        try request.encrypt(by: call.settings.newRoomEncryption)
+        try call.checkPermissions(for: request)
+        try request.encrypt(by: call.policies.newRoomEncryption)
         let partitions = try call.roomPartitions(in: try body.text(regionField))
         return try await call.makeRoom(request, in: partitions).roomReply
     }
@@ -178,12 +179,14 @@ extension NewRoomRequest {
             )
         }
         let type: ByteString = "m.room.encryption"
+        // Some clients always request encryption, and could create no room if this were an error.
+        if policy == .never { initialState.removeAll { $0.type == type } }
         let given = contents(type)
         for content in given { try policy.checkAlgorithm(in: content) }
         // Join rules in the initial state can make a room with the public preset private.
         let isClosed = contents("m.room.join_rules").last.map { JoinRules($0).rule != .public }
         let isForced =
-            policy.includes(preset) || isDirect && policy != .off
+            policy.includes(preset) || isDirect && policy.isForced
             || isClosed == true && policy.includes(.privateChat)
         guard isForced, given.isEmpty, !creationContent.contains(.init("type", "m.space"))
         else { return }

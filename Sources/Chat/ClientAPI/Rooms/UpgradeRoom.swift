@@ -1,3 +1,4 @@
+import Configuration
 import Credentials
 import GatewayCore
 import HTTPService
@@ -22,6 +23,8 @@ extension Endpoint {
         rate: .createRoom
     ) { call in
         let roomID = try call.roomID()
+        // The old room remains usable, so an upgrade adds a room.
+        try call.require(\.createRooms, to: "upgrade rooms")
         let body = try call.body()
         guard let version = RoomVersion(rawValue: try body.requiredText("new_version")) else {
             throw MatrixError(
@@ -66,7 +69,7 @@ extension Call {
             to: version,
             creators: creators,
             by: user,
-            encryption: settings.newRoomEncryption
+            encryption: policies.newRoomEncryption
         )
         let member = try await locally { try await $0.ownAccount().member() }
         let replacement: RoomID

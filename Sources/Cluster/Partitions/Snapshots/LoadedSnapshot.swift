@@ -72,6 +72,7 @@ extension AppliedChanges {
             .partitionReplaced(partition), .initialOwnersReplaced(partition, owners),
         ]
         if partition == .control {
+            changes.append(.policiesReplaced(try rows.policies()))
             changes.append(.accessReplaced(try rows.assignedRoles(), try rows.ipRules()))
         }
         self.init(partition: partition, applied: applied, changes: changes)

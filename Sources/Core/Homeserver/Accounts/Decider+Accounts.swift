@@ -3,17 +3,16 @@ import MatrixModel
 package import Primitives
 
 /// The resource limits of one account.
-package struct AccountLimits: Sendable, Hashable {
+package struct AccountLimits: Sendable {
     package var devices = SettingDefaults.devicesPerUser
     package var filters = SettingDefaults.filtersPerUser
     /// The maximum total size of one user's uploaded files, in bytes.
     package var mediaBytes = UInt64(SettingDefaults.mediaBytesPerUser)
     /// The longest time for which the result of a command is stored for a retry.
     package var resultMilliseconds = Command.clientLifetime
-    /// Whether an encrypted room discards a delayed message that is not encrypted.
-    package var requiresEncryption = false
-    /// Whether a space that is not public also discards such a message.
-    package var encryptsPrivateRooms = false
+    /// Returns whether the current policy forbids unencrypted messages in an encrypted room or, if
+    /// the argument is false, in a space that is not public.
+    package var forbidsPlaintext: @Sendable (_ isEncrypted: Bool) -> Bool = { _ in false }
     package var sessionLifetime = SessionLifetime()
     package init() {}
 

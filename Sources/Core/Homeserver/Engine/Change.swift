@@ -38,6 +38,9 @@ package enum Change: Sendable, Hashable {
     indirect case initialOwnersReplaced(PartitionID, Set<UserID>)
     /// All assigned roles and IP rules, after the rows of the control partition were replaced.
     indirect case accessReplaced([UserID: Role], IPRules)
+    indirect case policy(PolicyRow)
+    /// All stored policies, after the rows of the control partition were replaced.
+    case policiesReplaced([PolicyRow])
     /// A delayed event was scheduled or restarted, or was removed if the timing is nil.
     case delayedEvent(DelayedEventID, DelayTiming?)
     /// An integration was added, changed or removed, or all agents were stopped or resumed.
@@ -54,11 +57,12 @@ package enum Change: Sendable, Hashable {
 }
 
 extension Change {
-    /// Whether the change carries a role or an IP rule, which caches adopt without reading any row.
+    /// Whether the change carries a role, an IP rule or a policy, which caches adopt without
+    /// reading any row.
     package var replacesAccess: Bool {
         switch self {
         case .role, .initialOwner, .initialOwnersReplaced, .ipRules, .pendingIPRuleChange,
-            .accessReplaced:
+            .accessReplaced, .policy, .policiesReplaced:
             true
         case .room, .redaction, .receipts, .deviceLists, .membership, .user, .messagesDropped,
             .tokensRevoked, .profile, .deactivated, .locked, .outbox, .delayedEvent, .integrations,

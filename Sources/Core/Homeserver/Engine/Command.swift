@@ -129,6 +129,7 @@ package struct Command: Hashable, Sendable {
         case acknowledgeOutbox(AcknowledgeOutbox)
         // Cluster
         case changeNode(ChangeNode)
+        case setPolicy(SetPolicy)
         case changeIPRules(ChangeIPRules)
         case confirmIPRules(ConfirmIPRules)
         case approveDeviceCode(ApproveDeviceCode)
@@ -260,6 +261,7 @@ extension Command.Action {
         case .deliverMessage(let command): command
         case .acknowledgeOutbox(let command): command
         case .changeNode(let command): command
+        case .setPolicy(let command): command
         case .changeIPRules(let command): command
         case .confirmIPRules(let command): command
         case .approveDeviceCode(let command): command
@@ -403,6 +405,7 @@ extension Command.Action {
         case AcknowledgeOutbox.kind:
             self = .acknowledgeOutbox(try .read(version, from: &reader))
         case ChangeNode.kind: self = .changeNode(try .read(version, from: &reader))
+        case SetPolicy.kind: self = .setPolicy(try .read(version, from: &reader))
         case ChangeIPRules.kind: self = .changeIPRules(try .read(version, from: &reader))
         case ConfirmIPRules.kind: self = .confirmIPRules(try .read(version, from: &reader))
         case ApproveDeviceCode.kind: self = .approveDeviceCode(try .read(version, from: &reader))

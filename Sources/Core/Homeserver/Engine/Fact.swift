@@ -98,6 +98,7 @@ package enum Fact: Sendable, Hashable {
     case wrapKeysRetired(WrapKeysRetired)
     // Cluster
     case nodeChanged(NodeChanged)
+    case policySet(PolicySet)
     case ipRulesChanged(IPRulesChanged)
     case pendingRuleChangeSet(PendingRuleChangeSet)
     case deviceCodeSet(DeviceCodeSet)
@@ -218,6 +219,7 @@ package enum Fact: Sendable, Hashable {
         case .keysRewrapped(let fact): fact
         case .wrapKeysRetired(let fact): fact
         case .nodeChanged(let fact): fact
+        case .policySet(let fact): fact
         case .ipRulesChanged(let fact): fact
         case .pendingRuleChangeSet(let fact): fact
         case .deviceCodeSet(let fact): fact
@@ -361,6 +363,7 @@ package enum Fact: Sendable, Hashable {
         case WrapKeysRetired.kind: self = .wrapKeysRetired(try read(version, &reader))
         case KeysRewrapped.kind: self = .keysRewrapped(try read(version, &reader))
         case NodeChanged.kind: self = .nodeChanged(try read(version, &reader))
+        case PolicySet.kind: self = .policySet(try read(version, &reader))
         case IPRulesChanged.kind: self = .ipRulesChanged(try read(version, &reader))
         case PendingRuleChangeSet.kind: self = .pendingRuleChangeSet(try read(version, &reader))
         case DeviceCodeSet.kind: self = .deviceCodeSet(try read(version, &reader))

@@ -11,12 +11,14 @@ package import Queries
 /// The rules that apply the `login` settings to passwords, app passwords and second factors.
 package struct LoginRules: Sendable {
     let settings: GatewaySettings
+    let policies: PolicyCache
     let roles: RoleDirectory
     let rotatingKey: RotatingKey
     private let now: @Sendable () -> WallTime
 
     package init(_ gateway: Gateway) {
         settings = gateway.settings
+        policies = gateway.policies
         roles = RoleDirectory(gateway)
         rotatingKey = gateway.node.rotatingKey
         now = gateway.node.now

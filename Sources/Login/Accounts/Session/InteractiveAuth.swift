@@ -1,3 +1,4 @@
+import Configuration
 import Credentials
 import Encryption
 package import GatewayCore
@@ -251,10 +252,10 @@ extension LoginRules {
     package func needsSecondFactor(userID: UserID) -> Bool {
         // Without the web pages, the user could not set up a second factor.
         guard settings.oauth != nil else { return false }
-        return switch settings.secondFactorFor {
+        return switch policies.current.secondFactorFor {
         case .noUsers: false
         case .administrators: roles.role(of: userID).isPrivileged
-        case .allUsers: true
+        case .allUsers, .auto: true
         }
     }
 }

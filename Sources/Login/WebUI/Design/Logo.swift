@@ -1,3 +1,4 @@
+import Localization
 import Accounts
 package import GatewayCore
 import HTTPService
@@ -12,7 +13,7 @@ extension Endpoint {
         from: .clientOrAdmin,
         counts: .request,
         work: .anyPage { call in
-            let branding = call.settings.branding
+            let branding = call.policies.branding
             // While nodes have different logos, a browser must not keep one under another's URL.
             let version = call.request.queryItems.first { $0.name == "v" }?.value ?? ""
             let isCurrent = branding.logoPath.hasSuffix("?v=" + version)
@@ -44,5 +45,13 @@ extension Branding {
     /// The logo and the name, for the header of a page.
     package var html: HTML {
         "<span class=\"brand\"><img src=\"\(logoPath)\" alt=\"\"><span>\(name)</span></span>"
+    }
+
+    /// Returns the link to the support contact, if there is one.
+    func supportLink(in language: PageLanguage) -> HTML {
+        guard let contact = supportContact else { return "" }
+        let address = hasSupportPage ? contact : "mailto:" + contact
+        let label = language.t("Support: \(contact)")
+        return "<p class=\"small\"><a href=\"\(address)\">\(label)</a></p>"
     }
 }

@@ -66,10 +66,14 @@ package struct Page: Sendable {
 
     /// The complete document with its security headers.
     package var response: HTTPResponse {
+        let support: HTML = branding?.supportLink(in: language) ?? ""
         let (style, body): (StyleSheet, HTML) =
             switch layout {
             case .form:
-                (.form, "<header>\(branding?.html ?? "")</header><main>\n\(content)\n</main>")
+                (
+                    .form,
+                    "<header>\(branding?.html ?? "")</header><main>\n\(content)\n\(support)</main>"
+                )
             case .custom(let style): (style, content)
             }
         let icon: HTML? = branding.map { "<link rel=\"icon\" href=\"\($0.logoPath)\">" }
@@ -246,7 +250,7 @@ extension EndpointWork where Services == AccountService {
         _ handler: @escaping @Sendable (AccountCall) async throws -> HTTPResponse
     ) -> Self {
         .raw { call, accounts in
-            try await Branding.$current.withValue(call.settings.branding) {
+            try await Branding.$current.withValue(call.policies.branding) {
                 let language = PageLanguage(call)
                 do {
                     return try await handler(AccountCall(call, accounts))
@@ -258,7 +262,7 @@ extension EndpointWork where Services == AccountService {
             }
         } refuse: { call, error in
             let problem = error == .addressNotAllowed ? PageError.addressNotAllowed : .busy
-            return Branding.$current.withValue(call.settings.branding) {
+            return Branding.$current.withValue(call.policies.branding) {
                 error == .locked
                     ? PageError.locked.response(status: 400, in: PageLanguage(call))
                     : problem.response(status: error.status, in: PageLanguage(call))

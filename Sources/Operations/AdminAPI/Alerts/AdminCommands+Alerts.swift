@@ -17,7 +17,7 @@ extension AdminCommands {
 
     /// Gives the alerts access to the parts of the node that have now started.
     package func attach(to alerts: AlertService) {
-        alerts.attach(gateway.reading) { text, id, members in
+        alerts.attach(gateway) { text, id, members in
             try gateway.waiting {
                 try await ServerNotices(gateway).sendAlert(text, as: id, to: members)
             }

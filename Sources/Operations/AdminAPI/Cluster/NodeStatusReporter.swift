@@ -1,7 +1,7 @@
+package import GatewayCore
 package import Accounts
 import AdminProtocol
 package import ClusterService
-package import Configuration
 import Encryption
 package import HTTPService
 import Homeserver
@@ -20,7 +20,7 @@ import RocksKeyValue
 
 /// A collector of the figures that `warbler status` shows for a running node.
 package struct NodeStatusReporter: Sendable {
-    let configuration: Configuration
+    let policies: PolicyCache
     let node: RocksNode
     let reading: ReadService
     let waitingSyncs: @Sendable () -> Int
@@ -37,7 +37,7 @@ package struct NodeStatusReporter: Sendable {
     let started = WallTime.now
 
     package init(
-        configuration: Configuration,
+        policies: PolicyCache,
         node: RocksNode,
         reading: ReadService,
         waitingSyncs: @escaping @Sendable () -> Int,
@@ -52,7 +52,7 @@ package struct NodeStatusReporter: Sendable {
         providerSync: ProviderSync?,
         metrics: Metrics
     ) {
-        self.configuration = configuration
+        self.policies = policies
         self.node = node
         self.reading = reading
         self.waitingSyncs = waitingSyncs
@@ -96,7 +96,7 @@ package struct NodeStatusReporter: Sendable {
             disk: diskFigures,
             media: blobReplicator.statistics,
             keys: try keyFigures(),
-            security: SecurityStatus(configuration, thumbnails: thumbnails).report,
+            security: SecurityStatus(policies.current.configuration, thumbnails: thumbnails).report,
             ldap: providerSync?.statusText,
             partitions: partitions
         )

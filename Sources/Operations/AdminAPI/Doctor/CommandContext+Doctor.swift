@@ -20,7 +20,7 @@ import Queries
 extension CommandContext {
     func doctor() -> DoctorResponse {
         var snapshot = DoctorSnapshot(
-            configuration: .success(dispatcher.configuration),
+            configuration: .success(dispatcher.configuration.applying(storedPolicies)),
             next: collect("the configuration") { try nextConfiguration() },
             nodeState: "The node has not finished starting."
         )
@@ -56,7 +56,7 @@ extension CommandContext {
 
     private func nextConfiguration() throws -> Result<Configuration, ConfigurationErrors> {
         do {
-            return .success(try dispatcher.reread())
+            return .success(try dispatcher.reread().applying(storedPolicies))
         } catch let errors as ConfigurationErrors {
             return .failure(errors)
         }

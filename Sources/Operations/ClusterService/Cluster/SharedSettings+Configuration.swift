@@ -6,10 +6,19 @@ import Primitives
 /// Extracts the settings that a node sends to its peers from its configuration.
 extension SharedSettings {
     private static let defaults = SharedSettings(Configuration())
+    /// The name of an additional value, which lists the policies that the node locks.
+    static let locksName: ByteString = "locked_policies"
 
     init(_ configuration: Configuration) {
         let values = configuration.displayedSettings.map { (ByteString($0), $1) }
         self.init(Dictionary(uniqueKeysWithValues: values))
+        let locked = Policy.allCases.filter(configuration.locks).map(\.rawValue)
+        if !locked.isEmpty { self.values[Self.locksName] = locked.joined(separator: " ") }
+    }
+
+    /// Returns whether the node ignores the stored value of a policy.
+    func locks(_ policy: Policy) -> Bool {
+        values[Self.locksName]?.split(separator: " ").contains(policy.rawValue[...]) == true
     }
 
     /// Returns a value for display. A release that lacks a setting counts as using its default.

@@ -1,3 +1,5 @@
+import NodeStorage
+import PeerLinks
 package import AdminProtocol
 import ClusterReports
 package import Configuration
@@ -67,9 +69,21 @@ extension ClusterView {
         )
     }
 
+    /// Returns the names of the other nodes that are known to lock a policy.
+    package func peers(locking policy: Policy) -> [String] {
+        links.state.withLock { state in
+            (state.file?.others ?? []).filter {
+                state.settings[$0.peer.node]?.locks(policy) == true
+            }
+            .map(\.name)
+        }
+    }
+
     /// Returns the settings of this node, and the values that differ on other nodes.
-    package func settings(of configuration: Configuration) throws(AdminFailure) -> SettingsResponse
-    {
+    package func settings(
+        of configuration: Configuration,
+        _ stored: [Policy: [String]]
+    ) throws(AdminFailure) -> SettingsResponse {
         let status = try clusterStatus()
         let members = try nodes(status).filter { $0.row?.state != .removed }
         let peers = members.filter { $0.id != status.own }
@@ -77,16 +91,21 @@ extension ClusterView {
         let (own, shared) = (SharedSettings(configuration), configuration.shared)
         // Another node may have more entries in a list, or another release.
         let others = peers.flatMap { received[$0.id]?.values.keys.map(\.raw) ?? [] }
-        let settings = Set(own.values.keys.map(\.raw)).union(others).sorted().map { name in
+        let names = Set(own.values.keys.map(\.raw) + others).subtracting([
+            SharedSettings.locksName.raw
+        ])
+        let effective = SharedSettings(configuration.applying(stored))
+        let settings = names.sorted().map { name in
             let value = own.value(of: ByteString(name))
             let differences = peers.compactMap { peer -> SettingsResponse.Difference? in
                 guard let other = received[peer.id]?.value(of: ByteString(name)) else { return nil }
                 return other == value ? nil : .init(node: peer.name, value: other)
             }
+            let shown = effective.value(of: ByteString(name))
             return SettingsResponse.Setting(
                 name: name,
-                value: value,
-                origin: configuration.origin(of: name).rawValue,
+                value: shown,
+                origin: shown != value ? "policy" : configuration.origin(of: name).rawValue,
                 shared: shared[name] != nil,
                 differences: differences
             )

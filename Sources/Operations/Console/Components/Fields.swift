@@ -14,7 +14,8 @@ extension ConsoleContext {
         value: String = "",
         placeholder: String = "",
         type: String = "text",
-        isRequired: Bool = false
+        isRequired: Bool = false,
+        lengthMax: Int = 1_000
     ) -> HTML {
         field(
             name,
@@ -22,7 +23,7 @@ extension ConsoleContext {
             note,
             """
             <input id="field-\(name)" name="\(name)" type="\(type)" value="\(self[name] ?? value)" \
-            placeholder="\(placeholder)" maxlength="1000" autocomplete="off" spellcheck="false" \
+            placeholder="\(placeholder)" maxlength="\(String(lengthMax))" autocomplete="off" spellcheck="false" \
             autocapitalize="none"\(isRequired ? " required" : "")\(describedBy(name, note))>
             """
         )
@@ -53,6 +54,13 @@ extension ConsoleContext {
             \(HTML(joining: items))</select>
             """
         )
+    }
+
+    /// Returns a field for a file. The form must set `uploadsFile`.
+    func fileField(_ name: String, _ label: String, accept: String) -> HTML {
+        let input: HTML =
+            "<input id=\"field-\(name)\" name=\"\(name)\" type=\"file\" accept=\"\(accept)\" required>"
+        return field(name, label, "", input)
     }
 
     /// Returns a checkbox. Read its state with `isChecked`.

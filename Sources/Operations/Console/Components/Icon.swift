@@ -12,6 +12,7 @@ enum Icon: String, Sendable {
     case integrations = "M9 3v5M15 3v5M6 8h12v4a6 6 0 0 1-12 0zM12 18v3"
     case security = "M12 3l8 3v6c0 4.5-3.5 7.5-8 9-4.5-1.5-8-4.5-8-9V6zM9 12l2 2 4-4"
     case audit = "M6 3h9l4 4v14H6zM14 3v5h5M9 13h7M9 17h5"
+    case policies = "M9 3h6v4H9zM9 5H5v16h14V5h-4M9 14l2 2 4-4"
     case settings =
         "M4 7h9M17 7h3M4 17h3M11 17h9M15 5a2 2 0 1 0 .01 0M9 15a2 2 0 1 0 .01 0"
     case good = "M12 3a9 9 0 1 0 .01 0M8 12.5l3 3 5-6"

@@ -36,7 +36,7 @@ struct ConsoleLayout {
     let isLive: Bool
 
     func response(title: String, status: Int, _ content: HTML) -> HTTPResponse {
-        let (c, branding) = (context, call.settings.branding)
+        let (c, branding) = (context, call.policies.branding)
         let lost = c.t("This page is out of date, because the node does not respond. Reconnecting…")
         let polled = isLive ? c.url(changing: [:]) : c.url("session")
         let dateFormat = c.language.localizingDate(in: "1-2-3")

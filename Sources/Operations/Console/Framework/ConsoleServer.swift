@@ -85,7 +85,9 @@ package final class ConsoleServer: Sendable {
         let request = call.request
         var form: [(name: String, value: String)]?
         if request.method == .post, let boundary = request.formBoundary,
-            request.path.hasSuffix(ConsoleAction.importUsers.path)
+            [ConsoleAction.importUsers, .changePolicy].contains(where: {
+                request.path.hasSuffix($0.path)
+            })
         {
             // Only a signed-in user may make the server decode a file.
             guard (try? call.base.credential(RoleHolder.self)) != nil else {
@@ -168,6 +170,6 @@ extension AccountCall {
     }
 
     func response(_ outage: Outage) -> HTTPResponse {
-        outage.response(in: consoleLanguage, branding: settings.branding)
+        outage.response(in: consoleLanguage, branding: policies.branding)
     }
 }

@@ -13,7 +13,8 @@ extension HTTPRequest {
         return type.dropFirst(prefix.count)
     }
 
-    /// Returns the first fields of a multipart form. The value of a file is its decoded text.
+    /// Returns the first fields of a multipart form. The value of a file is its decoded text, or
+    /// Base64 for the field `image`.
     func multipartItems(boundary: Substring) -> [(name: String, value: String)] {
         let delimiter = Array("\r\n--\(boundary)".utf8)
         var rest = body.dropFirst(delimiter.count)
@@ -32,7 +33,8 @@ extension HTTPRequest {
             let content = read(until: delimiter)
         {
             let name = head.drop { $0 != 0x22 }.dropFirst().prefix(64).prefix { $0 != 0x22 }
-            let value = CSVReader.text(of: Array(content))
+            let isImage = name.elementsEqual("image".utf8)
+            let value = isImage ? Base64.padded(content) : CSVReader.text(of: Array(content))
             guard !CombiningMarks.exceedLimit(in: Array(value.utf8)[...]) else { return [] }
             items.append((String(decoding: name, as: UTF8.self), value))
         }

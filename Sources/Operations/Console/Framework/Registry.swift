@@ -8,7 +8,7 @@ extension ConsolePage {
         integrations,
         detections, ipRules, approvals, keys, serviceTokens,
         audit, auditEntry,
-        settings,
+        policies, settings,
     ]
 }
 
@@ -21,7 +21,7 @@ extension ConsoleAction {
         closeReport, quarantineFile, releaseFile, placeHold, liftHold,
         pauseIntegration, resumeIntegration, removeIntegration, stopAgents, resumeAgents,
         skipEvents, resendEvents, discardEvents,
-        revokeAgent,
+        revokeAgent, changePolicy, resetPolicy,
         dismissDetection, addIPRule, removeIPRule, clearIPRules, confirmIPRules, approveRequest,
         cancelRequest, rotateKey, createToken, revokeToken,
     ]

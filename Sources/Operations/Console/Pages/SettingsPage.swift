@@ -1,3 +1,4 @@
+import Configuration
 import AdminProtocol
 import Localization
 import WebUI
@@ -62,13 +63,15 @@ private struct SettingsPage {
 
     private var list: HTML {
         let (search, view) = (Array((c["q"] ?? "").lowercased().utf8), view)
+        let defaults = Configuration().displayedSettings
         let shown = report.settings.filter { setting in
             let name = Array(setting.name.utf8)
             guard name.indices.contains(where: { name[$0...].starts(with: search) }) else {
                 return false
             }
             return view == "all" || !setting.differences.isEmpty
-                || (view == "changed" && setting.origin != "default")
+                || (view == "changed" && setting.origin != "default"
+                    && setting.value != defaults[setting.name])
         }
         let headings = [
             c.t("Setting"), c.t("Value"),
@@ -89,6 +92,7 @@ private struct SettingsPage {
     private func origin(of setting: SettingsResponse.Setting) -> HTML {
         switch setting.origin {
         case "default": c.badge(c.t("Default"))
+        case "policy": c.badge(c.t("Policy"), .information)
         case "file": c.badge(c.t("File"), .information)
         case "environment": c.badge(c.t("Environment"), .information)
         default: c.badge(c.t("Command line"), .information)

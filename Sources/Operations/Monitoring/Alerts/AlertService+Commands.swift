@@ -59,8 +59,8 @@ extension AlertService {
     package func raiseTest(_ view: ClusterView, _ health: Health) throws -> AlertResponse {
         guard !channels.isEmpty else {
             throw AdminFailure.badArgument(
-                "No channel is configured. Set `alerts.webhook_url` or `alerts.room_members` on "
-                    + "all nodes, and restart them."
+                "No channel is configured. Run `warbler policy set alerts.room_members NAME`, or "
+                    + "set `alerts.webhook_url` on all nodes and restart them."
             )
         }
         let cluster = try ClusterSnapshot(view, health)

@@ -1,3 +1,4 @@
+package import GatewayCore
 package import Alerting
 package import ClusterService
 package import Configuration
@@ -12,7 +13,7 @@ import Observability
 import Partitions
 package import Platform
 package import Primitives
-package import Queries
+import Queries
 import Synchronization
 
 /// The service that runs a node's `AlertEngine`.
@@ -32,12 +33,12 @@ package final class AlertService: Sendable {
     /// The parts of the node that exist once it has started.
     struct Started: Sendable {
         let reading: ReadService
+        let policies: PolicyCache
         let sendToRoom: RoomSender
         let check: @Sendable (SlowCheck) throws -> AlertObservation
     }
 
     let configuration: Configuration
-    let channels: Set<AlertChannel>
     let engine: Mutex<AlertEngine>
     /// The state of the cluster at the last evaluation. Nil before the first one.
     let cluster = Mutex<ClusterSnapshot?>(nil)
@@ -66,15 +67,24 @@ package final class AlertService: Sendable {
         heartbeat = try configuration.alerts.heartbeatURL.map {
             try AlertWebhook($0, setting: "alerts.heartbeat_url", policy)
         }
-        var channels: Set<AlertChannel> = []
-        if webhook != nil { channels.insert(.webhook) }
-        if !configuration.alerts.roomMembers.isEmpty { channels.insert(.room) }
         let hold = UInt64(configuration.testing.alertHoldSeconds) * 1_000
         self.configuration = configuration
         self.logger = logger
         self.webhook = webhook
-        self.channels = channels
-        engine = Mutex(AlertEngine(holdMilliseconds: hold, channels: channels))
+        engine = Mutex(AlertEngine(holdMilliseconds: hold, channels: []))
+    }
+
+    private var roomMembers: [String] {
+        started.withLock { $0 }?.policies.current.configuration.alerts.roomMembers
+            ?? configuration.alerts.roomMembers
+    }
+
+    /// The channels that have a recipient.
+    var channels: Set<AlertChannel> {
+        var channels: Set<AlertChannel> = []
+        if webhook != nil { channels.insert(.webhook) }
+        if !roomMembers.isEmpty { channels.insert(.room) }
+        return channels
     }
 
     /// Loads the ledger, and returns the jobs that evaluate, deliver and store alerts.
@@ -104,10 +114,13 @@ package final class AlertService: Sendable {
         let evaluation = Job("alert-evaluation", every: .seconds(1)) { [self] in
             evaluate(view, health, $0)
         }
-        let deliveries = channels.map { channel in
+        // A policy can enable the room at any time.
+        let deliveries = channels.union([.room]).map { channel in
             Job("alert-\(channel)", every: .seconds(1)) { [self] run in
                 deliver(to: channel, view, run)
-                if engine.withLock({ $0.error(of: channel) }) != nil { run.failWithoutLogging() }
+                if channels.contains(channel), engine.withLock({ $0.error(of: channel) }) != nil {
+                    run.failWithoutLogging()
+                }
             }
         }
         let selfCheck = Job("alert-local", every: .seconds(1)) { [self] _ in checkLocal(view) }
@@ -127,11 +140,18 @@ package final class AlertService: Sendable {
 
     /// Enables the room and the alerts about backups, integrations and detections.
     package func attach(
-        _ reading: ReadService,
+        _ gateway: Gateway,
         sendToRoom: @escaping RoomSender,
         check: @escaping @Sendable (SlowCheck) throws -> AlertObservation
     ) {
-        started.withLock { $0 = Started(reading: reading, sendToRoom: sendToRoom, check: check) }
+        started.withLock {
+            $0 = Started(
+                reading: gateway.reading,
+                policies: gateway.policies,
+                sendToRoom: sendToRoom,
+                check: check
+            )
+        }
     }
 
     private func evaluate(_ view: ClusterView, _ health: Health, _ run: JobRun) {
@@ -143,8 +163,10 @@ package final class AlertService: Sendable {
         let observation = observe(snapshot)
         // A degraded node may be unable to deliver the alert about itself.
         let isReady = started.withLock { $0 != nil } && !snapshot.isDegraded
+        let channels = channels
         let changed = engine.withLock {
-            $0.step(
+            $0.channels = channels
+            return $0.step(
                 own: view.node.number,
                 isReady: isReady,
                 observation,
@@ -284,7 +306,7 @@ package final class AlertService: Sendable {
                 throw MatrixError.unavailable("The node is still starting.")
             }
             let text = notification.text(server: server) { utc($0) }
-            try node.sendToRoom(text, notification.id, configuration.alerts.roomMembers)
+            try node.sendToRoom(text, notification.id, roomMembers)
         }
     }
 }

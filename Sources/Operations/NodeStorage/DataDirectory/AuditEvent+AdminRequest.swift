@@ -15,10 +15,12 @@ extension AuditEvent {
     /// The arguments that are recorded completely, and the maximum length of each.
     private static let listByteLimits = [
         "networks": 1 << 20, "addresses": argumentByteLimit, "loss_ids": argumentByteLimit,
-        "reach": 1 << 20, "discard": 1 << 20, "confirm": 1 << 20,
+        "reach": 1 << 20, "discard": 1 << 20, "confirm": 1 << 20, "value": argumentByteLimit,
     ]
     /// The arguments that contain personal data, which is stored encrypted.
-    private static let personalArguments = ["sign_in_changes", "subject", "address", "networks"]
+    private static let personalArguments = [
+        "sign_in_changes", "subject", "address", "networks", "value",
+    ]
 
     /// Creates the audit event for a `warbler` CLI command.
     package init(_ request: AdminRequest, on server: String, role: String) {

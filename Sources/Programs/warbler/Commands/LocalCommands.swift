@@ -69,7 +69,9 @@ struct ConfigCommands: ParsableCommand {
             These commands work on local files and do not need a running node. They ignore \
             --socket.
             """,
-        subcommands: [ConfigCheck.self, ConfigShow.self, ConfigDefault.self, ConfigSet.self]
+        subcommands: [
+            ConfigCheck.self, ConfigShow.self, ConfigDefault.self, ConfigSet.self, ConfigPrune.self,
+        ]
     )
 }
 
@@ -199,6 +201,27 @@ struct ConfigSet: ParsableCommand {
 
     func run() throws {
         try replaceConfiguration(file, with: changed(file, changes))
+    }
+}
+
+struct ConfigPrune: ParsableCommand {
+    static let configuration = CommandConfiguration(
+        commandName: "prune",
+        abstract: "Remove the default values from a configuration file.",
+        discussion: """
+            A value in the file locks the policy of the same name, and prevents a later release \
+            from improving the default. Your own comments are replaced by the standard comments. \
+            The previous file is kept as FILE.before. Restart the node afterwards.
+            """
+    )
+
+    @Argument(help: "The configuration file to change.", transform: fullPath) var file: String
+
+    func run() throws {
+        try replaceConfiguration(file, with: changed(file, []), keepsDefaults: false)
+        Terminal.show(
+            "Removed the default values. The previous version is in \(file).before. Restart the node."
+        )
     }
 }
 

@@ -96,14 +96,18 @@ func writeFile(
 
 /// Rewrites a configuration file and keeps the previous one as `FILE.before`. The server can still
 /// read a file that root has changed, because the owner and group stay the same.
-func replaceConfiguration(_ path: String, with configuration: Configuration) throws {
+func replaceConfiguration(
+    _ path: String,
+    with configuration: Configuration,
+    keepsDefaults: Bool = true
+) throws {
     unlink(path + ".before")
     guard let old = fileStatus(path), link(path, path + ".before") == 0 else {
         throw SetupError(cannot: "write \(path).before")
     }
     let isRoot = geteuid() == 0
     try writeFile(
-        configuration.fileText(replacing: path),
+        keepsDefaults ? configuration.fileText(replacing: path) : configuration.fileText,
         to: path,
         mode: isRoot ? old.st_mode & 0o664 : 0o600,
         owner: isRoot ? old.st_uid : nil,

@@ -83,6 +83,7 @@ package enum Table: UInt8, Sendable, CaseIterable {
     case retentionPolicy = 0xD3
     case expiryPause = 0xD4
     case alertSilences = 0xBA
+    case policy = 0x66
     case integration = 0xE0
     case agentsStopped = 0xE1
     case role = 0xA0

@@ -250,6 +250,15 @@ package struct CommandCatalogue: Sendable {
         "retention.resume", .manageRetention, .atomicWrite(Text("Resume expiry")),
         effect: .destroysContent(), about: [.fixed("retention")])
 
+    package let policyList = AdminCommand<NoArguments, PolicyListResponse>(
+        "policy.list", .readCluster, .unaudited, effect: .readOnly)
+    package let policySet = AdminCommand<PolicySetRequest, PolicyResponse>(
+        "policy.set", .managePolicies, .atomicWrite(Text("Change policy")), effect: .nonDestructive,
+        about: [.argument("name")], audited: ["value"], concealed: ["image"])
+    package let policyReset = AdminCommand<NameRequest, PolicyResponse>(
+        "policy.reset", .managePolicies, .atomicWrite(Text("Reset policy")),
+        effect: .nonDestructive, about: [.argument("name")])
+
     package let holdList = AdminCommand<NoArguments, LegalHoldListResponse>(
         "hold.list", .readHolds, .read(Text("List legal holds")), effect: .readOnly)
     package let holdPlace = AdminCommand<RoomRequest, LegalHoldResponse>(

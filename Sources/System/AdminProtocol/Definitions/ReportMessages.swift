@@ -22,10 +22,10 @@ package struct SettingsResponse: Codable, Sendable {
         self.settings = settings
     }
 
-    /// The value with which the node started, as YAML. A secret is replaced with `[hidden]`.
+    /// The value in effect, as YAML. A secret is replaced with `[hidden]`.
     package struct Setting: Codable, Sendable {
         package let name, value: String
-        /// `default`, `file`, `environment` or `flag`.
+        /// `default`, `policy`, `file`, `environment` or `flag`.
         package let origin: String
         /// Whether the setting should be equal on all nodes, so that a difference is a problem.
         package let shared: Bool

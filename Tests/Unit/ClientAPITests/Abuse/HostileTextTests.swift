@@ -1,3 +1,4 @@
+import Configuration
 import Accounts
 import GatewayCore
 import GatewayTestSupport
@@ -73,7 +74,7 @@ struct HostileTextTests {
 
     @Test("A provider name or an erasure subject of more than 255 bytes is rejected as too large")
     func adminArguments() async throws {
-        try await TestServer.run({ $0.secondFactorFor = .noUsers }) { server in
+        try await TestServer.run({ $0.policies.server.secondFactorFor = .noUsers }) { server in
             let owner = try await server.user("olga", as: .owner)
             _ = try await server.user("alice")
             let roles = RoleAdministration(server.accounts, by: UserID(trusted: owner.id))

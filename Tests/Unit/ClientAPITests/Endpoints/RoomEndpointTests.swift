@@ -97,11 +97,11 @@ struct RoomEndpointTests {
     @Test("New rooms are encrypted according to the server's policy, which /versions advertises")
     func encrypted() async throws {
         for (policy, forced) in [
-            (NewRoomEncryption.off, []), (.dm, ["trusted_private"]),
+            (.off, []), (.dm, ["trusted_private"]),
             (.private, ["private", "trusted_private"]),
             (.all, ["private", "public", "trusted_private"]),
-        ] as [(NewRoomEncryption, [String])] {
-            try await TestServer.run({ $0.newRoomEncryption = policy }) { server in
+        ] as [(Configuration.NewRoomEncryption, [String])] {
+            try await TestServer.run({ $0.policies.server.encryptNewRooms = policy }) { server in
                 let alice = try await server.user("alice")
                 let flags = try await server.ask("GET", "/_matrix/client/versions").expect(200)[
                     "unstable_features"

@@ -186,7 +186,7 @@ struct EventContentTests {
         func initial(_ type: String, _ content: String) -> String {
             #"{"preset":"public_chat","initial_state":[{"type":"\#(type)","content":\#(content)}]}"#
         }
-        try await TestServer.run({ $0.newRoomEncryption = .all }) { server in
+        try await TestServer.run({ $0.policies.server.encryptNewRooms = .all }) { server in
             let alice = try await server.user("alice")
             let id = try await alice.createRoom(#"{"creation_content":{"type":"x"}}"#)
             let room = "/rooms/\(id)"
@@ -206,7 +206,7 @@ struct EventContentTests {
             try await alice.put(room + "/send/m.room.encrypted/1", #"{"ciphertext":"x"}"#)
             try await alice.put(room + "/send/m.reaction/1", "{}")
         }
-        try await TestServer.run({ $0.newRoomEncryption = .private }) { server in
+        try await TestServer.run({ $0.policies.server.encryptNewRooms = .private }) { server in
             let alice = try await server.user("alice")
             let closed = #"{"join_rule":"invite"}"#
             let room = try await alice.createRoom(initial("m.room.join_rules", closed))

@@ -29,6 +29,7 @@ package enum AccessAction: String, CaseIterable, Sendable {
     case readAccess = "access.read"
     case assignRoles = "roles.assign"
     case manageIPRules = "ip_rules.manage"
+    case managePolicies = "policies.manage"
     case readAudit = "audit.read"
     case manageAudit = "audit.manage"
     case readSecurity = "security.read"
@@ -74,6 +75,7 @@ package enum AccessAction: String, CaseIterable, Sendable {
         case .readAccess: .roles([.owner, .administrator, .auditor])
         case .assignRoles: .roles([.owner, .administrator])
         case .manageIPRules: .roles([.owner])
+        case .managePolicies: .roles([.owner, .administrator])
         case .readAudit: .roles([.owner, .auditor])
         case .manageAudit: .roles([.owner])
         case .readSecurity: .roles([.owner, .administrator, .auditor])
@@ -154,6 +156,8 @@ package enum AccessAction: String, CaseIterable, Sendable {
             "Assign roles to accounts."
         case .manageIPRules:
             "Change IP allowlists and denylists."
+        case .managePolicies:
+            "Change organisation policies. Only an owner can weaken a security policy."
         case .readSecurity:
             "View detected attacks and their evidence."
         case .manageSecurity:

@@ -14,6 +14,7 @@ extension Fact {
             guard let id = key.last() else { return nil }
             self = .approvalSet(ApprovalSet(id: id, row: try ApprovalRow(Array(value))))
         case .ipRuleSet: self = .ipRulesChanged(IPRulesChanged(try IPRuleSet(Array(value))))
+        case .policy: self = .policySet(PolicySet(try PolicyRow(Array(value))))
         case .integration: self = .integrationSet(IntegrationSet(try IntegrationRow(Array(value))))
         case .agentsStopped:
             // A longer key records the last stop, and remains after the agents are resumed.

@@ -24,6 +24,7 @@ extension Fact {
             guard let row = fact.row, row.isErasing, row.action == .eraseRooms else { return nil }
             return (.erasure, row.subject)
         case .narrowIPRules: return (.ipRules, nil)
+        case .narrowPolicy(let row): return (.policy, row.name)
         case .keepIntegration, .keepAgentsStopped: return (.integration, nil)
         case .keepHold(let fact): return (.hold, ByteString(fact.roomID))
         case .dropLaterHold(let fact): return (.hold, ByteString(fact.roomID))

@@ -13,6 +13,7 @@ package struct LaterChange: Hashable, Sendable {
         case delayedEvent = "delayed-event"
         case role
         case ipRules = "ip-rules"
+        case policy
         case integration, hold, ban, unban, removal, redaction, quarantine, release
 
         /// What a restore does by default with a change to something that it restores.
@@ -20,7 +21,7 @@ package struct LaterChange: Hashable, Sendable {
             switch self {
             case .account, .room, .message, .upload, .membership, .leave, .roomState: .undone
             case .deactivation: .locked
-            case .role, .ipRules, .integration, .hold: .narrowed
+            case .role, .ipRules, .policy, .integration, .hold: .narrowed
             case .erasure, .purge, .reactivation, .lock, .credentials, .signOut, .pusher,
                 .delayedEvent, .ban, .unban, .removal, .redaction, .quarantine, .release:
                 .kept

@@ -29,6 +29,8 @@ package enum RestoreRule: Sendable {
     case cancelApproval(ApprovalSet)
     /// An address is allowed only if the restored rules and the latest rules both allow it.
     case narrowIPRules(IPRulesChanged)
+    /// The restored value and the latest value of a security policy both apply.
+    case narrowPolicy(PolicyRow)
     /// A restored integration gets its latest secrets and settings, and stays removed or paused.
     case keepIntegration(IntegrationSet)
     /// Agents are stopped if they were stopped at the restore point or in the latest state.

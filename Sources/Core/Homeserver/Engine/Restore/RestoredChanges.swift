@@ -33,6 +33,7 @@ package struct RestoredChanges {
     private var laterErasures: [ByteString: ApprovalSet] = [:]
     private var roles = RestoredRoles()
     private var ipRules = RestoredIPRules()
+    private var policies = RestoredPolicies()
     private var integrations = RestoredIntegrations()
     private var backupTargets: Set<ByteString> = []
     /// The discarded facts of the control partition, which a later Raft snapshot must not repeat.
@@ -122,6 +123,7 @@ package struct RestoredChanges {
         case .narrowRole(let change): roles.recordRestored(change)
         case .cancelApproval(let change): roles.recordRestored(change)
         case .narrowIPRules(let change): ipRules.recordRestored(change)
+        case .narrowPolicy(let row): policies.atRestorePoint[row.name] = row
         case .keepIntegration(let change): integrations.recordRestored(change)
         case .stopBackups(let plan): backupTargets.insert(ByteString(plan.target))
         case .sessions(let rule): sessions[partition, default: .init()].recordRestored(rule)
@@ -293,6 +295,9 @@ package struct RestoredChanges {
             roles.recordLater(change)
             laterErasures[ByteString(change.id)] = change.row?.isErasing == true ? change : nil
         case .narrowIPRules(let change): ipRules.recordLater(change)
+        case .narrowPolicy(let row):
+            require(fact.requiredLevel)
+            policies.latest[row.name] = row
         case .keepIntegration(let change): integrations.recordLater(change)
         case .keepAgentsStopped(let change): integrations.recordLater(change)
         case .keepHold(let change):
@@ -395,7 +400,7 @@ package struct RestoredChanges {
     package func controlFacts(pausingIntegrations: Bool, pausingExpiry: Bool) -> [Fact] {
         // A Raft snapshot can need a higher level than the control partition records.
         var facts: [Fact] = level > .first ? [.featureLevelSet(FeatureLevelSet(level))] : []
-        facts += roles.facts + ipRules.facts
+        facts += roles.facts + ipRules.facts + policies.facts
         var integrations = integrations
         if pausingIntegrations { integrations.pauseAll() }
         if level >= .integrations { facts += integrations.facts }

@@ -75,7 +75,7 @@ struct RestoredSessions {
             .keySignature, .keyBackup, .backedUpKey, .dehydratedDevice, .deviceList, .deviceListLog,
             .media, .mediaOfUser, .mediaCounts, .blobLog, .legalHold, .heldOriginal, .holdGrace,
             .deferredPurge, .detection, .baseline, .auditEntry, .auditTree, .auditCheckpoint,
-            .auditMonth, .auditMetadata:
+            .auditMonth, .auditMetadata, .policy:
             break
         #if TEST_FEATURE_LEVEL
         case .testMarker: break

@@ -12,9 +12,10 @@ package struct UntrustedChanges: Sendable {
         .erasure, .purge, .deactivation, .lock, .credentials, .signOut, .role, .ipRules,
         .quarantine,
     ]
-    /// The kinds that are only listed, because their facts can need keys that the restore lacks.
+    /// The kinds that are only listed, because their facts can need keys that the restore lacks
+    /// or, in the case of alert recipients, can give access.
     private static let manualKinds: [LaterChange.Kind] = [
-        .integration, .hold, .ban, .removal, .redaction,
+        .policy, .integration, .hold, .ban, .removal, .redaction,
     ]
     /// The maximum number of subjects of each kind, and of confirmed facts.
     private static let countMax = 100_000

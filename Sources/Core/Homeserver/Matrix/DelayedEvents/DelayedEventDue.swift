@@ -58,14 +58,14 @@ package struct DelayedEventDue: PartitionMessage {
 
     /// Returns whether the room has come to require encryption since the event was scheduled.
     private func lacksEncryption(_ event: DelayedEvent, in decider: inout Decider) throws -> Bool {
-        guard decider.limits.requiresEncryption,
-            AccountLimits.isPlaintextMessage(event.send.draft.type)
+        guard AccountLimits.isPlaintextMessage(event.send.draft.type)
         else { return false }
         let slot = StateSlot("m.room.encryption")
         guard let head = try decider.head(roomID, loading: [slot]) else { return false }
-        if head.event(at: slot) != nil { return true }
-        return decider.limits.encryptsPrivateRooms && head.joinRules.rule != .public
-            && head.power?.create.roomType == "m.space"
+        let isEncrypted = head.event(at: slot) != nil
+        let isClosedSpace =
+            head.joinRules.rule != .public && head.power?.create.roomType == "m.space"
+        return (isEncrypted || isClosedSpace) && decider.limits.forbidsPlaintext(isEncrypted)
     }
 
     /// Returns whether another user has set the state that the event would replace since the event

@@ -486,6 +486,7 @@ extension AccountCall {
             ),
             action: action,
             requestingDevice: requestingDevice,
+            mayDeactivate: base.may(\.closeOwnAccount, as: owner.account.userID),
             erasureNeedsApproval: settings.approvals.selfServiceErasure,
             language: language,
             server: settings.serverName,

@@ -23,6 +23,7 @@ struct AccountPages: Sendable {
     let action: AccountAction?
     /// The device whose client opened the page, if the client named it.
     let requestingDevice: DeviceID?
+    let mayDeactivate: Bool
     let erasureNeedsApproval: Bool
     let language: PageLanguage
     let server: String
@@ -56,7 +57,7 @@ struct AccountPages: Sendable {
                 <main>
                 <div class="title"><h1>\(language.t("My account"))</h1>
                 <p>\(language.t("Signed in as \(owner.authenticatedUser.userID.raw)"))\
-                \(console ?? "")</p></div>
+                \(console ?? "")</p>\(Branding.current?.supportLink(in: language) ?? "")</div>
                 <nav aria-label="\(language.t("My account"))">\(HTML(joining: links))</nav>
                 <div>\(message)
                 \(HTML(joining: cards))</div>
@@ -225,6 +226,12 @@ struct AccountPages: Sendable {
     }
 
     private var deactivationSection: HTML {
+        guard mayDeactivate else {
+            return """
+                <h2 id="close">\(language.t("Deactivate account"))</h2>
+                <p>\(language.t("To deactivate your account or erase your data, contact your administrator."))</p>
+                """
+        }
         let fields: HTML = """
             <label for="sure">\(language.t("To confirm, enter your full Matrix ID, including the @ and the server name."))</label>
             <input id="sure" name="sure" autocomplete="off" autocapitalize="none" spellcheck="false" required>

@@ -12,7 +12,11 @@ extension Endpoint {
         by: .anyone,
         counts: .request,
         work: .anyPage { call in
-            LandingPage(settings: call.settings, language: PageLanguage(call)).response
+            LandingPage(
+                name: call.policies.branding.name,
+                settings: call.settings,
+                language: PageLanguage(call)
+            ).response
         }
     )
 }
@@ -20,6 +24,7 @@ extension Endpoint {
 /// The renderer of the landing page. The page is public, so it shows only settings that any client
 /// can discover. Only the language depends on the request.
 private struct LandingPage {
+    let name: String
     let settings: GatewaySettings
     let language: PageLanguage
 
@@ -28,7 +33,7 @@ private struct LandingPage {
             "<p><a href=\"\($0.issuer)account\">\(language.t("Manage your account"))</a></p>"
         }
         return Page(
-            title: settings.branding.name,
+            title: name,
             language: language,
             content: """
                 <h1>\(settings.serverName)</h1>

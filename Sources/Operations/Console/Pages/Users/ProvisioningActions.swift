@@ -72,17 +72,13 @@ extension ConsoleAction {
     ) { c in
         let example =
             "username,display_name,email,groups\nanna,Anna Berg,anna@example.org,Sales;Berlin"
-        let file: HTML = """
-            <div class="field"><label for="field-csv">\(c.t("CSV file"))</label>\
-            <input id="field-csv" name="csv" type="file" accept=".csv,.txt" required></div>
-            """
         return ActionForm(
             summary: c.t(
                 "Create and update accounts and groups from a file like this example. Each listed user leaves the local groups that the row does not name."
             ),
             details: "<pre class=\"command\">\(example)</pre>",
             fields: [
-                file,
+                c.fileField("csv", c.t("CSV file"), accept: ".csv,.txt"),
                 c.textField(
                     "provider",
                     c.t("ID of the identity provider"),

@@ -1,0 +1,49 @@
+import Configuration
+import GatewayCore
+import Homeserver
+import MatrixModel
+import MatrixRules
+import Primitives
+import Queries
+import RoomEvents
+
+/// The checks of the `permissions` policies that depend on the content of a request.
+extension Call {
+    /// Throws unless the caller may create this room.
+    func checkPermissions(for request: NewRoomRequest) throws(MatrixError) {
+        if request.isPublished { try require(\.publishRooms, to: "publish rooms") }
+        if request.alias != nil { try require(\.publishRooms, to: "create room addresses") }
+        if !request.isPrivateChatOfTwo { try require(\.createRooms, to: "create rooms") }
+    }
+
+    /// Throws if a caller who may not create rooms would turn a direct chat into a room.
+    ///
+    /// - Parameter invitee: The invited user, or nil for join rules that admit other users.
+    func checkMayExtend(_ roomID: RoomID, by invitee: UserID?) async throws {
+        guard !may(\.createRooms), let room = try await latest(roomID).room(roomID),
+            try room.kind() == .direct
+        else { return }
+        if let invitee, try Set(room.currentMembers() + [invitee]).count <= 2 { return }
+        try require(\.createRooms, to: "open a direct chat to more users")
+    }
+
+    /// Throws if a member event has another name than the profile of its user, unless the caller
+    /// may change names. Without a name, clients show the user ID.
+    func checkDisplayName(in content: JSONView, of target: UserID) async throws {
+        guard !may(\.changeNames), let name = try content.text("displayname"),
+            try await gateway.account(target)?.member().displayName != name
+        else { return }
+        try require(\.changeNames, to: "change display names")
+    }
+}
+
+extension NewRoomRequest {
+    fileprivate var isPrivateChatOfTwo: Bool {
+        let isOpen = initialState.contains {
+            $0.type == "m.room.join_rules"
+                && JoinRules(try? JSONDocument(parsing: $0.content).root).rule != .invite
+        }
+        return isDirect && invitees.count == 1 && preset != .publicChat && !isOpen && !isPublished
+            && alias == nil && !creationContent.contains { $0.key == "type" }
+    }
+}
