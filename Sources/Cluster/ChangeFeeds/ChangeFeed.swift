@@ -209,7 +209,8 @@ extension Change {
         case .keysDestroyed, .tokensRevoked, .deactivated, .locked, .media, .user(_, .memberships):
             true
         case .policy, .policiesReplaced: true
-        case .role, .initialOwner, .initialOwnersReplaced, .profile, .partitionReplaced: true
+        case .role, .initialOwner, .initialOwnersReplaced, .profile, .partitionReplaced, .groups:
+            true
         case .ipRules, .pendingIPRuleChange, .accessReplaced, .integrations: true
         default: false
         }
@@ -364,6 +365,7 @@ extension ChangeFeed {
             case .policy, .policiesReplaced: break
             case .messagesDropped(let count): messagesDropped += count
             case .outbox, .keyBlock, .keysDestroyed, .media, .role, .initialOwner, .profile: break
+            case .groups: break
             }
         }
 

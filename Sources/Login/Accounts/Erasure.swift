@@ -44,6 +44,7 @@ struct Erasures: Sendable {
             try await commands.record([AuditEvent("hold.defer-erasure", subject: account.userID)])
             throw deferred
         }
+        try await commands.removeFromGroups(account.userID)
         // The user's files can no longer be decrypted. If this call fails, each partition's leader
         // removes them later.
         _ = try? await MediaRemoval(commands).removeMedia(of: account.userID)

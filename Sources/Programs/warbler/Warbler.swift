@@ -44,7 +44,8 @@ struct Warbler: ParsableCommand {
         subcommands: [
             SetupCommand.self, LoginCommand.self, LogoutCommand.self,
             UserCommands.self, RoomCommands.self, ReportCommands.self, MediaCommands.self,
-            LDAPCommands.self, AuditCommands.self, StatusCommand.self, HealthCommand.self,
+            GroupCommands.self, LDAPCommands.self, AuditCommands.self, StatusCommand.self,
+            HealthCommand.self,
             DoctorCommand.self,
             ClusterCommands.self, RetentionCommands.self, HoldCommands.self,
             AlertCommands.self, PolicyCommands.self,

@@ -95,6 +95,7 @@ extension Service {
         services.add(start: backups.shipper.start, stop: backups.shipper.stop)
         services.add(start: audit.start)
         services.add(jobs: [core.view.auditMonitor.job(node, cluster, logger)])
+        services.add(jobs: [GroupSync(core.accounts, leadership, logger).job])
         services.add(jobs: [ApprovalMonitor(core.accounts, leadership, logger).job])
         services.add(jobs: [
             ExpiryService(node, gateway.commands, configuration.testing, logger).job

@@ -47,6 +47,8 @@ package enum Change: Sendable, Hashable {
     case integrations
     /// An administrator has changed the delivery cursor of a bot account.
     case deliveryCursor(userID: UserID)
+    /// A group, a link or the state of a linked room changed.
+    case groups
     case keyBlock
     case keysDestroyed([UInt64])
     /// An uploaded file was stored, removed or quarantined.
@@ -65,6 +67,7 @@ extension Change {
             .accessReplaced, .policy, .policiesReplaced:
             true
         case .room, .redaction, .receipts, .deviceLists, .membership, .user, .messagesDropped,
+            .groups,
             .tokensRevoked, .profile, .deactivated, .locked, .outbox, .delayedEvent, .integrations,
             .deliveryCursor, .keyBlock, .keysDestroyed, .media, .partitionReplaced:
             false

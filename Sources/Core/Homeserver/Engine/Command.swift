@@ -70,6 +70,8 @@ package struct Command: Hashable, Sendable {
         case lockAccount(LockAccount)
         case setRole(SetRole)
         case advanceApproval(AdvanceApproval)
+        case changeGroups(ChangeGroups)
+        case syncLinkedMembers(SyncLinkedMembers)
         case setInvitation(SetInvitation)
         case setServiceToken(SetServiceToken)
         case closeRoom(CloseRoom)
@@ -210,6 +212,8 @@ extension Command.Action {
         case .lockAccount(let command): command
         case .setRole(let command): command
         case .advanceApproval(let command): command
+        case .changeGroups(let command): command
+        case .syncLinkedMembers(let command): command
         case .setInvitation(let command): command
         case .setServiceToken(let command): command
         case .closeRoom(let command): command
@@ -343,6 +347,8 @@ extension Command.Action {
         case LockAccount.kind: self = .lockAccount(try .read(version, from: &reader))
         case SetRole.kind: self = .setRole(try .read(version, from: &reader))
         case SetServiceToken.kind: self = .setServiceToken(try .read(version, from: &reader))
+        case ChangeGroups.kind: self = .changeGroups(try .read(version, from: &reader))
+        case SyncLinkedMembers.kind: self = .syncLinkedMembers(try .read(version, from: &reader))
         case SetInvitation.kind: self = .setInvitation(try .read(version, from: &reader))
         case CloseRoom.kind: self = .closeRoom(try .read(version, from: &reader))
         case AdvanceApproval.kind: self = .advanceApproval(try .read(version, from: &reader))

@@ -45,6 +45,8 @@ package enum Fact: Sendable, Hashable {
     case accountLocked(AccountLocked)
     case roleSet(RoleSet)
     case approvalSet(ApprovalSet)
+    case groupChanged(GroupChanged)
+    case linkedMemberSet(LinkedMemberSet)
     case invitationSet(InvitationSet)
     case serviceTokenSet(ServiceTokenSet)
     case externalAccountSet(ExternalAccountSet)
@@ -174,6 +176,8 @@ package enum Fact: Sendable, Hashable {
         case .accountLocked(let fact): fact
         case .roleSet(let fact): fact
         case .approvalSet(let fact): fact
+        case .groupChanged(let fact): fact
+        case .linkedMemberSet(let fact): fact
         case .invitationSet(let fact): fact
         case .serviceTokenSet(let fact): fact
         case .externalAccountSet(let fact): fact
@@ -316,6 +320,8 @@ package enum Fact: Sendable, Hashable {
         case AccountLocked.kind: self = .accountLocked(try read(version, &reader))
         case RoleSet.kind: self = .roleSet(try read(version, &reader))
         case ServiceTokenSet.kind: self = .serviceTokenSet(try read(version, &reader))
+        case GroupChanged.kind: self = .groupChanged(try read(version, &reader))
+        case LinkedMemberSet.kind: self = .linkedMemberSet(try read(version, &reader))
         case InvitationSet.kind: self = .invitationSet(try read(version, &reader))
         case ApprovalSet.kind: self = .approvalSet(try read(version, &reader))
         case ExternalAccountSet.kind: self = .externalAccountSet(try read(version, &reader))

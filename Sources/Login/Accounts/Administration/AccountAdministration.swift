@@ -191,6 +191,7 @@ package struct AccountAdministration: Sendable {
                 "Cannot reactivate \(user) while its erasure is pending. See `warbler approval list`."
             )
         }
+        try await gateway.commands.removeFromGroups(user)
         // The role ends first, so that no crash can leave an active account with its former role.
         try await gateway.retryingOnConflict {
             let holder = try await RoleDirectory(gateway).holder(user)

@@ -24,6 +24,8 @@ package enum AccountNotice: String, Sendable {
     /// This notice goes to the users who can approve or cancel a request, and names the command
     /// that shows the request.
     case approvalRequested
+    /// This notice goes to owners, and names the command that confirms the removals.
+    case removalsHeld
     /// This notice goes to the owner of an integration, and names the integration.
     case integrationPaused
     /// An agent is waiting for approval of a message. The name is the ID of the proposal.
@@ -31,6 +33,7 @@ package enum AccountNotice: String, Sendable {
 
     var isAboutServer: Bool {
         self == .doneOnMachine || self == .approvalRequested || self == .integrationPaused
+            || self == .removalsHeld
     }
 
     var isByAdministrator: Bool { self == .passwordSet || self == .rescued }

@@ -91,6 +91,10 @@ extension AccountNotice {
             Text(
                 "An erasure or another sensitive action is waiting for approval. To review the request, run"
             )
+        case .removalsHeld:
+            Text(
+                "A change of groups would remove many users from rooms. To review the removals, run"
+            )
         case .integrationPaused:
             Text("An integration was paused because its deliveries kept failing")
         case .agentProposal:

@@ -3,7 +3,7 @@ extension ConsolePage {
     /// Every page. The sidebar lists the pages that have an icon, in this order.
     static let all: [ConsolePage] = [
         overview, alerts, cluster, backups,
-        users, invitations, roles, user,
+        users, groups, group, invitations, roles, user,
         rooms, abuseReports, media, legalHolds, retention, room,
         integrations,
         detections, ipRules, approvals, keys, serviceTokens,
@@ -19,6 +19,8 @@ extension ConsoleAction {
         suspendUser, unsuspendUser, deactivateUser, reactivateUser,
         editUser, linkUser, importUsers, signInLinks,
         closeReport, quarantineFile, releaseFile, placeHold, liftHold,
+        createGroup, renameGroup, deleteGroup, addGroupMembers, removeGroupMember, linkGroup,
+        saveGroupLink, unlinkGroup, confirmRemovals,
         pauseIntegration, resumeIntegration, removeIntegration, stopAgents, resumeAgents,
         skipEvents, resendEvents, discardEvents,
         revokeAgent, changePolicy, resetPolicy,

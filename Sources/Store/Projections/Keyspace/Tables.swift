@@ -33,6 +33,8 @@ package enum Table: UInt8, Sendable, CaseIterable {
     case relationBy = 0x1D
     case relationSummary = 0x1E
     case threadOrder = 0x1F
+    case linkedMember = 0x5B
+    case linkedRoom = 0x5C
     case relationTargets = 0xD5
     case pendingMember = 0xD6
     // Accounts
@@ -88,6 +90,9 @@ package enum Table: UInt8, Sendable, CaseIterable {
     case agentsStopped = 0xE1
     case role = 0xA0
     case approval = 0xA1
+    case userGroup = 0x58
+    case groupMember = 0x59
+    case groupLink = 0x5A
     case invitation = 0xB8
     case serviceToken = 0xB4
     case ipRuleSet = 0xA8

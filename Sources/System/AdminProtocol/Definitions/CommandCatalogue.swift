@@ -88,6 +88,44 @@ package struct CommandCatalogue: Sendable {
         "invitation.revoke", .manageUsers, .atomicWrite(Text("Revoke invitation")),
         effect: .nonDestructive, about: [.user("name")])
 
+    package let groupList = AdminCommand<NoArguments, GroupListResponse>(
+        "group.list", .readUsers, .read(Text("List groups")),
+        effect: .readOnly)
+    package let groupShow = AdminCommand<GroupShowRequest, GroupResponse>(
+        "group.show", .readUsers, .read(Text("View group")),
+        effect: .readOnly, about: [.argument("group")])
+    package let groupStatus = AdminCommand<NoArguments, GroupStatusResponse>(
+        "group.status", .readUsers, .read(Text("View pending room changes")),
+        effect: .readOnly)
+    package let groupCreate = AdminCommand<GroupRequest, GroupChangeResponse>(
+        "group.create", .manageUsers, .atomicWrite(Text("Create group")),
+        effect: .nonDestructive, about: [.argument("group")])
+    package let groupRename = AdminCommand<GroupRenameRequest, GroupChangeResponse>(
+        "group.rename", .manageUsers, .atomicWrite(Text("Rename group")),
+        effect: .nonDestructive, about: [.argument("group")], audited: ["to"])
+    package let groupDelete = AdminCommand<GroupRequest, GroupChangeResponse>(
+        "group.delete", .manageUsers, .atomicWrite(Text("Delete group")),
+        effect: .nonDestructive, about: [.argument("group")])
+    package let groupAdd = AdminCommand<GroupMembersRequest, GroupChangeResponse>(
+        "group.add", .manageUsers, .atomicWrite(Text("Add to group")),
+        effect: .nonDestructive, about: [.argument("group")])
+    package let groupRemove = AdminCommand<GroupMembersRequest, GroupChangeResponse>(
+        "group.remove", .manageUsers, .atomicWrite(Text("Remove from group")),
+        effect: .nonDestructive, about: [.argument("group")])
+    package let groupPreview = AdminCommand<GroupLinkRequest, GroupPreviewResponse>(
+        "group.preview", .manageRooms, .read(Text("Preview link")),
+        effect: .readOnly, about: [.argument("room_id")])
+    package let groupLink = AdminCommand<GroupLinkRequest, Approvable<GroupChangeResponse>>(
+        "group.link", .manageRooms, .atomicWrite(Text("Link group to room")),
+        effect: .grantsRoomAccess(), about: [.argument("room_id")],
+        audited: ["group", "power_level", "adopt"])
+    package let groupUnlink = AdminCommand<GroupUnlinkRequest, GroupChangeResponse>(
+        "group.unlink", .manageRooms, .atomicWrite(Text("Unlink room")),
+        effect: .nonDestructive, about: [.argument("room_id")], audited: ["group"])
+    package let groupConfirm = AdminCommand<GroupConfirmRequest, GroupStatusResponse>(
+        "group.confirm", .manageUsers, .atomicWrite(Text("Confirm removals")),
+        effect: .nonDestructive, audited: ["count"])
+
     package let ldapCheck = AdminCommand<NoArguments, LDAPResponse>(
         "ldap.check", .readUsers, .read(Text("Check LDAP directory")), effect: .readOnly)
     package let ldapConfirm = AdminCommand<NoArguments, LDAPResponse>(

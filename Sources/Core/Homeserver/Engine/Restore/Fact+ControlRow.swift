@@ -10,6 +10,15 @@ extension Fact {
         case .role:
             guard let user = key.last(as: UserID.self) else { return nil }
             self = .roleSet(RoleSet(userID: user, row: try RoleRow(Array(value))))
+        case .userGroup: self = .groupChanged(.group(try UserGroupRow(Array(value))))
+        case .groupMember:
+            guard let id = key.text(as: UserGroupID.self), let user = key.last(as: UserID.self)
+            else { return nil }
+            self = .groupChanged(.member(id, user, isMember: true))
+        case .groupLink:
+            guard let id = key.text(as: UserGroupID.self), let room = key.last(as: RoomID.self)
+            else { return nil }
+            self = .groupChanged(.link(id, room, try GroupLinkRow(Array(value))))
         case .approval:
             guard let id = key.last() else { return nil }
             self = .approvalSet(ApprovalSet(id: id, row: try ApprovalRow(Array(value))))

@@ -19,6 +19,9 @@ extension Fact {
         case .undoRoom(let fact): return (.room, ByteString(fact.roomID))
         case .narrowRole(let fact):
             return fact.row.role == nil ? nil : (.role, ByteString(fact.userID))
+        case .narrowGroups(.member(_, let user, _)): return (.group, ByteString(user))
+        case .narrowGroups(.link(_, let room, _)): return (.group, ByteString(room))
+        case .narrowGroups: return (.group, nil)
         case .cancelApproval(let fact):
             // The erasure of a user is reported with the deactivation.
             guard let row = fact.row, row.isErasing, row.action == .eraseRooms else { return nil }

@@ -11,7 +11,7 @@ package struct LaterChange: Hashable, Sendable {
         case signOut = "sign-out"
         case pusher
         case delayedEvent = "delayed-event"
-        case role
+        case role, group
         case ipRules = "ip-rules"
         case policy
         case integration, hold, ban, unban, removal, redaction, quarantine, release
@@ -21,7 +21,7 @@ package struct LaterChange: Hashable, Sendable {
             switch self {
             case .account, .room, .message, .upload, .membership, .leave, .roomState: .undone
             case .deactivation: .locked
-            case .role, .ipRules, .policy, .integration, .hold: .narrowed
+            case .role, .group, .ipRules, .policy, .integration, .hold: .narrowed
             case .erasure, .purge, .reactivation, .lock, .credentials, .signOut, .pusher,
                 .delayedEvent, .ban, .unban, .removal, .redaction, .quarantine, .release:
                 .kept

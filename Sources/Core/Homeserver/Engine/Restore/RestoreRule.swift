@@ -24,6 +24,8 @@ package enum RestoreRule: Sendable {
 
     /// The account keeps only the permissions that it held continuously since the restore point.
     case narrowRole(RoleSet)
+    /// A group, member or link remains only if it also exists in the latest state.
+    case narrowGroups(GroupChanged)
     /// Open requests of administrators are cancelled. Users' requests for their own erasure and
     /// erasures in progress remain.
     case cancelApproval(ApprovalSet)

@@ -31,6 +31,7 @@ package struct RestoredChanges {
     private var laterHolds: [PartitionID: [RoomID: LegalHoldSet]] = [:]
     /// The erasures that were approved after the restore point and have not been completed.
     private var laterErasures: [ByteString: ApprovalSet] = [:]
+    private var groups = RestoredGroups()
     private var roles = RestoredRoles()
     private var ipRules = RestoredIPRules()
     private var policies = RestoredPolicies()
@@ -120,6 +121,7 @@ package struct RestoredChanges {
         case .followRoom(let message):
             if isPointInTime { rooms.recordDelivery(of: message.eventID) }
         case .undoFinalization(let change): require(change.level)
+        case .narrowGroups(let change): groups.recordRestored(change)
         case .narrowRole(let change): roles.recordRestored(change)
         case .cancelApproval(let change): roles.recordRestored(change)
         case .narrowIPRules(let change): ipRules.recordRestored(change)
@@ -160,6 +162,8 @@ package struct RestoredChanges {
             if !discardedControlFacts.contains(fact) { keep(fact, of: partition) }
             if case .approvalSet(let change) = fact {
                 excludedDeletions.insert(.approvalSet(ApprovalSet(id: change.id, row: nil)))
+            } else if case .groupChanged(let change) = fact {
+                excludedDeletions.insert(.groupChanged(change.removal))
             } else if case .integrationSet(let change) = fact {
                 excludedDeletions.insert(.integrationSet(IntegrationSet(removing: change.id)))
             }
@@ -173,6 +177,7 @@ package struct RestoredChanges {
     package mutating func recordLaterDeletions() {
         let requests = roles.lastingIDs + Array(laterErasures.keys)
         var deletions = Set(requests.map { Fact.approvalSet(ApprovalSet(id: $0.raw, row: nil)) })
+        deletions.formUnion(groups.removals)
         for id in integrations.ids {
             deletions.insert(.integrationSet(IntegrationSet(removing: id)))
         }
@@ -290,6 +295,7 @@ package struct RestoredChanges {
         switch fact.restoreRule {
         case .keepLatest(let subject): sessions[partition]?.keepLatest(fact, for: subject)
         case .undoAccount(let account): sessions[partition]?.recordLater(account)
+        case .narrowGroups(let change): groups.recordLater(change)
         case .narrowRole(let change): roles.recordLater(change)
         case .cancelApproval(let change):
             roles.recordLater(change)
@@ -404,6 +410,7 @@ package struct RestoredChanges {
         var integrations = integrations
         if pausingIntegrations { integrations.pauseAll() }
         if level >= .integrations { facts += integrations.facts }
+        facts += groups.facts(pausing: pausingIntegrations)
         facts += laterErasures.sorted { $0.key < $1.key }.map { Fact.approvalSet($0.value) }
         if pausingExpiry { facts.append(.expiryPauseSet(ExpiryPauseSet(isPaused: true))) }
         facts += backupTargets.sorted().map {

@@ -55,10 +55,12 @@ struct RestoredSessions {
         case .openIDTokens:
             if let user = key.last(as: UserID.self) { openIDUsers.insert(user) }
         // `RestoredChanges` reads these rows itself.
-        case .account, .roomByID, .timeline, .membership: break
+        case .account, .roomByID, .timeline, .membership, .userGroup, .groupMember, .groupLink:
+            break
         // Handle a table above, or in `Fact.init(controlRowOf:_:_:)`, if a restore must revoke what
         // its rows grant, because the log no longer has the facts that wrote them.
         case .generations, .applied, .outboxRow, .outboxNext, .inboxSequence, .keyBlock,
+            .linkedMember, .linkedRoom,
             .commandResult, .outboxFloor, .group, .snapshot, .roomHead, .eventByID,
             .currentState, .stateHistory, .stateLog, .receiptLog, .receipt, .publicRoom, .relation,
             .report, .relationBy, .relationSummary, .threadOrder, .relationTargets, .pendingMember,

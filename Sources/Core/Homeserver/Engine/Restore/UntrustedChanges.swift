@@ -15,7 +15,7 @@ package struct UntrustedChanges: Sendable {
     /// The kinds that are only listed, because their facts can need keys that the restore lacks
     /// or, in the case of alert recipients, can give access.
     private static let manualKinds: [LaterChange.Kind] = [
-        .policy, .integration, .hold, .ban, .removal, .redaction,
+        .policy, .group, .integration, .hold, .ban, .removal, .redaction,
     ]
     /// The maximum number of subjects of each kind, and of confirmed facts.
     private static let countMax = 100_000

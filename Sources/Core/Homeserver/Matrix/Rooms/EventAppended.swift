@@ -71,6 +71,7 @@ package struct EventAppended: FactPayload {
                 rows.putBlind(rows.keys.pendingMember(room.number, position), BareRow(member.raw))
             }
         }
+        try rows.updateLinkedMembers(of: roomID, after: event)
         rows.put(key, StateRow(position: position, event: event))
         rows.putBlind(
             rows.keys.stateHistory(room.number, event.type, stateKey, position),

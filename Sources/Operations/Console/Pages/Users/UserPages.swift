@@ -112,13 +112,14 @@ extension ConsolePage {
 extension ConsoleContext {
     fileprivate var accountsLabel: String { t("Accounts") }
 
-    fileprivate var usersHeader: HTML {
+    var usersHeader: HTML {
         let heading = header(
             ConsolePage.users.title[language],
             t("Find, invite and manage the accounts on this server."),
             actions: [button(.inviteUser, isPrimary: true)]
         )
-        return "\(heading)\(tabs([.users, .invitations, .roles], firstLabel: accountsLabel))"
+        return
+            "\(heading)\(tabs([.users, .groups, .invitations, .roles], firstLabel: accountsLabel))"
     }
 
     fileprivate var userListRequest: UserListRequest {

@@ -1,0 +1,156 @@
+import ChangeFeeds
+package import Homeserver
+package import MatrixModel
+import MatrixRules
+import Primitives
+import Projections
+
+/// A link between a group and a room.
+package struct GroupLink: Sendable {
+    /// Whether a link adds members, and otherwise the reason. Every link still removes members.
+    package enum State: String, Sendable {
+        case active, archived
+        /// The room is private, but the link was made for a public room or paused by a restore.
+        case paused
+        /// Anybody could register an account and enter the private room as a member of all staff.
+        case openRegistration = "open-registration"
+        /// The room is erased, out of service or in the middle of an upgrade.
+        case unavailable
+    }
+
+    package let group: UserGroupRow
+    package let row: GroupLinkRow
+    /// The linked room, followed by the rooms that upgrades have made of it.
+    package let rooms: [RoomID]
+
+    /// The room to which the link adds members.
+    package var roomID: RoomID { rooms[rooms.count - 1] }
+}
+
+/// A view of the groups, their members and their links.
+package struct GroupView: Sendable {
+    private static let upgradesMax = 100
+
+    /// The underlying view.
+    package let view: ReadView
+
+    private var control: StateReader { view.reader(.control) }
+
+    /// Returns the built-in group, and then the other groups sorted by name.
+    package func groups() throws -> [UserGroupRow] { try control.userGroups() }
+
+    /// Returns a group, or throws `M_NOT_FOUND`.
+    package func group(named name: String) throws -> UserGroupRow {
+        let key = UserGroupRow.key(ofName: name)
+        guard let found = try groups().first(where: { UserGroupRow.key(ofName: $0.name) == key })
+        else { throw MatrixError.noSuchGroup }
+        return found
+    }
+
+    /// Returns the groups of a user. A deactivated user keeps all groups except the built-in one.
+    package func groups(of user: UserID) throws -> [UserGroupRow] {
+        try groups().filter { group in
+            guard group.source == .builtIn else { return try control.isMember(user, of: group.id) }
+            guard let account = try view.home(of: user).account(user) else { return false }
+            return try Self.isStaff(user, account, role: control.roleRow(of: user).role)
+        }
+    }
+
+    /// Returns the members of a group in order.
+    package func members(of group: UserGroupRow) throws -> [UserID] {
+        guard group.source == .builtIn else { return try control.groupMembers(group.id) }
+        let roles = try control.assignedRoles()
+        return try users { Self.isStaff($0, $1, role: roles[$0]) }.sorted()
+    }
+
+    private static func isStaff(_ user: UserID, _ account: AccountRow, role: Role?) -> Bool {
+        !account.isDeactivated && role != .bot && !user.isServerNoticesUser
+            && account.restrictions.isDisjoint(with: [.integration, .bridged])
+    }
+
+    /// Throws if a partition is out of service, because its accounts must not count as gone.
+    func users(where isWanted: (UserID, AccountRow) -> Bool) throws -> [UserID] {
+        var found: [UserID] = []
+        for partition in view.store.map.shared {
+            try view.reader(partition).accounts { user, account in
+                if isWanted(user, account) { found.append(user) }
+                return true
+            }
+        }
+        return found
+    }
+
+    /// Returns the number of users whose removal is recorded as held, without computing a plan.
+    package func heldUserCount() throws -> Int {
+        Set(try view.served.flatMap { try view.reader($0).usersWithHeldRemovals() }).count
+    }
+
+    /// Returns the number of a group's links.
+    package func linkCount(of group: UserGroupRow) throws -> Int {
+        try control.groupLinks(group.id).count
+    }
+
+    /// Returns the links of a group.
+    package func links(of group: UserGroupRow) throws -> [GroupLink] {
+        try control.groupLinks(group.id).map { room, row in
+            var rooms = [room]
+            while rooms.count <= Self.upgradesMax,
+                let next = try upgrade(of: rooms[rooms.count - 1])
+            {
+                rooms.append(next)
+            }
+            return GroupLink(group: group, row: row, rooms: rooms)
+        }
+    }
+
+    /// Returns the room that replaces a room. Both rooms must name each other, because a tombstone
+    /// can point to any room.
+    package func upgrade(of room: RoomID) throws -> RoomID? {
+        guard isServed(room), let next = try view.room(room)?.replacement(),
+            view.store.map.partition(of: next) == view.store.map.partition(of: room),
+            try view.room(next)?.predecessor() == room
+        else { return nil }
+        return next
+    }
+
+    func isServed(_ room: RoomID) -> Bool {
+        !view.store.withheld.contains(view.store.map.partition(of: room))
+    }
+
+    /// Returns whether a link adds members now.
+    package func state(of link: GroupLink, isRegistrationOpen: Bool) throws -> GroupLink.State {
+        // An upgrade sets the join rules after it has copied the bans.
+        guard isServed(link.roomID), let room = try view.room(link.roomID),
+            case .found = view.decryptor.key(room.keyID),
+            try room.stateEventID("m.room.join_rules") != nil
+        else { return .unavailable }
+        if try room.isArchived() { return .archived }
+        if try room.joinRules().rule == .public { return .active }
+        if isRegistrationOpen, link.group.source == .builtIn { return .openRegistration }
+        return link.row.opensPrivateRoom ? .active : .paused
+    }
+}
+
+extension ReadService {
+    /// Returns a view that contains all acknowledged changes of groups and accounts.
+    package func latestGroups() async throws -> GroupView {
+        let shared = view().served.filter(map.isShared)
+        return GroupView(view: try await latest(in: Set(shared + [.control]), .linearizable))
+    }
+
+    /// Returns the stored groups of a user. It depends only on the control partition.
+    package func storedGroups(of user: UserID) async throws -> [UserGroupRow] {
+        let rows = try await latest(in: PartitionID.control).reader(.control)
+        return try rows.userGroups().filter { try rows.isMember(user, of: $0.id) }
+    }
+
+    /// Calls `body` when a new `MembershipPlan` may have steps. It must not block.
+    package func whenGroupsChange(_ body: @escaping @Sendable () -> Void) {
+        feed.observe { change in
+            switch change {
+            case .groups, .profile, .deactivated, .role, .partitionReplaced: body()
+            default: break
+            }
+        }
+    }
+}

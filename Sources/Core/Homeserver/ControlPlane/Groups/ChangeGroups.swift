@@ -1,0 +1,163 @@
+package import MatrixModel
+package import Primitives
+import Projections
+
+/// A fact that stores or deletes a group, one of its members or one of its links.
+package enum GroupChanged: FactPayload {
+    /// Creates or renames a group.
+    case group(UserGroupRow)
+    /// Deletes a group with its members and its links.
+    case deletion(UserGroupID)
+    case member(UserGroupID, UserID, isMember: Bool)
+    /// Stores a link, or deletes it if the row is nil.
+    case link(UserGroupID, RoomID, GroupLinkRow?)
+
+    package static var kind: UInt8 { 101 }
+    package static var introduced: FeatureLevel { .integrations }
+    package var restoreRule: RestoreRule { .narrowGroups(self) }
+
+    /// The fact that deletes the row that this fact concerns.
+    var removal: GroupChanged {
+        switch self {
+        case .group(let row): .deletion(row.id)
+        case .deletion: self
+        case .member(let id, let user, _): .member(id, user, isMember: false)
+        case .link(let id, let room, _): .link(id, room, nil)
+        }
+    }
+
+    package func encode(into writer: inout ByteWriter) {
+        switch self {
+        case .group(let row):
+            writer.u8(0)
+            row.encode(into: &writer)
+        case .member(let id, let user, let isMember):
+            writer.u8(1)
+            writer.string(id)
+            writer.string(user)
+            writer.bool(isMember)
+        case .link(let id, let room, let row):
+            writer.u8(2)
+            writer.string(id)
+            writer.string(room)
+            writer.bool(row != nil)
+            row?.encode(into: &writer)
+        case .deletion(let id):
+            writer.u8(3)
+            writer.string(id)
+        }
+    }
+
+    package init(from reader: inout ByteReader) throws(DecodeError) {
+        switch try reader.u8() {
+        case 0: self = .group(try UserGroupRow(from: &reader))
+        case 1: self = try .member(reader.string(), reader.string(), isMember: reader.bool())
+        case 2:
+            let id: UserGroupID = try reader.string()
+            let room: RoomID = try reader.string()
+            self = .link(id, room, try reader.bool() ? try GroupLinkRow(from: &reader) : nil)
+        case 3: self = .deletion(try reader.string())
+        case let other: throw .unknownKind(UInt64(other))
+        }
+    }
+
+    package func apply(into rows: inout Projector, at position: FactPosition) throws {
+        switch self {
+        case .group(let row): rows.put(rows.keys.userGroup(row.id), row)
+        case .deletion(let id):
+            rows.delete(rows.keys.userGroup(id))
+            rows.deleteBlind(rows.keys.groupMembers(id))
+            rows.deleteBlind(rows.keys.groupLinks(id))
+        case .member(let id, let user, let isMember):
+            let key = rows.keys.groupMember(id, user)
+            if isMember { rows.put(key, .empty) } else { rows.delete(key) }
+        case .link(let id, let room, let row):
+            let key = rows.keys.groupLink(id, room)
+            if let row { rows.put(key, row) } else { rows.delete(key) }
+        }
+        rows.notify(.groups)
+    }
+}
+
+/// A command that changes groups, members and links atomically.
+package struct ChangeGroups: CommandPayload {
+    /// The maximum number of changes in one command.
+    package static let changesMax = 2_000
+    /// The maximum number of groups, including the built-in one.
+    package static let groupsMax = 5_000
+    private static let linksPerGroupMax = 500
+
+    package var changes: [GroupChanged]
+
+    package init(_ changes: [GroupChanged]) { self.changes = changes }
+
+    package static var kind: UInt8 { 101 }
+    package static var introduced: FeatureLevel { .integrations }
+
+    package func encode(into writer: inout ByteWriter) {
+        writer.varint(changes.count)
+        for change in changes { change.encode(into: &writer) }
+    }
+
+    package init(from reader: inout ByteReader) throws(DecodeError) {
+        changes = try reader.list(limit: Self.changesMax) { reader throws(DecodeError) in
+            try GroupChanged(from: &reader)
+        }
+    }
+
+    package var scopes: [ByteString] { ["groups"] }
+    package var isAllowedOnLowDisk: Bool { changes.allSatisfy { $0 == $0.removal } }
+
+    package func decide(in decider: inout Decider, _ context: DecisionContext) throws -> Decision {
+        var names: [ByteString: UserGroupID] = [:]
+        for (id, row) in try decider.rows.named(decider.rows.keys.userGroups, as: UserGroupID.self)
+        {
+            names[UserGroupRow.key(ofName: row.name)] = id
+        }
+        var ids = Set(names.values)
+        for change in changes {
+            switch change {
+            case .group(let row):
+                if let problem = UserGroupRow.problem(withName: row.name) {
+                    return .rejected(.invalidParam(problem))
+                }
+                let holder = names.updateValue(row.id, forKey: UserGroupRow.key(ofName: row.name))
+                guard holder == nil || holder == row.id else {
+                    let message = "A group named \(row.name) already exists. Choose another name."
+                    return .rejected(MatrixError(.userInUse, message))
+                }
+                ids.insert(row.id)
+                guard ids.count < Self.groupsMax else { return .rejected(.tooManyGroups) }
+            case .deletion(let id):
+                guard ids.remove(id) != nil else { return .rejected(.noSuchGroup) }
+            case .member(let id, _, _):
+                guard ids.contains(id) else { return .rejected(.noSuchGroup) }
+            case .link(let id, let room, _):
+                guard ids.contains(id) || id == UserGroupRow.allStaff.id else {
+                    return .rejected(.noSuchGroup)
+                }
+                let others = try decider.rows.groupLinks(id).filter { $0.name != room }
+                guard others.count < Self.linksPerGroupMax else {
+                    return .rejected(
+                        .limitReached(
+                            "A group can have at most \(Self.linksPerGroupMax) rooms. Unlink one first."
+                        )
+                    )
+                }
+            }
+        }
+        return .append(changes.map(Fact.groupChanged), .done)
+    }
+}
+
+extension MatrixError {
+    /// The error for an unknown group.
+    package static let noSuchGroup = MatrixError.notFound(
+        "This group does not exist. Run `warbler group list` to see all groups."
+    )
+
+    /// The error for a group that would exceed the limit.
+    package static let tooManyGroups = MatrixError.limitReached(
+        "The server can have at most \(ChangeGroups.groupsMax) groups. Delete one first."
+    )
+}

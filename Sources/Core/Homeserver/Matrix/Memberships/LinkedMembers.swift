@@ -1,0 +1,132 @@
+package import MatrixModel
+package import Primitives
+package import Projections
+
+/// The record of what linked groups have given a user in a room. The room's partition stores it.
+package struct LinkedMemberRow: Row {
+    /// The states of a removal that needs an administrator's confirmation.
+    package enum Removal: UInt8, Sendable {
+        case notHeld, held, confirmed
+    }
+
+    package var powerLevel: UInt8
+    /// Whether a group added or adopted the user. Groups remove no other user.
+    package var isManaged: Bool
+    /// Whether the user is joined. Member events update it, so that no plan has to read them.
+    package var isJoined = true
+    package var removal = Removal.notHeld
+
+    package init(powerLevel: UInt8, isManaged: Bool) {
+        (self.powerLevel, self.isManaged) = (powerLevel, isManaged)
+    }
+
+    package func encode(into writer: inout ByteWriter) {
+        writer.u8(powerLevel)
+        writer.bool(isManaged)
+        writer.bool(isJoined)
+        writer.u8(removal.rawValue)
+    }
+
+    package init(from reader: inout ByteReader) throws(DecodeError) {
+        powerLevel = try reader.u8()
+        isManaged = try reader.bool()
+        isJoined = try reader.bool()
+        let number = try reader.u8()
+        guard let removal = Removal(rawValue: number) else { throw .unknownKind(UInt64(number)) }
+        self.removal = removal
+    }
+}
+
+/// A fact that stores or deletes the record of a linked member, and sets the room's revision.
+package struct LinkedMemberSet: FactPayload {
+    package static var kind: UInt8 { 102 }
+    package static var introduced: FeatureLevel { .integrations }
+    package var restoreRule: RestoreRule { .undo }
+
+    package var roomID: RoomID
+    package var revision: UInt64
+    package var userID: UserID
+    package var row: LinkedMemberRow?
+
+    package init(roomID: RoomID, revision: UInt64, userID: UserID, row: LinkedMemberRow?) {
+        (self.roomID, self.revision, self.userID) = (roomID, revision, userID)
+        self.row = row
+    }
+
+    package func encode(into writer: inout ByteWriter) {
+        writer.string(roomID)
+        writer.varint(revision)
+        writer.string(userID)
+        writer.bool(row != nil)
+        row?.encode(into: &writer)
+    }
+
+    package init(from reader: inout ByteReader) throws(DecodeError) {
+        roomID = try reader.string()
+        revision = try reader.varint()
+        userID = try reader.string()
+        row = try reader.bool() ? try LinkedMemberRow(from: &reader) : nil
+    }
+
+    package func apply(into rows: inout Projector, at position: FactPosition) throws {
+        let key = rows.keys.linkedMember(roomID, userID)
+        if let row { rows.put(key, row) } else { rows.delete(key) }
+        rows.put(rows.keys.linkedRoom(roomID), Counter(revision))
+        rows.notify(.groups)
+    }
+}
+
+extension Projector {
+    /// Updates the record of a linked member after a state event, and reports the events to which
+    /// the membership job must react.
+    mutating func updateLinkedMembers(of room: RoomID, after event: StoredEvent) throws {
+        guard try self[keys.linkedRoom(room)] != nil else { return }
+        if let user = event.member {
+            let isJoined = membershipValue(event) == "join"
+            try change(keys.linkedMember(room, user)) { $0.isJoined = isJoined }
+            if !isJoined { notify(.groups) }
+        } else if SendEvent.policySlots.contains(StateSlot(event.type.raw)) {
+            notify(.groups)
+        }
+    }
+}
+
+extension StateKeys {
+    func linkedMember(_ room: RoomID, _ user: UserID) -> RowKey<LinkedMemberRow> {
+        RowKey(key(.linkedMember).text(room).last(user))
+    }
+
+    func linkedRoom(_ room: RoomID) -> RowKey<Counter> { RowKey(key(.linkedRoom).last(room)) }
+}
+
+extension StateReader {
+    /// Returns the rooms of this partition that have had linked members, with their revisions.
+    package func linkedRooms() throws -> [(name: RoomID, row: Counter)] {
+        try named(RowPrefix<Counter>(keys.key(.linkedRoom)), as: RoomID.self)
+    }
+
+    /// Returns the users whose removal from a room of this partition is recorded as held.
+    package func usersWithHeldRemovals() throws -> Set<UserID> {
+        var found: Set<UserID> = []
+        // The state of the removal is the last byte, which saves decoding every row.
+        try scan(RowPrefix<LinkedMemberRow>(keys.key(.linkedMember))) { key, value in
+            if value.last == LinkedMemberRow.Removal.held.rawValue, key.text() != nil,
+                let user = key.last(as: UserID.self)
+            {
+                found.insert(user)
+            }
+            return true
+        }
+        return found
+    }
+
+    /// Returns the records of a room's linked members.
+    package func linkedMembers(of room: RoomID) throws -> [UserID: LinkedMemberRow] {
+        var found: [UserID: LinkedMemberRow] = [:]
+        try rows(RowPrefix<LinkedMemberRow>(keys.key(.linkedMember).text(room))) { key, row in
+            if let user = key.last(as: UserID.self) { found[user] = row }
+            return true
+        }
+        return found
+    }
+}

@@ -1,0 +1,114 @@
+package import MatrixModel
+import MatrixRules
+package import Primitives
+import Projections
+
+/// A command that changes the memberships, power levels and records of linked members atomically.
+package struct SyncLinkedMembers: CommandPayload {
+    /// The maximum number of steps. One command delays the other writes of a node only briefly.
+    package static let stepsMax = 32
+
+    /// The intended state of one user.
+    package struct Step: Hashable, Sendable {
+        package var member: Member
+        /// The new record, or nil to take back what groups have given the user.
+        package var row: LinkedMemberRow?
+
+        package init(member: Member, row: LinkedMemberRow?) {
+            self.member = member
+            self.row = row
+        }
+    }
+
+    package var roomID: RoomID
+    /// The revision on which the steps are based. The command increases it by one, so that a
+    /// former leader's plan cannot undo a newer change.
+    package var revision: UInt64
+    package var steps: [Step]
+
+    package init(roomID: RoomID, revision: UInt64, steps: [Step]) {
+        (self.roomID, self.revision, self.steps) = (roomID, revision, steps)
+    }
+
+    package static var kind: UInt8 { 102 }
+    package static var introduced: FeatureLevel { .integrations }
+
+    package func encode(into writer: inout ByteWriter) {
+        writer.string(roomID)
+        writer.varint(revision)
+        writer.varint(steps.count)
+        for step in steps {
+            step.member.encode(into: &writer)
+            writer.bool(step.row != nil)
+            step.row?.encode(into: &writer)
+        }
+    }
+
+    package init(from reader: inout ByteReader) throws(DecodeError) {
+        roomID = try reader.string()
+        revision = try reader.varint()
+        steps = try reader.list(limit: Self.stepsMax) { reader throws(DecodeError) in
+            let member = try Member(from: &reader)
+            let row = try reader.bool() ? try LinkedMemberRow(from: &reader) : nil
+            return Step(member: member, row: row)
+        }
+    }
+
+    package var scopes: [ByteString] { ["linked members of \(roomID)"] }
+    package var isAllowedOnLowDisk: Bool { steps.allSatisfy { $0.row?.removal != .notHeld } }
+
+    package func decide(in decider: inout Decider, _ context: DecisionContext) throws -> Decision {
+        let rows = decider.rows
+        guard try rows.counter(rows.keys.linkedRoom(roomID)) == revision else {
+            return .rejected(.changedMeanwhile)
+        }
+        guard let head = try decider.head(roomID) else {
+            return .rejected(.notFound("Room not found"))
+        }
+        var events = ServerEvents(head, context)
+        var records: [Fact] = []
+        var lowered: [UserID: PowerLevel?] = [:]
+        var raised: [UserID: PowerLevel?] = [:]
+        var error = MatrixError.changedMeanwhile
+        for step in steps {
+            let user = step.member.userID
+            let old = try rows[rows.keys.linkedMember(roomID, user)]
+            var (row, refusal): (LinkedMemberRow?, Refusal?) = (step.row, nil)
+            if row == nil, old?.isManaged == true {
+                refusal = try events.remove(user, in: &decider)
+            } else if row?.isJoined == true, row?.removal == .notHeld,
+                try events.membership(of: user, in: decider) != .join
+            {
+                refusal = try events.add(step.member, in: &decider)
+                row?.isManaged = true
+            }
+            if case .parked? = refusal { return .parked }
+            if case .rejected(let reason)? = refusal {
+                error = reason
+                continue
+            }
+            let isJoined = try events.membership(of: user, in: decider) == .join
+            row?.isJoined = isJoined
+            records.append(
+                .linkedMemberSet(
+                    LinkedMemberSet(roomID: roomID, revision: revision + 1, userID: user, row: row)
+                )
+            )
+
+            // A level that differs from the group's level was chosen in the room, and is not lowered.
+            let (before, after) = (Int(old?.powerLevel ?? 0), Int(row?.powerLevel ?? 0))
+            let current = head.power?.level(of: user).raw ?? 0
+            if after < before, current == before {
+                lowered.updateValue(after == 0 ? nil : PowerLevel(after), forKey: user)
+            } else if after > before, current < after {
+                raised[user] = PowerLevel(after)
+            }
+        }
+        guard !records.isEmpty else { return .rejected(error) }
+        // Power levels that are full or erased must not block the changes of membership.
+        for levels in [lowered, raised] where !levels.isEmpty {
+            if case .parked? = try events.setLevels(levels, in: &decider) { return .parked }
+        }
+        return .append(events.finish(in: &decider) + records, .done)
+    }
+}

@@ -1,0 +1,257 @@
+import Accounts
+import AdminProtocol
+import GatewayCore
+import Homeserver
+import MatrixModel
+import MatrixRules
+import Primitives
+import Queries
+
+/// The commands for groups and their links to rooms.
+extension AdminCommands {
+    private static let groupUsersPerRequest = 1_000
+    /// The power levels of all members must fit into one event of 64 KiB.
+    private static let membersWithLevelMax = 500
+
+    private var groupAdministration: GroupAdministration { GroupAdministration(gateway) }
+
+    /// Runs `body` with the current groups on the command's own thread.
+    private func withGroups<Value>(
+        _ body: (GroupView) throws -> Value
+    ) throws(AdminFailure) -> Value {
+        let view = try waiting { [gateway] in try await gateway.reading.latestGroups() }
+        do { return try body(view) } catch { throw error as? AdminFailure ?? failure(for: error) }
+    }
+
+    func listGroups() throws(AdminFailure) -> GroupListResponse {
+        try withGroups { view in
+            GroupListResponse(
+                groups: try view.groups().map { try view.summary(of: $0, view.members(of: $0)) },
+                heldRemovals: Int64(try view.heldUserCount())
+            )
+        }
+    }
+
+    func showGroup(_ request: GroupShowRequest, as role: Role) throws(AdminFailure) -> GroupResponse
+    {
+        let paging = try Paging(search: nil, after: request.after, limit: request.limit)
+        let policy = try waiting { [gateway] in try await gateway.reading.latestRetention().policy }
+        return try withGroups { view in
+            let group = try view.group(named: request.group)
+            let members = try view.members(of: group)
+            var response = GroupResponse(summary: try view.summary(of: group, members))
+            let rest = members.drop { $0 <= UserID(trusted: paging.after ?? "") }
+            response.users = rest.prefix(paging.limit).map(\.raw)
+            if rest.count > paging.limit { response.next = response.users.last }
+            for link in try view.links(of: group) {
+                let state = try view.state(
+                    of: link,
+                    isRegistrationOpen: groupAdministration.isRegistrationOpen
+                )
+                var summary = GroupLinkSummary(
+                    roomID: link.roomID,
+                    powerLevel: Int64(link.row.powerLevel),
+                    adopt: link.row.adopts,
+                    state: state.rawValue
+                )
+                if state != .unavailable, role.has(.moderateRooms) {
+                    summary.name = try view.view.metadata(of: link.roomID, under: policy)?.name
+                }
+                response.links.append(summary)
+            }
+            return response
+        }
+    }
+
+    func createGroup(_ request: GroupRequest) throws(AdminFailure) -> GroupChangeResponse {
+        let id = UserGroupID(random: gateway.node.random(UserGroupID.randomCount))
+        return try storeGroup(id, named: request.group)
+    }
+
+    func renameGroup(_ request: GroupRenameRequest) throws(AdminFailure) -> GroupChangeResponse {
+        try storeGroup(localGroup(request.group).id, named: request.to)
+    }
+
+    private func storeGroup(
+        _ id: UserGroupID,
+        named name: String
+    ) throws(AdminFailure) -> GroupChangeResponse {
+        if let problem = UserGroupRow.problem(withName: name) { throw .badArgument(problem) }
+        try changeGroups([.group(UserGroupRow(id: id, name: name))])
+        return GroupChangeResponse(group: name)
+    }
+
+    func deleteGroup(_ request: GroupRequest) throws(AdminFailure) -> GroupChangeResponse {
+        let group = try localGroup(request.group)
+        try changeGroups([.deletion(group.id)])
+        return response(afterRemovalFrom: group)
+    }
+
+    func setGroupMembers(
+        _ request: GroupMembersRequest,
+        areMembers: Bool
+    ) throws(AdminFailure) -> GroupChangeResponse {
+        guard (1...Self.groupUsersPerRequest).contains(request.users.count) else {
+            throw .badArgument("Name 1 to \(Self.groupUsersPerRequest) users.")
+        }
+        let group = try localGroup(request.group)
+        let assignment = try withGroups { view -> GroupAssignment in
+            let members = Set(try view.members(of: group))
+            var assignment = GroupAssignment()
+            for user in Set(
+                try request.users.map { try AccountAdministration(accountService).userID($0) }
+            ) {
+                // A mistyped name must not look like a successful removal.
+                guard try members.contains(user) || view.view.account(user) != nil else {
+                    throw MatrixError.notFound("User \(user) does not exist.")
+                }
+                guard members.contains(user) != areMembers else { continue }
+                if areMembers {
+                    assignment.added.append((user, group.name))
+                } else {
+                    assignment.removed.append((user, group.name))
+                }
+            }
+            return assignment
+        }
+        try waiting { try await groupAdministration.apply(assignment) }
+        return areMembers
+            ? GroupChangeResponse(group: group.name) : response(afterRemovalFrom: group)
+    }
+
+    func previewGroupLink(_ request: GroupLinkRequest) throws(AdminFailure) -> GroupPreviewResponse
+    {
+        let roomID = try manageableRoom(request.roomID)
+        return try withGroups { view in
+            let (group, room, row) = try checkLink(request, to: roomID, view)
+            var preview = GroupPreviewResponse(roomID: roomID)
+            var others = Set(try room.currentMembers())
+            for user in try view.members(of: group)
+            where try view.view.account(user)?.isDeactivated == false {
+                switch try room.membership(of: user) {
+                case .ban: preview.banned.append(user.raw)
+                case .join where row.adopts: preview.adopted.append(user.raw)
+                case .join: continue
+                case .invite, .knock, .leave: preview.added.append(user.raw)
+                }
+                others.remove(user)
+            }
+            preview.unchanged = others.sorted().map(\.raw)
+            return preview
+        }
+    }
+
+    func linkGroup(_ request: GroupLinkRequest) throws(AdminFailure) -> GroupChangeResponse {
+        let roomID = try manageableRoom(request.roomID)
+        return try withGroups { view in
+            let (group, _, row) = try checkLink(request, to: roomID, view)
+            let existing = try view.links(of: group).first { $0.roomID == roomID }
+            try changeGroups([.link(group.id, existing?.rooms[0] ?? roomID, row)])
+            return GroupChangeResponse(group: group.name)
+        }
+    }
+
+    private func checkLink(
+        _ request: GroupLinkRequest,
+        to roomID: RoomID,
+        _ view: GroupView
+    ) throws -> (UserGroupRow, RoomView, GroupLinkRow) {
+        let group = try view.group(named: request.group)
+        guard let level = UInt8(exactly: request.powerLevel ?? 0), level <= 100 else {
+            throw AdminFailure.badArgument("The power level must be from 0 to 100.")
+        }
+        guard try level == 0 || view.members(of: group).count <= Self.membersWithLevelMax else {
+            throw AdminFailure.badArgument(
+                "A group with more than \(Self.membersWithLevelMax) members needs power level 0."
+            )
+        }
+        guard let room = try view.view.room(roomID), try view.upgrade(of: roomID) == nil else {
+            throw AdminFailure.badArgument("The room has been upgraded. Link its replacement.")
+        }
+        let isPrivate = try room.joinRules().rule != .public
+        if isPrivate, group.source == .builtIn, groupAdministration.isRegistrationOpen {
+            throw AdminFailure.badArgument(
+                "Cannot link all-staff to a private room while anybody can register. Change "
+                    + "`server.registration`, or link another group."
+            )
+        }
+        return (
+            group, room,
+            GroupLinkRow(
+                powerLevel: level,
+                adopts: request.adopt == true,
+                opensPrivateRoom: isPrivate
+            )
+        )
+    }
+
+    func unlinkGroup(_ request: GroupUnlinkRequest) throws(AdminFailure) -> GroupChangeResponse {
+        try withGroups { view in
+            let group = try view.group(named: request.group)
+            let roomID = try view.view.roomID(named: request.roomID)
+            let links = try view.links(of: group).filter { link in
+                link.rooms.contains { $0 == roomID }
+            }
+            guard !links.isEmpty else {
+                throw MatrixError.notFound(
+                    "The group is not linked to this room. See `warbler group show`."
+                )
+            }
+            try changeGroups(links.map { .link(group.id, $0.rooms[0], nil) })
+            return response(afterRemovalFrom: group)
+        }
+    }
+
+    func groupStatus() throws(AdminFailure) -> GroupStatusResponse {
+        do {
+            let plan = try groupAdministration.membershipPlan()
+            let counts = [plan.grants, plan.removals, plan.newlyHeld].map {
+                $0.values.joined().count
+            }
+            return GroupStatusResponse(
+                pendingChanges: Int64(counts.reduce(0, +)),
+                heldUsers: plan.heldUsers.sorted().map(\.raw)
+            )
+        } catch {
+            throw failure(for: error)
+        }
+    }
+
+    func confirmRemovals(_ request: GroupConfirmRequest) throws(AdminFailure) -> GroupStatusResponse
+    {
+        do { try groupAdministration.confirmRemovals(ofAtMost: Int(request.count)) } catch {
+            throw failure(for: error)
+        }
+        return try groupStatus()
+    }
+
+    private func localGroup(_ name: String) throws(AdminFailure) -> UserGroupRow {
+        let group = try withGroups { try $0.group(named: name) }
+        guard group.source == .local else {
+            throw .badArgument("The server maintains \(group.name). You can change only its links.")
+        }
+        return group
+    }
+
+    private func changeGroups(_ changes: [GroupChanged]) throws(AdminFailure) {
+        try waiting { try await groupAdministration.change(changes) }
+    }
+
+    /// The change is committed, so an unavailable status must not make the command fail.
+    private func response(afterRemovalFrom group: UserGroupRow) -> GroupChangeResponse {
+        let count = (try? groupStatus())?.heldUsers.count ?? 0
+        return GroupChangeResponse(group: group.name, heldRemovals: count > 0 ? Int64(count) : nil)
+    }
+}
+
+extension GroupView {
+    fileprivate func summary(of group: UserGroupRow, _ members: [UserID]) throws -> GroupSummary {
+        GroupSummary(
+            name: group.name,
+            source: group.source == .local ? "local" : "built-in",
+            members: Int64(members.count),
+            rooms: Int64(try linkCount(of: group)),
+            id: group.id.raw
+        )
+    }
+}

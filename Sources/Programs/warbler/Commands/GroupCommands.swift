@@ -1,0 +1,270 @@
+import AdminProtocol
+import ArgumentParser
+
+/// The `warbler group` command group.
+struct GroupCommands: ParsableCommand {
+    static let configuration = CommandConfiguration(
+        commandName: "group",
+        abstract: "Manage groups of users, and link them to rooms and spaces.",
+        discussion: """
+            The server adds the members of a group to its linked rooms, and removes users who \
+            leave the group. The built-in group all-staff contains all accounts except bots and \
+            bridged users. After `warbler login`, linking an existing private room needs \
+            two-person approval. See Specs/HowTo/ManageGroups.md.
+            """,
+        subcommands: [
+            GroupListCommand.self, GroupShowCommand.self, GroupCreateCommand.self,
+            GroupRenameCommand.self, GroupDeleteCommand.self, GroupAddCommand.self,
+            GroupRemoveCommand.self, GroupLinkCommand.self, GroupUnlinkCommand.self,
+            GroupStatusCommand.self, GroupConfirmCommand.self,
+        ]
+    )
+}
+
+struct GroupListCommand: ParsableCommand {
+    static let configuration = CommandConfiguration(
+        commandName: "list",
+        abstract: "List the groups with their numbers of members and rooms."
+    )
+
+    @OptionGroup var node: NodeOptions
+
+    func run() throws {
+        let response = try node.call(\.groupList)
+        node.show(response, asText: response.groups)
+        warn(ofHeldRemovals: response.heldRemovals)
+    }
+}
+
+struct GroupShowCommand: ParsableCommand {
+    static let configuration = CommandConfiguration(
+        commandName: "show",
+        abstract: "Show the rooms and the members of a group."
+    )
+
+    @Argument(help: "The name of the group.")
+    var group: String
+
+    @OptionGroup var node: NodeOptions
+
+    func run() throws {
+        var details = try node.call(\.groupShow, .init(group: group, limit: pageItemsMax))
+        while let after = details.next {
+            let page = try node.call(
+                \.groupShow,
+                .init(group: group, after: after, limit: pageItemsMax)
+            )
+            details.users += page.users
+            details.next = page.next
+        }
+        node.show(details)
+    }
+}
+
+struct GroupCreateCommand: ParsableCommand {
+    static let configuration = CommandConfiguration(
+        commandName: "create",
+        abstract: "Create an empty group."
+    )
+
+    @Argument(help: "The name of the group.")
+    var group: String
+
+    @OptionGroup var node: NodeOptions
+
+    func run() throws {
+        node.show(try node.call(\.groupCreate, .init(group: group)))
+    }
+}
+
+struct GroupRenameCommand: ParsableCommand {
+    static let configuration = CommandConfiguration(
+        commandName: "rename",
+        abstract: "Change the name of a group."
+    )
+
+    @Argument(help: "The name of the group.")
+    var group: String
+
+    @Argument(help: "The new name.")
+    var name: String
+
+    @OptionGroup var node: NodeOptions
+
+    func run() throws {
+        node.show(try node.call(\.groupRename, .init(group: group, to: name)))
+    }
+}
+
+struct GroupDeleteCommand: ParsableCommand {
+    static let configuration = CommandConfiguration(
+        commandName: "delete",
+        abstract: "Delete a group, and remove its members from its rooms."
+    )
+
+    @Argument(help: "The name of the group.")
+    var group: String
+
+    @Flag(help: "Do not ask for confirmation.")
+    var yes = false
+
+    @OptionGroup var node: NodeOptions
+
+    func run() throws {
+        if !yes {
+            try Terminal.confirm(
+                "Delete \(group) and remove its members from its rooms?",
+                cancelled: "Cancelled. No changes were made."
+            )
+        }
+        node.showRemoval(try node.call(\.groupDelete, .init(group: group)))
+    }
+}
+
+struct GroupAddCommand: ParsableCommand {
+    static let configuration = CommandConfiguration(
+        commandName: "add",
+        abstract: "Add users to a group and to its rooms."
+    )
+
+    @Argument(help: "The name of the group.")
+    var group: String
+
+    @Argument(help: "The user names or user IDs.")
+    var users: [String]
+
+    @OptionGroup var node: NodeOptions
+
+    func run() throws {
+        node.show(try node.call(\.groupAdd, .init(group: group, users: users)))
+    }
+}
+
+struct GroupRemoveCommand: ParsableCommand {
+    static let configuration = CommandConfiguration(
+        commandName: "remove",
+        abstract: "Remove users from a group and from its rooms."
+    )
+
+    @Argument(help: "The name of the group.")
+    var group: String
+
+    @Argument(help: "The user names or user IDs.")
+    var users: [String]
+
+    @OptionGroup var node: NodeOptions
+
+    func run() throws {
+        node.showRemoval(try node.call(\.groupRemove, .init(group: group, users: users)))
+    }
+}
+
+struct GroupLinkCommand: ParsableCommand {
+    static let configuration = CommandConfiguration(
+        commandName: "link",
+        abstract: "Make the members of a group members of a room, or change such a link."
+    )
+
+    @Argument(help: "The name of the group.")
+    var group: String
+
+    @Argument(help: "The ID or an alias of the room or space.")
+    var room: String
+
+    @Option(
+        help: ArgumentHelp("The power level of the members, from 0 to 100.", valueName: "level")
+    )
+    var powerLevel: Int64 = 0
+
+    @Flag(help: "Also manage the group's members who are already in the room.")
+    var adopt = false
+
+    @Flag(help: "List the affected users, and change nothing.")
+    var dryRun = false
+
+    @OptionGroup var node: NodeOptions
+
+    func run() throws {
+        let request = GroupLinkRequest(
+            group: group,
+            roomID: room,
+            powerLevel: powerLevel,
+            adopt: adopt
+        )
+        if dryRun {
+            node.show(try node.call(\.groupPreview, request))
+        } else {
+            node.show(try node.call(\.groupLink, request))
+        }
+    }
+}
+
+struct GroupUnlinkCommand: ParsableCommand {
+    static let configuration = CommandConfiguration(
+        commandName: "unlink",
+        abstract: "End a link, and remove the members whom it added or adopted."
+    )
+
+    @Argument(help: "The name of the group.")
+    var group: String
+
+    @Argument(help: "The ID or an alias of the room or space.")
+    var room: String
+
+    @OptionGroup var node: NodeOptions
+
+    func run() throws {
+        node.showRemoval(try node.call(\.groupUnlink, .init(group: group, roomID: room)))
+    }
+}
+
+struct GroupStatusCommand: ParsableCommand {
+    static let configuration = CommandConfiguration(
+        commandName: "status",
+        abstract: "Show the pending changes of rooms, and the removals that need confirmation."
+    )
+
+    @OptionGroup var node: NodeOptions
+
+    func run() throws {
+        node.show(try node.call(\.groupStatus))
+    }
+}
+
+struct GroupConfirmCommand: ParsableCommand {
+    static let configuration = CommandConfiguration(
+        commandName: "confirm",
+        abstract: "Confirm an unusually large removal from rooms."
+    )
+
+    @Flag(help: "Do not ask for confirmation.")
+    var yes = false
+
+    @OptionGroup var node: NodeOptions
+
+    func run() throws {
+        let users = try node.call(\.groupStatus).heldUsers
+        if !yes, !users.isEmpty {
+            Terminal.note(users.joined(separator: "\n") + "\n")
+            try Terminal.confirm(
+                "Remove \(counted(users.count, "user")) from the rooms of their former groups?",
+                cancelled: "Cancelled. No changes were made."
+            )
+        }
+        node.show(try node.call(\.groupConfirm, .init(count: Int64(users.count))))
+    }
+}
+
+extension NodeOptions {
+    fileprivate func showRemoval(_ response: GroupChangeResponse) {
+        show(response)
+        warn(ofHeldRemovals: response.heldRemovals ?? 0)
+    }
+}
+
+private func warn(ofHeldRemovals count: Int64) {
+    guard count > 0 else { return }
+    Terminal.note(
+        "The removal of \(counted(Int(count), "user")) from rooms waits for `warbler group confirm`.\n"
+    )
+}
