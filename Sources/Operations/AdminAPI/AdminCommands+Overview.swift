@@ -26,12 +26,11 @@ extension AdminCommands {
         try waiting { [gateway] in
             let users = try gateway.reading.localView().accounts().filter {
                 !$0.isServerNoticesUser && !$0.isIntegration && !$0.isBridged
+                    && gateway.role(of: $0.userID) == .user
             }
-            var signedIn = 0
-            for user in users where try signedIn < 2 && user.hasSignedIn { signedIn += 1 }
             var status = RolloutResponse()
-            status.usersAdded = users.count > 1
-            status.usersSignedIn = signedIn > 1
+            status.usersAdded = !users.isEmpty
+            status.usersSignedIn = try users.contains { try $0.hasSignedIn }
             status.groupsLinked = try await GroupAdministration(gateway).hasLinks()
             return status
         }

@@ -4,7 +4,7 @@
 #: Permission: (access for each of ROLES, commands). "✓" is allowed, "2" needs approval and "-" is denied. The local admin
 #: socket may run every command. Maintain this table by hand: it must stay independent of AccessTable.swift.
 PERMISSIONS = {
-    "access.own":       ("✓ ✓ ✓ ✓ ✓ ✓", "access explain, audit witness"),
+    "access.own":       ("✓ ✓ ✓ ✓ ✓ ✓", "access explain, audit witness, pending count"),
     "tokens.manage":    ("✓ ✓ ✓ ✓ ✓ ✓", "token create, token list, token revoke"),
     "cluster.read":     ("✓ ✓ ✓ - ✓ -", "status, doctor, keys status, backup status, backup history, backup report, backup signer, cluster status, "
                                         "alert list, settings show, history show, "
@@ -17,7 +17,7 @@ PERMISSIONS = {
     "backups.stop":     ("✓ - - - - -", "backup stop, backup preview, backup keep"),
     "data.export":      ("- - - - - -", "backup start, snapshot export, cluster add, cluster recover, log accept-loss, "
                                         "keys rotate-root, keys rotate-join-secret, backup note-drill, backup fetch-files, messages sample"),
-    "users.read":       ("✓ ✓ - - ✓ ✓", "user list, user show, invitation list, ldap check"),
+    "users.read":       ("✓ ✓ - - ✓ ✓", "user list, user show, rollout status, invitation list, ldap check"),
     "users.support":    ("✓ ✓ - - - ✓", "user unlock, user logout, user reset-password, user recover"),
     "users.manage":     ("✓ ✓ - - - -", "user create, user invite, user lock, user link, user unlink, user deactivate, "
                                         "user reactivate, user suspend, user unsuspend, invitation revoke, "

@@ -19,7 +19,7 @@ package struct RoomView: Sendable {
     }
 
     init(_ known: RoomRows, _ view: ReadView) {
-        (rows, room, self.view) = (known.reader, known.room, view)
+        (roomID, rows, room, self.view) = (known.roomID, known.reader, known.room, view)
     }
 
     /// The ID of the room's content key.

@@ -1,8 +1,8 @@
 import Commands
 import Credentials
 import GatewayCore
-import Homeserver
-import MatrixModel
+package import Homeserver
+package import MatrixModel
 import Primitives
 import Projections
 import Queries
@@ -11,14 +11,14 @@ import Queries
 ///
 /// The index shares the table of external identities, so it stores only a keyed hash of an address.
 /// An entry counts only while the account has that address.
-struct EmailDirectory: Sendable {
+package struct EmailDirectory: Sendable {
     private let accounts: AccountService
     private var gateway: Gateway { accounts.gateway }
 
-    init(_ accounts: AccountService) { self.accounts = accounts }
+    package init(_ accounts: AccountService) { self.accounts = accounts }
 
     /// Returns the user who has an address.
-    func owner(of address: EmailAddress) async throws -> UserID? {
+    package func owner(of address: EmailAddress) async throws -> UserID? {
         guard let user = try await entry(address), try await has(user, address) else { return nil }
         return user
     }

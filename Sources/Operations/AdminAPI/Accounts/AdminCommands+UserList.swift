@@ -32,7 +32,19 @@ extension AdminCommands {
                     (activity[$0.userID] ?? $0.createdAt).adding(milliseconds: inactivity) <= now
                 }
             }
-            found = try search(found, for: paging.search, names).filter { try matches($0, request) }
+            let query = SearchQuery(paging.search)
+            if let address = EmailAddress(paging.search) {
+                let owner = try await EmailDirectory(accountService).owner(of: address)
+                found = found.filter { $0.userID == owner }
+            } else if !query.isEmpty {
+                // All user IDs have the same server name, so only a complete ID is compared with it.
+                let comparesServer = paging.search.contains(":")
+                found = found.filter {
+                    let id = comparesServer ? $0.userID.raw : "@\($0.userID.localpart)"
+                    return query.matches(SearchText(id, names[$0.userID]))
+                }
+            }
+            found = try found.filter { try matches($0, request) }
             let page = paging.page(of: found, descending: request.descending == true) { account in
                 let id = account.userID
                 return switch request.sort ?? .id {
@@ -49,25 +61,6 @@ extension AdminCommands {
                 return user
             }
             return UserListResponse(users: users, total: found.count, next: page.next)
-        }
-    }
-
-    private func search(
-        _ accounts: [AccountView],
-        for text: String,
-        _ names: [UserID: String]
-    ) throws -> [AccountView] {
-        let query = SearchQuery(text)
-        guard !query.isEmpty else { return accounts }
-        // All users share the server name and most share an email domain, so neither is compared
-        // with an ordinary word.
-        let (isID, isAddress) = (text.contains(":"), text.dropFirst().contains("@"))
-        return try accounts.filter { account in
-            let user = account.userID
-            let address = isAddress ? try account.email() : nil
-            return query.matches(
-                SearchText(isID ? user.raw : "@\(user.localpart)", names[user], address)
-            )
         }
     }
 
@@ -148,6 +141,8 @@ extension AccountView {
         if isServerNoticesUser || isIntegration { return .system }
         if !locks.isEmpty { return .locked }
         if isSuspended { return .suspended }
-        return try isBridged || hasSignedIn ? .active : .neverSignedIn
+        // An administrator who uses only the console or the CLI has no device, but a second factor.
+        let isUsed = try isBridged || hasSignedIn || factors().requiresSecondFactor
+        return isUsed ? .active : .neverSignedIn
     }
 }

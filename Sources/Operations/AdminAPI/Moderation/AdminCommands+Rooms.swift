@@ -125,6 +125,6 @@ extension RoomMetadata {
 
     fileprivate func needsAdministrator() throws -> Bool {
         try head.counts.joined > 0 && !isErased && state.kind() != .direct && !state.isArchived()
-            && state.administrators().isEmpty
+            && state.administrators().isEmpty && state.replacement() == nil
     }
 }

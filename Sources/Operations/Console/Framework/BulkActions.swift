@@ -47,7 +47,7 @@ struct BulkActions: Sendable {
         guard actions.contains(where: { c.can($0.rule.action) }) else { return content }
         return """
             <div class="selectable"><input type="checkbox" name="selected" value="\(id)" \
-            aria-label="\(label)">\(content)</div>
+            aria-label="\(c.t("Select \(label)"))">\(content)</div>
             """
     }
 
@@ -76,7 +76,7 @@ struct BulkActions: Sendable {
         }
         return ids.map { id in
             var single = c
-            single.query = parameters.map { (name: $0, value: id) }
+            single.query = parameters.map { (name: $0, value: id) } + [(name: "bulk", value: list)]
             single.form = c.form?.filter { !parameters.contains($0.name) }
             return (id, single)
         }

@@ -70,7 +70,7 @@ struct RequestHandler: Sendable {
             switch result {
             case .secret, .secretFile:
                 guard call.base.isStillAdmitted else { return call.consoleLoginRedirect }
-            case .done, .pending: break
+            case .done, .pending, .outcomes: break
             }
             return resultPage(of: action, result)
         } catch let failure as AdminFailure where failure.errorCode != .clusterQuorum {

@@ -102,7 +102,7 @@ private enum Style {
         .settings .list td:first-child code{overflow-wrap:break-word}
         .list p{margin:0}
         .row-actions .buttons{flex-wrap:nowrap;justify-content:flex-end}
-        .list .button,.items .button,.facts .button{padding:.25rem .625rem;font-size:.8125rem}
+        .list .button,.items .button,.facts .button,.bulk .button{padding:.25rem .625rem;font-size:.8125rem}
         .field+h2{margin:1.5rem 0 .25rem}
         .cell{overflow-wrap:anywhere}
         .list .cell>a{font-weight:500}
@@ -120,7 +120,7 @@ private enum Style {
         .facts>div+div{border-top:1px solid var(--rule)}
         .facts dt{color:var(--soft)}
         .facts dd{margin:0}
-        .facts .badge{white-space:normal}
+        .facts .badge,.bulk td:last-child .badge{white-space:normal}
         .badge{font-size:.75rem;padding:.125rem .5rem}
         .badge:has(+.badge){margin:0 .25rem .25rem 0}
         .empty{padding:1.5rem 1rem;text-align:center}
@@ -168,6 +168,8 @@ private enum Style {
         .buttons+.hint,#copy+.hint{margin-top:.5rem}
         .filters{display:flex;flex-wrap:wrap;gap:.75rem;align-items:flex-end;margin-bottom:1rem}
         .filters .field{flex:1 1 9rem;max-width:26rem;margin:0}
+        .filters:has([name=sort]){display:grid;grid-template-columns:repeat(auto-fill,minmax(min(12rem,45%),1fr))}
+        .filters:has([name=sort]) button{justify-self:start}
         .filters button{min-height:2.375rem}
         .dialog{max-width:42rem}
         .dialog .card{padding:1.5rem}
@@ -249,6 +251,7 @@ private enum Style {
         .row-actions .buttons{flex-wrap:wrap;justify-content:flex-start}
         .list .button,.items .button{padding:.375rem .75rem}
         .button,button{white-space:normal}
+        .bulk>.buttons{position:static}
         .tabs{gap:0 .875rem}
         .filters .field{flex-basis:12rem}
         .settings .filters .field{flex-basis:100%;max-width:none}

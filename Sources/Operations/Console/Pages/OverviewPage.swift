@@ -54,7 +54,7 @@ private struct OverviewPage {
 
     // MARK: First steps
 
-    /// The steps of a rollout, until a second user has signed in.
+    /// The steps of a rollout, until an ordinary user has signed in.
     private var firstSteps: HTML {
         // The overview must also work while the accounts are unavailable.
         guard c.can(\.userInvite), let status = try? c.run(\.rolloutStatus), !status.usersSignedIn

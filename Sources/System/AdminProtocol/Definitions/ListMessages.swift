@@ -24,8 +24,7 @@ package struct UserListRequest: Codable, Sendable {
     package let withoutMFA: Bool
     /// Whether to list only the accounts whose factors were all stored on a stolen node.
     package var exposed: Bool?
-    /// Text that the user ID or the display name must contain. A text with an at sign after its
-    /// first character is also compared with the email address.
+    /// Text that the user ID or the display name must contain, or a complete email address.
     package var search: String?
     package var status: UserStatus?
     package var role: String?
@@ -68,7 +67,7 @@ package struct PendingCountResponse: Codable, Sendable {
     package init() {}
 }
 
-/// The result of `rollout.status`. One account, that of the first owner, does not count.
+/// The result of `rollout.status`. Only accounts with the role `user` count.
 package struct RolloutResponse: Codable, Sendable {
     package var usersAdded = false
     package var groupsLinked = false

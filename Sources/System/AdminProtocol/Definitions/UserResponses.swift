@@ -8,7 +8,7 @@ package import MatrixModel
 package struct UserSummary: Codable, Sendable {
     package let userID: UserID
     @Nullable package var displayName: String?
-    @Nullable package var email: String?
+    package var email: String?
     /// The state of the account. Release 0.9.0 omits it.
     package var status: UserStatus?
     /// The names of the user's groups. `user.list` omits the built-in group.

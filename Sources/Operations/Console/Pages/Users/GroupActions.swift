@@ -67,7 +67,8 @@ extension ConsoleAction {
             summary: c.t("The users will join all rooms of the group."),
             fields: [
                 try c.groupField(onlyLocal: true),
-                c.textField("users", c.t("Users"), hint: hint, isRequired: true),
+                c["bulk"] != nil
+                    ? "" : c.textField("users", c.t("Users"), hint: hint, isRequired: true),
             ]
         )
     } perform: { c in

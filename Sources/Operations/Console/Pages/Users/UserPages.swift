@@ -116,7 +116,9 @@ extension ConsoleContext {
         let heading = header(
             ConsolePage.users.title[language],
             t("Find, invite and manage the accounts on this server."),
-            actions: [button(.inviteUser, isPrimary: true)]
+            actions: [
+                button(.signInLinks), button(.importUsers), button(.inviteUser, isPrimary: true),
+            ]
         )
         return
             "\(heading)\(tabs([.users, .groups, .invitations, .roles], firstLabel: accountsLabel))"
