@@ -84,9 +84,11 @@ struct ModelTests {
                 model[family, default: [:]][Array(key)] = nil
             case .deleteRange(let lower, let upper, let id):
                 let family = families.first { $0.id == id }!
-                model[family] = model[family, default: [:]].filter { key, _ in
-                    KeyOrder.precedes(key, Array(lower)) || !KeyOrder.precedes(key, Array(upper))
+                let (start, end) = (Array(lower), Array(upper))
+                let deleted = model[family, default: [:]].keys.filter {
+                    !KeyOrder.precedes($0, start) && KeyOrder.precedes($0, end)
                 }
+                for key in deleted { model[family]?[key] = nil }
             }
         }
     }

@@ -66,13 +66,18 @@ package func exchange(
         sent += count
     }
     var received: [UInt8] = []
-    var buffer = [UInt8](repeating: 0, count: 65_536)
-    while true {
-        let count = recv(descriptor, &buffer, buffer.count, 0)
-        guard count > 0 else { break }
-        received += buffer[..<count]
-    }
+    while receive(from: descriptor, into: &received) {}
     return try response(received)
+}
+
+/// Appends the next bytes from a socket. Returns false at the end of the stream or on an error.
+func receive(from descriptor: Int32, into received: inout [UInt8]) -> Bool {
+    // Unoptimized code would fill an initialized buffer byte by byte.
+    let bytes = [UInt8](unsafeUninitializedCapacity: 65_536) { buffer, count in
+        count = max(0, recv(descriptor, buffer.baseAddress, buffer.count, 0))
+    }
+    received += bytes
+    return !bytes.isEmpty
 }
 
 /// Sets a 30-second receive timeout, so that a server that never responds fails the test instead of

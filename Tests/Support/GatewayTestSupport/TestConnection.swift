@@ -75,15 +75,17 @@ package final class TestConnection {
         guard parts.count >= 2, let status = Int(parts[1]) else {
             throw ClientError(message: "no status: \(head)")
         }
-        var count = 0
-        for line in head.split(separator: "\r\n") where line.hasPrefix("content-length:") {
-            count = Int(line.dropFirst(15).filter { $0 != " " }) ?? 0
+        // Searching by characters would take longer than the server needs for the request.
+        let (count, closes) = head.withCString { text -> (Int, Bool) in
+            let name = "\r\ncontent-length:"
+            let count = strstr(text, name).map { atol($0 + name.utf8.count) }
+            return (count ?? 0, strstr(text, "connection: close") != nil)
         }
         end += 4
         while received.count < end + count { try fill() }
         let body = Array(received[end..<end + count])
         received.removeFirst(end + count)
-        return (status, body, head.contains("connection: close"))
+        return (status, body, closes)
     }
 
     private func headEnd() throws -> Int {
@@ -104,9 +106,8 @@ package final class TestConnection {
     }
 
     private func fill() throws {
-        var buffer = [UInt8](repeating: 0, count: 65_536)
-        let count = recv(descriptor, &buffer, buffer.count, 0)
-        guard count > 0 else { throw ClientError(message: "the connection broke: \(errno)") }
-        received += buffer[..<count]
+        guard receive(from: descriptor, into: &received) else {
+            throw ClientError(message: "the connection broke: \(errno)")
+        }
     }
 }

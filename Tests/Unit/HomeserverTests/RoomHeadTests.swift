@@ -15,37 +15,31 @@ struct RoomHeadTests {
         + RandomRoom.users.map { StateSlot("m.room.member", $0.raw) }
         + (0..<3).map { StateSlot("m.room.third_party_invite", "token\($0)") }
 
-    /// Returns, as text, every property of a room head that a decision can read.
-    private func facets(_ head: RoomHead) -> [String] {
-        var facets = [
-            "last \(head.lastEventID?.raw ?? "none") at \(head.depth)", "public \(head.isPublic)",
-            "version \(head.version) key \(head.keyID)", "rules \(head.joinRules)",
-            "create \(head.power.map { "\($0.create)" } ?? "none")",
-            "levels \(head.power?.levels.map(levels) ?? "none")",
-        ]
+    /// Compares every property of a room head that a decision can read.
+    private func requireEqual(_ memory: RoomHead, _ rows: RoomHead) throws {
+        func compare<Value: Equatable>(_ name: String, _ read: (RoomHead) -> Value) throws {
+            // The macro is too slow to run for every value, so it only reports a difference.
+            if read(memory) != read(rows) { try #require(read(memory) == read(rows), "\(name)") }
+        }
+        try compare("last event") { $0.lastEventID }
+        try compare("depth") { $0.depth }
+        try compare("public") { $0.isPublic }
+        try compare("version") { $0.version }
+        try compare("key") { $0.keyID }
+        try compare("join rules") { $0.joinRules }
+        try compare("creation") { $0.power?.create }
+        try compare("power levels") { $0.power?.levels }
+        try compare("counts") { $0.counts }
+        try compare("stripped state") { $0.strippedState }
         for slot in Self.queriedSlots {
-            let event = head.event(at: slot)
-            facets.append("\(slot) \(event.map { "\($0)" } ?? "none")")
+            try compare(slot.description) { $0.event(at: slot) }
             if slot.type == "m.room.member" {
-                facets.append("\(slot) \(head.membership(of: UserID(trusted: slot.key)))")
+                try compare(slot.key) { $0.membership(of: UserID(trusted: slot.key)) }
             }
             if slot.type == "m.room.third_party_invite" {
-                let invite = head.thirdPartyInvite(token: slot.key)
-                facets.append("\(slot) \(invite.map { "\($0)" } ?? "none")")
+                try compare(slot.key) { $0.thirdPartyInvite(token: slot.key) }
             }
         }
-        facets.append("\(head.counts)")
-        facets.append("stripped \(head.strippedState)")
-        return facets
-    }
-
-    private func levels(_ levels: PowerLevels) -> String {
-        let fields = PowerLevels.Field.allCases.map { "\($0)=\(levels[$0].map { "\($0)" } ?? "-")" }
-        func list<Key>(_ table: [Key: PowerLevel]) -> [String] {
-            table.map { "\($0.key)=\($0.value)" }.sorted()
-        }
-        return
-            "\(fields) \(list(levels.events)) \(list(levels.notifications)) \(list(levels.users))"
     }
 
     @Test(
@@ -86,7 +80,7 @@ struct RoomHeadTests {
             let rows = try #require(
                 try leader.reader.roomHead(memory.roomID, loading: Self.queriedSlots)
             )
-            try #require(facets(memory) == facets(rows))
+            try requireEqual(memory, rows)
         }
         try take(try leader.run(.createRoom(RandomRoom.creation(version))))
         let room = try #require(head).roomID

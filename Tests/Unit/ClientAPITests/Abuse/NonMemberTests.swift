@@ -101,7 +101,8 @@ private struct AbandonedRoom {
             paths = paths.flatMap { path in choices.map { path.replacing("{\(name)}", with: $0) } }
         }
         return try paths.flatMap { path in
-            let path = path.replacing(/\{\w+\}/, with: "x")
+            let path =
+                path.utf8.contains(UInt8(ascii: "{")) ? path.replacing(/\{\w+\}/, with: "x") : path
             guard let target = users.first(where: { path.hasSuffix("m.room.member/" + $0) }) else {
                 return [(path, body(users.randomElement(using: &random)!, "invite", &random))]
             }
@@ -150,6 +151,8 @@ struct NonMemberTests {
         try await TestServer.run { server in
             var random = SeededGenerator(seed: UInt64(version.identifier) ?? 0)
             let states = ["ban", "leave", "invite"] + (version.hasKnocking ? ["knock"] : [])
+            let own = /\/(join|leave|knock)\b|m\.room\.member\/@outsider/
+            let join = /\/join\b/
             for (number, state) in states.enumerated() {
                 let scene = try await AbandonedRoom(server, version: version, number: number)
                 try await scene.setOutsider(state)
@@ -163,9 +166,8 @@ struct NonMemberTests {
                 // Requests about the user's own membership go last, because they end `state`. An
                 // invited user may join, and is then outside the scope of this property.
                 requests.shuffle(using: &random)
-                let own = /\/(join|leave|knock)\b|m\.room\.member\/@outsider/
                 let isJoin = { (request: (method: String, path: String, body: String)) in
-                    request.path.contains(/\/join\b/)
+                    request.path.contains(join)
                         || request.path.contains(own) && request.body.contains(#":"join""#)
                 }
                 if state == "invite" { requests.removeAll(where: isJoin) }

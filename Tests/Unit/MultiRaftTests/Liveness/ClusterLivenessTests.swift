@@ -316,24 +316,31 @@ struct ClosedTimestampTests {
             }
         }
         #expect(closings.count > 50)
-        for closing in closings { try check(closing, cluster) }
+        for (partition, closings) in Dictionary(grouping: closings, by: \.partition) {
+            try check(closings, of: partition, cluster)
+        }
     }
 
     /// Checks on every node that committed entries that no node had applied at the closing have a
     /// later timestamp.
-    private func check(_ closing: Closing, _ cluster: WatchedCluster) throws {
+    private func check(
+        _ closings: [Closing],
+        of partition: PartitionID,
+        _ cluster: WatchedCluster
+    ) throws {
         for machine in cluster.machines {
-            let log = try MessageLog.recover(closing.partition, from: machine.log, watermark: nil)
-                .log
-            var index = closing.applied.next
-            while index <= min(log.committed, log.lastIndex) {
-                let record = try log.record(at: index).entry
-                index = index.next
-                // An entry without facts has the timestamp of the preceding entry.
-                guard record.kind == .facts, !record.body.isEmpty else { continue }
-                #expect(record.clock > closing.clock, "\(closing.partition) at \(record.index)")
-                // Timestamps never decrease along a log, so checking the first entry is enough.
-                break
+            let log = try MessageLog.recover(partition, from: machine.log, watermark: nil).log
+            for closing in closings {
+                var index = closing.applied.next
+                while index <= min(log.committed, log.lastIndex) {
+                    let record = try log.record(at: index).entry
+                    index = index.next
+                    // An entry without facts has the timestamp of the preceding entry.
+                    guard record.kind == .facts, !record.body.isEmpty else { continue }
+                    #expect(record.clock > closing.clock, "\(closing.partition) at \(record.index)")
+                    // Timestamps never decrease along a log, so checking the first entry is enough.
+                    break
+                }
             }
         }
     }
