@@ -33,6 +33,10 @@ ACTIONS = {
     "backups/drill": ("cluster.manage", "backup.drill"),
     "users/invite": ("users.manage", "user.invite"),
     "users/revoke-invitation": ("users.manage", "invitation.revoke"),
+    "users/edit": ("users.manage", "user.edit"),
+    "users/link": ("users.manage", "user.link"),
+    "users/import": ("users.manage", "user.import"),
+    "users/sign-in-links": ("users.manage", "user.sign-in-links"),
     "users/role": ("roles.assign", "role.assign"),
     "users/reset": ("users.support", "user.recover"),
     "users/sign-out": ("users.support", "user.logout"),
@@ -118,6 +122,11 @@ class Objects:
             "backups/drill": ({"target": self.data.target}, {}),
             "users/invite": ({}, {"name": f"invited-{self.name}"}),
             "users/revoke-invitation": ({"name": f"invited-{self.name}"}, {}),
+            "users/edit": ({"name": user}, {"display_name": "Edited"}),
+            # No provider is configured, so a permitted role receives status 400.
+            "users/link": ({"name": user}, {"provider": "none", "subject": "1"}),
+            "users/import": ({}, {"csv": f"username\nimported-{self.name}"}),
+            "users/sign-in-links": ({}, {}),
             "users/role": ({"name": user}, {"role": "bot"}),
             "users/deactivate": ({"name": user}, {"confirmation": user}),
             "users/reactivate": ({"name": self.closed}, {}),
@@ -193,7 +202,7 @@ def test_each_role_sees_and_can_do_exactly_what_the_permission_table_says(contex
                 expected = 403, 403
                 denials.add((session.user, command))
             else:
-                expected = 200, {"cluster/remove": 202, "rooms/lift-hold": 202, "integrations/revoke-agent": 404}.get(path, 200)
+                expected = 200, {"cluster/remove": 202, "rooms/lift-hold": 202, "integrations/revoke-agent": 404, "users/link": 400}.get(path, 200)
             if (form.status, result.status) != expected:
                 mismatches.append(f"{role} at {path}: {form.status}, {result.status}: {result.text}")
             if path == "security/create-token":

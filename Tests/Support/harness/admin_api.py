@@ -47,9 +47,9 @@ class AdminAPI:
         created = json.loads(done.stdout)
         return cls(nodes, created["token"], created["id"])
 
-    def post(self, command, body=None, source=None):
+    def post(self, command, body=None, source=None, timeout=100):
         """Returns the status and the JSON body of the response."""
-        with Connection(next(self._cycle).port, token=self.token, timeout=100) as connection:
+        with Connection(next(self._cycle).port, token=self.token, timeout=timeout) as connection:
             connection.source = source
             response = connection.request("POST", PREFIX + command, body)
         assert response.headers["content-type"].startswith("application/json"), response.headers

@@ -20,6 +20,7 @@ PERMISSIONS = {
     "users.read":       ("✓ ✓ - - ✓ ✓", "user list, user show, rollout status, invitation list, ldap check"),
     "users.support":    ("✓ ✓ - - - ✓", "user unlock, user logout, user reset-password, user recover"),
     "users.manage":     ("✓ ✓ - - - -", "user create, user invite, user lock, user link, user unlink, user deactivate, "
+                                        "user edit, user import, user sign-in-links, "
                                         "user reactivate, user suspend, user unsuspend, invitation revoke, "
                                         "ldap confirm"),
     "users.erase":      ("2 2 - - - -", "user deactivate --erase"),
