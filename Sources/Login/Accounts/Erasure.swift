@@ -32,6 +32,11 @@ struct Erasures: Sendable {
         let noticeKeyIDs: [UInt64]
         do {
             noticeKeyIDs = try await notices.noticeKeys(of: account.userID)
+            if !commands.reading.isErased(account) {
+                try await AuditScope.recording(nil) {
+                    try await commands.preserveSharedState(of: account.userID)
+                }
+            }
         } catch {
             throw commands.matrixError(of: error, "notice")
         }

@@ -148,12 +148,13 @@ package struct AdminCommands: Sendable {
 }
 
 extension RoomRequest {
-    /// Returns the argument `room_id`. A malformed ID has the same error code as an unknown room.
+    /// Returns the argument `room_id`, in which the dispatcher has resolved any existing alias.
+    /// A malformed ID has the same error code as an unknown room.
     func room() throws(AdminFailure) -> RoomID {
         guard let room = RoomID(roomID) else {
             throw AdminFailure(
                 code: "M_NOT_FOUND",
-                message: "Room \(roomID) does not exist: the room ID is invalid."
+                message: "Room \(roomID) does not exist. Run `warbler room list` to find its ID."
             )
         }
         return room

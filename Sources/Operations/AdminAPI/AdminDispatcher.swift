@@ -50,7 +50,7 @@ package struct AdminDispatcher: Sendable {
         _ received: AdminRequest,
         _ progress: (JSONValue) -> Void
     ) throws(AdminFailure) -> JSONValue {
-        let (request, call) = CommandHandlers.shared.bind(received)
+        var (request, call) = CommandHandlers.shared.bind(received)
         guard let caller = request.caller else {
             throw .denied("The request is not authenticated.")
         }
@@ -60,6 +60,11 @@ package struct AdminDispatcher: Sendable {
         let ready = commands.withLock { $0 }
         let permit = try permit(request, rule, ready)
         try ready?.observe(request, rule)
+        // An alias can move, so the audit entry, the approval and the handler all get the room ID.
+        if let ready, let room = request.arguments["room_id"]?.string {
+            request.arguments["room_id"] = .string(try ready.resolvingAlias(room))
+            (request, call) = CommandHandlers.shared.bind(request)
+        }
         func work() throws(AdminFailure) -> JSONValue {
             try withoutActuallyEscaping(progress) { progress in
                 let context = CommandContext(
@@ -89,7 +94,8 @@ package struct AdminDispatcher: Sendable {
             guard let ready else { throw notReady }
             var command: CommandApproval?
             if !permit.needsApproval, request.remoteUser != nil,
-                rule.needsApproval(request, under: ready.configuration.approvals)
+                rule.needsApproval(request, under: ready.configuration.approvals),
+                try !ready.admitsToOpenRoom(request, rule)
             {
                 let wanted = CommandApproval(request, rule, auditEvent, node: ready.node)
                 if try !ready.useApproval(wanted, of: request, in: &auditEvent) { command = wanted }

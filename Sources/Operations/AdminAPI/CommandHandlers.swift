@@ -116,6 +116,17 @@ package struct CommandHandlers: Sendable {
         add(\.ldapConfirm) { try $0.server.syncLDAP(isConfirmed: true) }
         add(\.reportList) { try $0.server.listReports() }
         add(\.reportClose) { try $0.server.closeReport($1) }
+        add(\.reportRedact) { try $0.server.redactReportedEvent($1, by: $0.caller) }
+        add(\.roomCreate) { try $0.server.createRoom($1) }
+        add(\.roomAppoint) { .completed(try $0.server.appointRoomAdministrator($1)) }
+        add(\.roomAddMember) { .completed(try $0.server.addRoomMembers($1)) }
+        add(\.roomRemoveMember) { try $0.server.removeRoomMembers($1) }
+        add(\.roomArchive) { try $0.server.changeRoom($1.roomID, .setArchived(true)) }
+        add(\.roomUnarchive) { try $0.server.changeRoom($1.roomID, .setArchived(false)) }
+        add(\.roomReleaseAlias) { try $0.server.releaseAlias($1) }
+        add(\.roomNeedingSuccessor) {
+            NamedRoomsResponse(rooms: try $0.server.roomsNeedingSuccessor(to: $1.name))
+        }
         add(\.roomList) { try $0.server.listRooms($1) }
         add(\.roomShow) { try $0.server.showRoom($1) }
         add(\.holdPlace) { try $0.server.placeHold($1) }

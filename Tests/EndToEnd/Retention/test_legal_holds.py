@@ -99,7 +99,7 @@ def test_export_needs_approval_and_erasure_waits_for_the_hold(context, tmp_path)
     ]
 
     refused = olga.ask("hold.export", {"room_id": "not a room"})[1]
-    assert not refused["ok"] and "the room ID is invalid" in str(refused), refused
+    assert not refused["ok"] and "does not exist. Run `warbler room list`" in str(refused), refused
     export = ("hold", "export", room, str(tmp_path / "held"))
     request = olga.json(*export)
     assert request["state"] == "pending" and not list((tmp_path / "held").iterdir())

@@ -361,6 +361,48 @@ struct GoldenCommand: Sendable, CustomStringConvertible {
             hex: "b0010421723a74010440613a74"
         ),
         GoldenCommand(
+            action: .administerRoom(
+                AdministerRoom(
+                    .add([Member(userID: alice, keyID: 5, displayName: nil, avatarURL: nil)]),
+                    in: "!r:t"
+                )
+            ),
+            hex: "52010421723a7401010440613a74050000"
+        ),
+        GoldenCommand(
+            action: .administerRoom(AdministerRoom(.remove([alice]), in: "!r:t")),
+            hex: "52010421723a7402010440613a74"
+        ),
+        GoldenCommand(
+            action: .administerRoom(
+                AdministerRoom(
+                    .appoint(Member(userID: alice, keyID: 5, displayName: nil, avatarURL: nil)),
+                    in: "!r:t"
+                )
+            ),
+            hex: "52010421723a74030440613a74050000"
+        ),
+        GoldenCommand(
+            action: .administerRoom(AdministerRoom(.redact("$e"), in: "!r:t")),
+            hex: "52010421723a7404022465"
+        ),
+        GoldenCommand(
+            action: .administerRoom(AdministerRoom(.withdraw("#a:t"), in: "!r:t")),
+            hex: "52010421723a74050423613a74"
+        ),
+        GoldenCommand(
+            action: .administerRoom(AdministerRoom(.setArchived(true), in: "!r:t")),
+            hex: "52010421723a740601"
+        ),
+        GoldenCommand(
+            action: .administerRoom(AdministerRoom(.addChild("!c:t"), in: "!r:t")),
+            hex: "52010421723a74070421633a74"
+        ),
+        GoldenCommand(
+            action: .administerRoom(AdministerRoom(.resend("$e"), in: "!r:t")),
+            hex: "52010421723a7408022465"
+        ),
+        GoldenCommand(
             action: .setInvitation(SetInvitation(InvitationSet(userID: alice, row: nil))),
             hex: "b1010440613a7400"
         ),

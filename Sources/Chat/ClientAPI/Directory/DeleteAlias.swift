@@ -72,16 +72,9 @@ extension Call {
         } catch let error as MatrixError where error.code == .notFound {
             return
         }
-        let before = try JSONValue(parsing: state)
-        var content = before
-        func matches(_ value: JSONValue?) -> Bool {
-            value?.string.flatMap { RoomAlias($0) } == alias
+        guard let content = try JSONValue(parsing: state).withoutCanonicalAlias(alias) else {
+            return
         }
-        if matches(content["alias"]) { content["alias"] = nil }
-        if let others = content["alt_aliases"]?.elements {
-            content["alt_aliases"] = .array(others.filter { !matches($0) })
-        }
-        guard content != before else { return }
         do throws(MatrixError) {
             try await sendStateEvent(type, try content.canonicalContent(), in: roomID)
         } catch {

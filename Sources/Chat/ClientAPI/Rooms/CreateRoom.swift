@@ -76,64 +76,17 @@ extension Call {
         }
         let (creator, invitees) = (members[0], Array(members.dropFirst()))
         let events = try RoomDraft(request, creator: creator, invitees: invitees).events()
-        // Up to room version 11, the server chooses the room ID. From version 12 it is the hash of
-        // the create event, and the partition's leader finds an ID that maps to its partition.
-        let minted = request.version.roomIDIsCreateHash ? nil : mintRoomID(in: partitions)
-        let home = minted.map { partition(of: $0) } ?? partitions.randomElement() ?? .control
-        if let alias = request.alias {
-            try await checkMayManage(alias)
-            try await perform(
-                .reserveAlias(
-                    ReserveAlias(
-                        alias: alias,
-                        roomID: minted ?? RoomID(trusted: "!\(gateway.node.mintCommandID())"),
-                        creator: user,
-                        confirm: false
-                    )
-                ),
-                in: partition(of: alias)
-            )
-        }
-        do throws(MatrixError) {
-            return try await perform(
-                .createRoom(
-                    CreateRoom(
-                        creator: creator,
-                        version: request.version,
-                        roomID: minted,
-                        events: events,
-                        isPublic: request.isPublished,
-                        alias: request.alias,
-                        isDirect: request.isDirect
-                    )
-                ),
-                in: home
-            )
-        } catch {
-            // Release the alias after a definite failure. If the outcome is unknown, the
-            // reservation is left to expire.
-            if let alias = request.alias, error.status < 500 {
-                _ = try? await perform(
-                    .removeAlias(RemoveAlias(alias: alias)),
-                    in: partition(of: alias)
-                )
-            }
-            // A forbidden error here means that the requested events are inconsistent, not that the
-            // user lacks permission.
-            throw error.code == .forbidden
-                ? MatrixError(.invalidRoomState, error.message) : error
-        }
-    }
-
-    /// Generates random room IDs until one maps to any of `partitions`.
-    func mintRoomID(in partitions: [PartitionID]) -> RoomID {
-        let letters = Array("ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz".utf8)
-        while true {
-            let local = gateway.node.random(15).map { letters[Int($0) % letters.count] }
-            let text = "!\(String(decoding: local, as: UTF8.self)):\(settings.serverName)"
-            let roomID = RoomID(trusted: text)
-            if partitions.contains(partition(of: roomID)) { return roomID }
-        }
+        if let alias = request.alias { try await checkMayManage(alias) }
+        let creation = CreateRoom(
+            creator: creator,
+            version: request.version,
+            roomID: nil,
+            events: events,
+            isPublic: request.isPublished,
+            alias: request.alias,
+            isDirect: request.isDirect
+        )
+        return try await gateway.createRoom(creation, in: partitions, for: self)
     }
 }
 

@@ -149,7 +149,8 @@ extension Call {
         return CreateRoom(
             creator: member,
             version: version,
-            roomID: version.roomIDIsCreateHash ? nil : mintRoomID(in: [partition(of: roomID)]),
+            roomID: version.roomIDIsCreateHash
+                ? nil : gateway.mintRoomID(in: [partition(of: roomID)]),
             events: first + plan.batches(skipping: { _ in false })[0],
             isPublic: false,
             alias: nil,

@@ -20,7 +20,18 @@ extension Gateway {
         )
     }
 
-    fileprivate func services(
+    /// Throws `M_EXCLUSIVE` if a service other than `creator` has reserved an alias.
+    package func checkNotReserved(
+        alias: RoomAlias,
+        by creator: IntegrationID? = nil
+    ) async throws(MatrixError) {
+        if try await services(otherThan: creator).contains(where: { $0.aliases.isExclusive(alias) })
+        {
+            throw .exclusive("This alias is reserved for an application service")
+        }
+    }
+
+    private func services(
         otherThan id: IntegrationID?
     ) async throws(MatrixError) -> [AppServiceRegistration] {
         do {
@@ -51,10 +62,7 @@ extension Call {
         if appService?.appService?.aliases.matches(alias) == false {
             throw .exclusive("This alias is not in the application service's namespace")
         }
-        let others = try await gateway.services(otherThan: authenticated?.mac.service?.id)
-        if others.contains(where: { $0.aliases.isExclusive(alias) }) {
-            throw .exclusive("This alias is reserved for an application service")
-        }
+        try await gateway.checkNotReserved(alias: alias, by: authenticated?.mac.service?.id)
     }
 }
 

@@ -155,8 +155,7 @@ package struct WebhookAdministration: Sendable {
         }
         var rooms: [RoomID] = []
         for name in names {
-            let aliased = try RoomAlias(name).flatMap { try view.alias($0)?.roomID }
-            guard let id = aliased ?? RoomID(name), let room = try view.room(id) else {
+            guard let id = try view.roomID(named: name), let room = try view.room(id) else {
                 throw MatrixError.notFound(
                     "The room \(name.prefix(identifierBytesMax)) does not exist. "
                         + "Run `warbler room list` to find its ID."

@@ -112,6 +112,11 @@ package final class EventDecryptor: Sendable {
         if ["m.room.create", "m.room.encryption", "m.room.retention"].contains(row.type) {
             return Array(row.clear)
         }
+        // The server still enforces these rules, and members must still find a replacement room.
+        let rules: [ByteString] = [
+            "m.room.power_levels", "m.room.join_rules", "m.room.server_acl", "m.room.tombstone",
+        ]
+        if row.stateKey == "", rules.contains(row.type) { return Array(row.clear) }
         return try version?.redactedContent(type: row.type.raw, content: Array(row.clear))
             ?? ContentParts.emptyObject
     }

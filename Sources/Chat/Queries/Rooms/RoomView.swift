@@ -7,13 +7,15 @@ import Projections
 /// A view of the room state that endpoints need for their own checks and for the evidence that they
 /// attach to commands. It reads only the unencrypted parts of the state.
 package struct RoomView: Sendable {
-    private let rows: StateReader
-    private let room: RoomRow
-    private let view: ReadView
+    let roomID: RoomID
+    let rows: StateReader
+    let room: RoomRow
+    let view: ReadView
 
     fileprivate init?(_ roomID: RoomID, _ view: ReadView) throws {
         rows = view.home(of: roomID)
         guard let room = try rows.room(roomID) else { return nil }
+        self.roomID = roomID
         self.room = room
         self.view = view
     }
@@ -110,7 +112,7 @@ package struct RoomView: Sendable {
         try view.mappingErrors { try rows.head(room)?.isPublic ?? false }
     }
 
-    private func content(
+    func content(
         _ type: ByteString,
         _ key: ByteString = ""
     ) throws(MatrixError) -> JSONView? {

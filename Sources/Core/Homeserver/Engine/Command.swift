@@ -75,6 +75,7 @@ package struct Command: Hashable, Sendable {
         case setInvitation(SetInvitation)
         case setServiceToken(SetServiceToken)
         case closeRoom(CloseRoom)
+        case administerRoom(AdministerRoom)
         case setExternalAccount(SetExternalAccount)
         case createExternalAccount(CreateExternalAccount)
         case endBrowserSessions(EndBrowserSessions)
@@ -217,6 +218,7 @@ extension Command.Action {
         case .setInvitation(let command): command
         case .setServiceToken(let command): command
         case .closeRoom(let command): command
+        case .administerRoom(let command): command
         case .setExternalAccount(let command): command
         case .createExternalAccount(let command): command
         case .endBrowserSessions(let command): command
@@ -350,6 +352,7 @@ extension Command.Action {
         case ChangeGroups.kind: self = .changeGroups(try .read(version, from: &reader))
         case SyncLinkedMembers.kind: self = .syncLinkedMembers(try .read(version, from: &reader))
         case SetInvitation.kind: self = .setInvitation(try .read(version, from: &reader))
+        case AdministerRoom.kind: self = .administerRoom(try .read(version, from: &reader))
         case CloseRoom.kind: self = .closeRoom(try .read(version, from: &reader))
         case AdvanceApproval.kind: self = .advanceApproval(try .read(version, from: &reader))
         case SetExternalAccount.kind:

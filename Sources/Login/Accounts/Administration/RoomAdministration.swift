@@ -9,7 +9,7 @@ import Queries
 
 /// Administrative operations on rooms.
 package struct RoomAdministration: Sendable {
-    private let gateway: Gateway
+    let gateway: Gateway
 
     package init(_ gateway: Gateway) { self.gateway = gateway }
 
@@ -70,7 +70,7 @@ package struct RoomAdministration: Sendable {
         }
     }
 
-    private func room(_ roomID: RoomID) async throws -> RoomView {
+    func room(_ roomID: RoomID) async throws -> RoomView {
         guard let room = try await gateway.reading.latest([roomID]).room(roomID) else {
             throw MatrixError.notFound("Room \(roomID) does not exist.")
         }

@@ -83,6 +83,7 @@ extension AdminCommands {
             }
             if let roomID = request.arguments["room_id"]?.string {
                 _ = try RoomRequest(roomID: roomID).room()
+                if rule.grantsRoomAccess { _ = try manageableRoom(roomID) }
             }
             let pending = try waiting {
                 try await roles.request(command.purpose, of: command.subject)

@@ -142,21 +142,30 @@ extension AdminCommands {
         _ progress: (JSONValue) -> Void
     ) throws(AdminFailure) -> DeactivationResponse {
         let name = request.name
+        func listingRooms(_ response: DeactivationResponse) -> DeactivationResponse {
+            var response = response
+            // The deactivation has succeeded, even if a room is unavailable.
+            if let rooms = try? roomsNeedingSuccessor(to: name), !rooms.isEmpty {
+                response.roomsNeedingSuccessor = rooms
+            }
+            return response
+        }
         guard request.erase else {
             let user = try waiting { [accounts = administration(by: caller)] in
                 try await accounts.deactivate(name, erase: false)
             }
-            return DeactivationResponse(userID: user)
+            return listingRooms(DeactivationResponse(userID: user))
         }
         let user = try waiting { [accounts] in try accounts.userID(name) }
         let erasure = try trackingErasure(progress) { [accounts] in
             _ = try await accounts.deactivate(name, erase: true)
         }
-        return DeactivationResponse(
+        let response = DeactivationResponse(
             userID: user,
             erasure: erasure?.state ?? Self.deferredErasure,
             pendingNodes: erasure?.pendingNodes
         )
+        return listingRooms(response)
     }
 
     func reactivate(_ request: NameRequest) throws(AdminFailure) -> AccountResponse {

@@ -89,7 +89,10 @@ extension AdminCommands {
             )
             return export
         }
-        return HoldExportResponse(ticket: tickets.ticket(for: scope, until: expiry))
+        return HoldExportResponse(
+            ticket: tickets.ticket(for: scope, until: expiry),
+            roomID: roomID.raw
+        )
     }
 
     func readHeldContent(

@@ -1,11 +1,14 @@
+import Accounts
 import AdminProtocol
+import AuditLog
+import Commands
 import GatewayCore
 import Homeserver
 import MatrixModel
 import Primitives
 import Queries
 
-/// The commands that list and close abuse reports.
+/// The commands that list and handle abuse reports.
 extension AdminCommands {
     private func openReports() throws(AdminFailure) -> [ReportView] {
         try waiting { [gateway] in
@@ -38,7 +41,36 @@ extension AdminCommands {
     }
 
     func closeReport(_ request: IDRequest) throws(AdminFailure) -> IDResponse {
-        let id = request.id
+        let open = try openReport(request.id)
+        _ = try submit(.closeReport(CloseReport(open.report)), to: open.partition)
+        return IDResponse(id: request.id)
+    }
+
+    /// Redacts a reported event and closes the report. This works in direct chats too, because one
+    /// of their members has asked for it.
+    func redactReportedEvent(
+        _ request: IDRequest,
+        by caller: AdminCaller
+    ) throws(AdminFailure) -> IDResponse {
+        let report = try openReport(request.id).report
+        guard let eventID = report.eventID else {
+            throw .badArgument("This report names no event. Run `warbler report close` instead.")
+        }
+        guard report.userID != caller.remoteUser else {
+            throw .denied("You made this report yourself. Ask another moderator to handle it.")
+        }
+        let roomID = RoomID(trusted: report.roomID.raw)
+        try waiting {
+            var event = AuditScope.event
+            event?.personal += [AuditDetail("room", roomID.raw), AuditDetail("event", eventID.raw)]
+            try await AuditScope.recording(event) {
+                try await roomAdministration.apply(.redact(eventID), to: roomID)
+            }
+        }
+        return try closeReport(request)
+    }
+
+    private func openReport(_ id: String) throws(AdminFailure) -> ReportView {
         guard let one = try openReports().first(where: { name($0) == id }) else {
             throw AdminFailure(
                 code: "M_NOT_FOUND",
@@ -47,7 +79,6 @@ extension AdminCommands {
                     """
             )
         }
-        _ = try submit(.closeReport(CloseReport(one.report)), to: one.partition)
-        return IDResponse(id: id)
+        return one
     }
 }

@@ -21,6 +21,8 @@ extension ConsoleAction {
         closeReport, quarantineFile, releaseFile, placeHold, liftHold,
         createGroup, renameGroup, deleteGroup, addGroupMembers, removeGroupMember, linkGroup,
         saveGroupLink, unlinkGroup, confirmRemovals,
+        redactReport, createRoom, appointAdministrator, addRoomMembers, removeRoomMember,
+        archiveRoom, unarchiveRoom, releaseAlias,
         pauseIntegration, resumeIntegration, removeIntegration, stopAgents, resumeAgents,
         skipEvents, resendEvents, discardEvents,
         revokeAgent, changePolicy, resetPolicy,

@@ -1,5 +1,6 @@
 import AdminProtocol
 import Localization
+import MatrixModel
 import WebUI
 
 extension ConsolePage {
@@ -61,6 +62,8 @@ extension ConsoleContext {
 
     fileprivate func card(of integration: IntegrationResponse) -> HTML {
         let rights = integration.rights.map { right -> HTML in "<div>\(message(right))</div>" }
+        let roomIDs = integration.rights.flatMap { $0.split(separator: " ") }
+            .compactMap { RoomID(String($0))?.raw }
         let owner = integration.owner
         var rows: [(String, HTML)] = [
             (statusLabel, state(of: integration)),
@@ -68,6 +71,9 @@ extension ConsoleContext {
         ]
         if let backlog = integration.backlog {
             rows.append((t("Backlog"), "\(number(backlog))"))
+        }
+        if !roomIDs.isEmpty, can(\.roomShow) {
+            rows.append((t("Rooms"), HTML(joining: roomIDs.map(roomNames(roomIDs)))))
         }
         rows += [
             (t("Rights"), HTML(joining: rights)),

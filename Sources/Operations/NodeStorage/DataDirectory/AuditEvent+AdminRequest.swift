@@ -16,10 +16,12 @@ extension AuditEvent {
     private static let listByteLimits = [
         "networks": 1 << 20, "addresses": argumentByteLimit, "loss_ids": argumentByteLimit,
         "reach": 1 << 20, "discard": 1 << 20, "confirm": 1 << 20, "value": argumentByteLimit,
+        "users": 1 << 20,
     ]
     /// The arguments that contain personal data, which is stored encrypted.
     private static let personalArguments = [
         "sign_in_changes", "subject", "address", "networks", "value",
+        "user", "users", "administrator", "parent",
     ]
 
     /// Creates the audit event for a `warbler` CLI command.

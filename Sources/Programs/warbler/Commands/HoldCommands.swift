@@ -30,7 +30,7 @@ struct HoldPlace: ParsableCommand {
             """
     )
 
-    @Argument(help: "The ID of the room, which begins with an exclamation mark.") var room: String
+    @Argument(help: .room) var room: String
     @OptionGroup var node: NodeOptions
 
     func run() throws { node.show(try node.call(\.holdPlace, .init(roomID: room))) }
@@ -62,7 +62,7 @@ struct HoldLift: ParsableCommand {
             """
     )
 
-    @Argument(help: "The ID of the room, which begins with an exclamation mark.") var room: String
+    @Argument(help: .room) var room: String
     @Flag(help: "Also lift the holds that room upgrades have passed on from this room.")
     var withReplacements = false
     @Flag(help: "Do not ask for confirmation.") var yes = false
@@ -93,7 +93,7 @@ struct HoldExport: ParsableCommand {
             """
     )
 
-    @Argument(help: "The ID of the room, which begins with an exclamation mark.") var room: String
+    @Argument(help: .room) var room: String
     @Argument(help: "A new or empty directory on this machine.") var directory: String
     @OptionGroup var node: NodeOptions
 
@@ -109,7 +109,11 @@ struct HoldExport: ParsableCommand {
             try ensureOwnDirectory(directory)
             switch try node.call(\.holdExport, .init(roomID: room)) {
             case .pending(let approval): node.show(approval)
-            case .completed(let export): try write(export.ticket)
+            case .completed(let export):
+                // An alias could move to another room during the export.
+                var resolved = self
+                resolved.room = export.roomID ?? room
+                try resolved.write(export.ticket)
             }
         } catch let failure as SystemFailure {
             throw Outcome.fail("Cannot write the export: \(failure).", Outcome.refused)

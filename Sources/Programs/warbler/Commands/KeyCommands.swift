@@ -125,7 +125,7 @@ struct KeysShredRoom: ParsableCommand {
             """
     )
 
-    @Argument(help: "The ID of the room, which begins with an exclamation mark.") var room: String
+    @Argument(help: .room) var room: String
     @Flag(help: "Do not ask for confirmation.") var yes = false
     @OptionGroup var node: NodeOptions
 

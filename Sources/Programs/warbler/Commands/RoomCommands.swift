@@ -6,8 +6,12 @@ import MatrixModel
 struct RoomCommands: ParsableCommand {
     static let configuration = CommandConfiguration(
         commandName: "room",
-        abstract: "List and inspect rooms, without their messages.",
-        subcommands: [RoomList.self, RoomShow.self]
+        abstract: "Create, inspect and manage rooms, without reading their messages.",
+        subcommands: [
+            RoomList.self, RoomShow.self, RoomCreate.self, RoomAppoint.self, RoomAddMember.self,
+            RoomRemoveMember.self, RoomArchiveCommand.self, RoomUnarchive.self,
+            RoomReleaseAlias.self, RoomNeedingSuccessor.self,
+        ]
     )
 }
 
@@ -21,8 +25,7 @@ struct RoomShow: ParsableCommand {
             """
     )
 
-    @Argument(help: "The ID of the room, which begins with an exclamation mark, or an alias.")
-    var room: String
+    @Argument(help: .room) var room: String
     @OptionGroup var node: NodeOptions
 
     func run() throws {

@@ -179,7 +179,11 @@ struct UserDeactivate: ParsableCommand {
                 cancelled: "Cancelled. No changes were made."
             )
         }
-        node.show(try node.call(\.userDeactivate, .init(name: name, erase: erase)))
+        let result = try node.call(\.userDeactivate, .init(name: name, erase: erase))
+        node.show(result)
+        if !node.json, case .completed(let done) = result, done.roomsNeedingSuccessor != nil {
+            Terminal.note("For each of these rooms, run `warbler room appoint ROOM USER`.\n")
+        }
     }
 }
 

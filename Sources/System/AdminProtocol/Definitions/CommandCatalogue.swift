@@ -267,6 +267,35 @@ package struct CommandCatalogue: Sendable {
     package let reportClose = AdminCommand<IDRequest, IDResponse>(
         "report.close", .moderateRooms, .atomicWrite(Text("Close abuse report")),
         effect: .nonDestructive, about: [.argument("id")])
+    /// The user who reported the event takes the place of an approver.
+    package let reportRedact = AdminCommand<IDRequest, IDResponse>(
+        "report.redact", .moderateRooms, .atomicWrite(Text("Delete reported message")),
+        effect: .nonDestructive, about: [.argument("id")])
+
+    package let roomCreate = AdminCommand<RoomCreateRequest, NamedRoom>(
+        "room.create", .manageRooms, .atomicWrite(Text("Create room")), effect: .nonDestructive,
+        about: [.argument("name")], audited: ["public", "space", "parent", "administrator"])
+    package let roomAppoint = AdminCommand<RoomAppointRequest, Approvable<NamedRoom>>(
+        "room.appoint", .manageRooms, .atomicWrite(Text("Appoint administrator")),
+        effect: .grantsRoomAccess(), about: [.argument("room_id")], audited: ["user"])
+    package let roomAddMember = AdminCommand<RoomMembersRequest, Approvable<NamedRoom>>(
+        "room.add-member", .manageRooms, .atomicWrite(Text("Add to room")),
+        effect: .grantsRoomAccess(), about: [.argument("room_id")], audited: ["users"])
+    package let roomRemoveMember = AdminCommand<RoomMembersRequest, NamedRoom>(
+        "room.remove-member", .manageRooms, .atomicWrite(Text("Remove from room")),
+        effect: .nonDestructive, about: [.argument("room_id")], audited: ["users"])
+    package let roomArchive = AdminCommand<RoomRequest, NamedRoom>(
+        "room.archive", .manageRooms, .atomicWrite(Text("Archive room")), effect: .nonDestructive,
+        about: [.argument("room_id")])
+    package let roomUnarchive = AdminCommand<RoomRequest, NamedRoom>(
+        "room.unarchive", .manageRooms, .atomicWrite(Text("Unarchive room")),
+        effect: .nonDestructive, about: [.argument("room_id")])
+    package let roomReleaseAlias = AdminCommand<RoomAliasRequest, NamedRoom>(
+        "room.release-alias", .manageRooms, .atomicWrite(Text("Release address")),
+        effect: .nonDestructive, about: [.argument("alias")])
+    package let roomNeedingSuccessor = AdminCommand<NameRequest, NamedRoomsResponse>(
+        "room.needing-successor", .moderateRooms, .read(Text("List rooms")), effect: .readOnly,
+        about: [.user("name")])
 
     package let roomList = AdminCommand<RoomListRequest, RoomListResponse>(
         "room.list", .moderateRooms, .read(Text("List rooms")), effect: .readOnly)

@@ -51,6 +51,9 @@ package struct CommandRule: Sendable {
         )
         /// A matching request gives access to content, and always needs approval.
         case disclosesContent(when: @Sendable (AdminRequest) -> Bool = { _ in true })
+        /// A matching request gives users access to the room `room_id`. It needs approval, unless the
+        /// room is public or has never had a member.
+        case grantsRoomAccess(when: @Sendable (AdminRequest) -> Bool = { _ in true })
         /// A matching request irreversibly destroys content, and always needs approval.
         case destroysContent(when: @Sendable (AdminRequest) -> Bool = { _ in true })
         /// Like `destroysContent` if the argument `force` is true, and otherwise like `sensitive`.
@@ -134,6 +137,11 @@ package struct CommandRule: Sendable {
         }
     }
 
+    /// Whether the state of the room `room_id` can exempt a request from its approval.
+    package var grantsRoomAccess: Bool {
+        if case .grantsRoomAccess = effect { true } else { false }
+    }
+
     /// Returns whether a remote caller needs two-person approval for a request, apart from the
     /// approval that the permission for an erasure requires.
     package func needsApproval(
@@ -144,6 +152,7 @@ package struct CommandRule: Sendable {
         case .readOnly, .nonDestructive: false
         case .erasure: !action.isErasure
         case .disclosesContent(let applies), .destroysContent(let applies): applies(request)
+        case .grantsRoomAccess(let applies): applies(request)
         case .destroysContentIfForced(let action):
             request.flag("force") || settings.requiredFor.contains(action)
         case .sensitive(let action, let applies):

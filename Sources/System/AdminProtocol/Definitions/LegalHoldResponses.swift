@@ -30,7 +30,9 @@ package struct LegalHoldListResponse: Codable, Sendable {
 package struct HoldExportResponse: Codable, Sendable {
     /// The ticket with which the caller reads the room's events through `hold.read`.
     package let ticket: String
-    package init(ticket: String) { self.ticket = ticket }
+    /// The exported room. Release 0.9.0 omits it.
+    package let roomID: String?
+    package init(ticket: String, roomID: String) { (self.ticket, self.roomID) = (ticket, roomID) }
 }
 
 /// The arguments of `hold.read`.

@@ -155,6 +155,8 @@ package struct DeactivationResponse: Codable, Sendable {
     package let userID: UserID
     package let erasure: String?
     package let pendingNodes: [Int64]?
+    /// The rooms that have lost their last administrator, if any. See `room.appoint`.
+    package var roomsNeedingSuccessor: [NamedRoom]?
     package init(userID: UserID, erasure: String? = nil, pendingNodes: [Int64]? = nil) {
         (self.userID, self.erasure, self.pendingNodes) = (userID, erasure, pendingNodes)
     }

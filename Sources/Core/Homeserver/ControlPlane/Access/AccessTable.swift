@@ -19,6 +19,7 @@ package enum AccessAction: String, CaseIterable, Sendable {
     case manageUsers = "users.manage"
     case eraseUsers = "users.erase"
     case moderateRooms = "rooms.moderate"
+    case manageRooms = "rooms.manage"
     case eraseRooms = "rooms.erase"
     case manageRetention = "retention.manage"
     case readHolds = "holds.read"
@@ -66,6 +67,7 @@ package enum AccessAction: String, CaseIterable, Sendable {
         case .manageUsers: .roles([.owner, .administrator])
         case .eraseUsers: .roles([.owner, .administrator])
         case .moderateRooms: .roles([.owner, .administrator, .moderator])
+        case .manageRooms: .roles([.owner, .administrator])
         case .eraseRooms: .roles([.owner, .administrator, .moderator])
         case .manageRetention: .roles([.owner, .administrator])
         case .readHolds: .roles([.owner, .administrator, .auditor])
@@ -136,6 +138,8 @@ package enum AccessAction: String, CaseIterable, Sendable {
             "Deactivate an account and permanently erase its messages and files."
         case .moderateRooms:
             "List and show rooms, handle abuse reports, and list, quarantine and delete media."
+        case .manageRooms:
+            "Create and archive rooms, and change their members. Access to a private room needs approval."
         case .eraseRooms:
             "Permanently erase the contents of a room by destroying its key."
         case .manageRetention:

@@ -17,7 +17,10 @@ package struct ApprovalRow: Row {
 
         /// Release 0.9.0 cannot decode a permission that it does not have.
         var requiredLevel: FeatureLevel {
-            if case .command(_, .manageAudit, _) = self { .integrations } else { .first }
+            switch self {
+            case .command(_, .manageAudit, _), .command(_, .manageRooms, _): .integrations
+            default: .first
+            }
         }
 
         func encode(into writer: inout ByteWriter) {

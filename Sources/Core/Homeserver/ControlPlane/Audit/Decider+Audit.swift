@@ -34,6 +34,9 @@ extension Decider {
             if draft.event.actor == ByteString(new.userID) { draft.actorKey = new.keyID }
             if draft.event.subject == ByteString(new.userID) { draft.subjectKey = new.keyID }
         }
+        for case .roomCreated(let new) in facts where payload is CreateRoom {
+            draft.event.personal.append(AuditDetail("room", new.roomID.raw))
+        }
         // The entry lists the devices that were actually removed, not those that the request named.
         for case .devicesRemoved(let removed) in facts where draft.event.action == "logout" {
             draft.event.device = ByteString(

@@ -17,17 +17,15 @@ extension Decider {
         _ context: DecisionContext
     ) throws -> [Fact] {
         // The client's transaction ID belongs only to the event that the client has sent.
-        let author = EventAuthor(sender: author.sender, senderKeyID: author.senderKeyID)
+        let author = EventAuthor(
+            sender: author.sender,
+            senderKeyID: author.senderKeyID,
+            isServer: author.isServer
+        )
         var facts: [Fact] = []
         defer { rooms[head.roomID] = head }
         for (offset, edit) in try edits(of: target, in: head.roomID).enumerated() {
-            var content = JSONWriter()
-            content.object { $0.member("redacts", edit) }
-            let draft = EventIntent(
-                type: "m.room.redaction",
-                content: content.finish(),
-                redacts: edit
-            )
+            let draft = EventIntent(redacting: edit)
             let result = try append(draft, by: author, to: &head, ordinal: offset + 1, context)
             // The redaction of the power levels can end the author's right to send events.
             guard case .success(let appended) = result else { break }

@@ -117,7 +117,8 @@ package struct CreateRoom: CommandPayload {
         let author = EventAuthor(
             sender: creator.userID,
             senderKeyID: creator.keyID,
-            isDirect: isDirect
+            isDirect: isDirect,
+            isServer: creator.userID.isServerNoticesUser
         )
         var facts: [Fact] = [
             .roomCreated(

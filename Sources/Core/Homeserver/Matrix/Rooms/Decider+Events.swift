@@ -30,6 +30,8 @@ struct EventAuthor {
     /// Whether setting state to its current value returns the existing event instead of creating
     /// one.
     var mayRepeat = false
+    /// Whether the server itself creates the event, which exempts it from the authorization rules.
+    var isServer = false
 }
 
 extension Decider {
@@ -75,7 +77,18 @@ extension Decider {
         let authSlots = authEventSlots(for: authorizable, in: head.version)
         head.evict(upTo: context.visible)
         try rows.loadState(authSlots, in: &head)
-        if let denial = authorize(authorizable, in: head.version, state: head).denial {
+        if head.isArchived, !author.isServer,
+            !RoomArchive.permits(draft, content: content)
+        {
+            return .failure(
+                .rejected(
+                    .forbidden("This room is archived. Ask a server administrator to unarchive it.")
+                )
+            )
+        }
+        if !author.isServer,
+            let denial = authorize(authorizable, in: head.version, state: head).denial
+        {
             return .failure(.rejected(.forbidden(denial.description)))
         }
         if let refusal = try validate(draft, by: author, &head) { return .failure(refusal) }

@@ -56,6 +56,13 @@ package struct EventIntent: Hashable, Sendable {
         self.subject = subject
     }
 
+    /// Creates a redaction without a reason.
+    init(redacting target: EventID) {
+        var content = JSONWriter()
+        content.object { $0.member("redacts", target) }
+        self.init(type: "m.room.redaction", content: content.finish(), redacts: target)
+    }
+
     func encode(into writer: inout ByteWriter) {
         writer.string(type)
         writer.optional(stateKey)

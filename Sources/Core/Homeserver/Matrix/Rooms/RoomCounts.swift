@@ -145,7 +145,8 @@ extension StoredEvent {
     /// The size of the stored content in bytes, including the encrypted parts.
     var storedBytes: Int { clear.count + senderSealed.count + subjectSealed.count }
 
-    fileprivate var hasContent: Bool {
+    /// Whether the event is neither redacted nor empty.
+    package var hasContent: Bool {
         redactedBy == nil && contentSize > UInt32(emptyObjectCount)
     }
 }

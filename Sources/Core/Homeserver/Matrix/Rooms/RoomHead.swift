@@ -26,6 +26,7 @@ package struct RoomHead: AuthorizationState, Sendable {
     let number: UInt64
     package private(set) var power: RoomPower?
     package private(set) var joinRules = JoinRules.absent
+    private(set) var isArchived = false
     private var create: CreateContent?
     private var known: [StateSlot: CachedSlot] = [:]
     /// Whether all of the room's state is in memory, as it is for a new room.
@@ -202,6 +203,7 @@ package struct RoomHead: AuthorizationState, Sendable {
             create = try? CreateContent(content?.root, sender: event.sender)
             power = create.map { RoomPower(create: $0, levels: nil) }
         case "m.room.power_levels":
+            isArchived = RoomArchive.isMarked(event)
             let content = try? JSONDocument(parsing: event.clear)
             if let create, let levels = try? PowerLevels(content?.root, in: version) {
                 power = RoomPower(create: create, levels: levels)

@@ -18,9 +18,12 @@ extension ConsolePage {
                 ["id": report.id],
                 label: c.t("Review")
             )
+            let redact: HTML =
+                report.eventID == nil ? "" : c.button(.redactReport, ["id": report.id])
             return """
                 <li><div><p><strong>\(c.title(of: report))</strong></p>\
-                \(c.facts(c.details(of: report, rooms, charactersMax: 200)))</div>\(review)</li>
+                \(c.facts(c.details(of: report, rooms, charactersMax: 200)))</div>\
+                \(c.buttons([review, redact]))</li>
                 """
         }
         let none = c.empty(
@@ -40,30 +43,54 @@ extension ConsoleAction {
         command: \.reportClose,
         back: { $0.url("rooms/reports") }
     ) { c in
-        let id = try c.required("id")
-        guard let report = try c.run(\.reportList).reports.first(where: { $0.id == id }) else {
-            throw AdminFailure.badArgument(
-                c.t("This report is not open.")
-            )
-        }
-        let rooms = c.roomNames([report.roomID].compactMap { $0 })
-        var facts = c.details(of: report, rooms, charactersMax: .max)
-        if let event = report.eventID {
-            facts.append((c.t("Message ID"), c.code(event)))
-        }
+        let (report, details) = try c.requestedReport()
         return ActionForm(
             summary: c.t(
                 "The report by \(report.reportedBy) will be removed from the list. Closing it does not change any message, room or account."
             ),
-            details: c.facts(facts)
+            details: details
         )
     } perform: { c in
         try c.run(\.reportClose, IDRequest(id: c.required("id")))
         return .done(c.t("The report has been closed."))
     }
+
+    static let redactReport = ConsoleAction(
+        "rooms/redact",
+        Text("Delete reported message"),
+        command: \.reportRedact,
+        isDestructive: true,
+        back: { $0.url("rooms/reports") }
+    ) { c in
+        ActionForm(
+            summary: c.t(
+                "The message will be permanently deleted for all members, and the report will be closed. An attached file remains, so quarantine it first."
+            ),
+            details: try c.requestedReport().details
+        )
+    } perform: { c in
+        try c.run(\.reportRedact, IDRequest(id: c.required("id")))
+        return .done(c.t("The message has been deleted."))
+    }
 }
 
 extension ConsoleContext {
+    /// Returns the open report that the parameter `id` identifies.
+    fileprivate func requestedReport() throws -> (report: AbuseReportSummary, details: HTML) {
+        let id = try required("id")
+        guard let report = try run(\.reportList).reports.first(where: { $0.id == id }) else {
+            throw AdminFailure.badArgument(
+                t("This report is not open.")
+            )
+        }
+        let rooms = roomNames([report.roomID].compactMap { $0 })
+        var facts = details(of: report, rooms, charactersMax: .max)
+        if let event = report.eventID {
+            facts.append((t("Message ID"), code(event)))
+        }
+        return (report, self.facts(facts))
+    }
+
     fileprivate func title(of report: AbuseReportSummary) -> String {
         if report.userID != nil { return t("Reported user") }
         return report.eventID == nil

@@ -129,13 +129,13 @@ extension ConsoleAction {
         }
     }
 
-    private static func toRoom(_ c: ConsoleContext) -> String {
+    static func toRoom(_ c: ConsoleContext) -> String {
         c["room"].map { c.url("rooms/show", ["room": $0]) } ?? c.url("rooms")
     }
 }
 
 extension ConsoleContext {
-    fileprivate func identity(of room: RoomSummary) -> HTML {
+    func identity(of room: RoomSummary) -> HTML {
         facts([
             (roomLabel, titled("<bdi>\(title(of: room))</bdi>", room.roomID.raw)),
             (t("Members"), "\(number(room.joinedMembers))"),

@@ -130,7 +130,8 @@ extension ConsoleContext {
     var roomsHeader: HTML {
         let heading = header(
             ConsolePage.rooms.title[language],
-            t("Inspect and moderate rooms. The console never shows the content of messages.")
+            t("Inspect and moderate rooms. The console never shows the content of messages."),
+            actions: [button(.createRoom, isPrimary: true)]
         )
         let pages: [ConsolePage] = [.rooms, .abuseReports, .media, .legalHolds, .retention]
         return "\(heading)\(tabs(pages, firstLabel: t("All")))"

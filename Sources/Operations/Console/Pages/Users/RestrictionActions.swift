@@ -74,11 +74,13 @@ extension ConsoleAction {
             c.t("This only requests approval. The account stays active until then."),
             "<p>\(effect)</p>"
         )
+        // An unavailable room must not prevent a deactivation.
+        let orphaned = try? c.run(\.roomNeedingSuccessor, NameRequest(name: user.userID.raw))
         return ActionForm(
             summary: c.t(
                 "\(user.userID) will be signed out and leave all rooms. The key backup is deleted, and the username cannot be registered again."
             ),
-            details: c.identity(of: user),
+            details: "\(c.identity(of: user))\(c.successorWarning(orphaned?.rooms ?? []))",
             fields: [
                 c.checkbox(
                     "erase",
@@ -100,7 +102,8 @@ extension ConsoleAction {
         )
         return try c.run(\.userDeactivate, request).result {
             .done(
-                c.t("\($0.userID) has been deactivated.")
+                c.t("\($0.userID) has been deactivated."),
+                details: c.successorWarning($0.roomsNeedingSuccessor ?? [])
             )
         }
     }

@@ -1,0 +1,216 @@
+package import MatrixModel
+import MatrixRules
+package import Primitives
+
+/// A command with which the server's own account changes a room, regardless of power levels.
+package struct AdministerRoom: CommandPayload {
+    /// The maximum number of users in one command.
+    package static let usersMax = 100
+
+    /// A change to a room. Each change is atomic and can be repeated.
+    package enum Change: Hashable, Sendable {
+        case add([Member])
+        /// Removes members and their power levels.
+        case remove([UserID])
+        /// Adds a member and grants a power level that permits every action.
+        case appoint(Member)
+        case redact(EventID)
+        /// Removes an alias from `m.room.canonical_alias`.
+        case withdraw(RoomAlias)
+        case setArchived(Bool)
+        /// Lists a room in this space.
+        case addChild(RoomID)
+        /// Repeats a state event if it is still current, so that it outlasts its sender's erasure.
+        case resend(EventID)
+    }
+
+    package var roomID: RoomID
+    package var change: Change
+
+    package init(_ change: Change, in roomID: RoomID) {
+        self.roomID = roomID
+        self.change = change
+    }
+
+    package static var kind: UInt8 { 82 }
+    package static var introduced: FeatureLevel { .integrations }
+
+    package func encode(into writer: inout ByteWriter) {
+        writer.string(roomID)
+        switch change {
+        case .add(let members):
+            writer.u8(1)
+            writer.varint(members.count)
+            for member in members { member.encode(into: &writer) }
+        case .remove(let users):
+            writer.u8(2)
+            writer.strings(users)
+        case .appoint(let member):
+            writer.u8(3)
+            member.encode(into: &writer)
+        case .redact(let eventID):
+            writer.u8(4)
+            writer.string(eventID)
+        case .withdraw(let alias):
+            writer.u8(5)
+            writer.string(alias)
+        case .setArchived(let isArchived):
+            writer.u8(6)
+            writer.bool(isArchived)
+        case .addChild(let child):
+            writer.u8(7)
+            writer.string(child)
+        case .resend(let eventID):
+            writer.u8(8)
+            writer.string(eventID)
+        }
+    }
+
+    package init(from reader: inout ByteReader) throws(DecodeError) {
+        roomID = try reader.string()
+        switch try reader.u8() {
+        case 1:
+            change = .add(
+                try reader.list(limit: Self.usersMax) { reader throws(DecodeError) in
+                    try Member(from: &reader)
+                }
+            )
+        case 2: change = .remove(try reader.strings(limit: Self.usersMax))
+        case 3: change = .appoint(try Member(from: &reader))
+        case 4: change = .redact(try reader.string())
+        case 5: change = .withdraw(try reader.string())
+        case 6: change = .setArchived(try reader.bool())
+        case 7: change = .addChild(try reader.string())
+        case 8: change = .resend(try reader.string())
+        case let number: throw .unknownKind(UInt64(number))
+        }
+    }
+
+    /// No scope is needed, because the `RoomHead` includes changes that are in flight.
+    package var scopes: [ByteString] { [] }
+
+    package var isAllowedOnLowDisk: Bool {
+        switch change {
+        case .add, .appoint, .addChild: false
+        case .remove, .redact, .withdraw, .setArchived, .resend: true
+        }
+    }
+
+    package func decide(
+        in decider: inout Decider,
+        _ context: DecisionContext
+    ) throws -> Decision {
+        guard let head = try decider.head(roomID) else {
+            return .rejected(.notFound("Room not found"))
+        }
+        var events = ServerEvents(head, context)
+        if let refusal = try append(to: &events, in: &decider) { return refusal.decision(in: head) }
+        return .append(events.finish(in: &decider), .done)
+    }
+
+    private func append(to events: inout ServerEvents, in decider: inout Decider) throws -> Refusal?
+    {
+        switch change {
+        case .add(let members):
+            for member in members {
+                if let refusal = try events.add(member, in: &decider) { return refusal }
+            }
+            return nil
+        case .remove(let users):
+            var levels: [UserID: PowerLevel?] = [:]
+            for user in users {
+                if let refusal = try events.remove(user, in: &decider) { return refusal }
+                // A user who was muted with a low level stays muted after joining again.
+                if let power = events.head.power, power.permits(user, .usersDefault) {
+                    levels.updateValue(nil, forKey: user)
+                }
+            }
+            // Oversized power levels must not prevent a removal.
+            if case .parked = try events.setLevels(levels, in: &decider) { return .parked }
+            return nil
+        case .appoint(let member):
+            if let refusal = try events.add(member, in: &decider) { return refusal }
+            let level = events.head.administratorLevel(of: member.userID)
+            return try events.setLevels([member.userID: level], in: &decider)
+        case .redact(let eventID): return try redact(eventID, with: &events, in: &decider)
+        case .withdraw(let alias):
+            return try rewrite(StateSlot("m.room.canonical_alias"), with: &events, in: &decider) {
+                $0.withoutCanonicalAlias(alias)
+            }
+        case .setArchived(let isArchived): return try events.setArchived(isArchived, in: &decider)
+        case .addChild(let child):
+            let content: JSONValue = ["via": [.string(decider.server.raw)]]
+            return try events.set(StateSlot("m.space.child", child.raw), to: content, in: &decider)
+        case .resend(let eventID):
+            guard let slot = try decider.findEvent(eventID, in: roomID)?.slot,
+                try events.state(slot, in: decider)?.eventID == eventID
+            else { return nil }
+            return try rewrite(slot, with: &events, in: &decider) { $0 }
+        }
+    }
+
+    private func redact(
+        _ eventID: EventID,
+        with events: inout ServerEvents,
+        in decider: inout Decider
+    ) throws -> Refusal? {
+        guard let target = try decider.findEvent(eventID, in: roomID), !target.isRedacted else {
+            return nil
+        }
+        if let slot = target.slot, (RoomHead.pinnedSlots + SendEvent.policySlots).contains(slot),
+            try events.state(slot, in: decider)?.eventID == eventID
+        {
+            return .rejected(
+                .forbidden(
+                    "Cannot redact the current \(slot.type) event, because it defines a rule of the room. Ask a room administrator to change the rule."
+                )
+            )
+        }
+        return try events.redact(eventID, in: &decider)
+    }
+
+    /// Replaces a state event whose whole content is encrypted. Nothing is sent if the content is
+    /// empty or erased, or if `edit` returns nil.
+    private func rewrite(
+        _ slot: StateSlot,
+        with events: inout ServerEvents,
+        in decider: inout Decider,
+        _ edit: (JSONValue) -> JSONValue?
+    ) throws -> Refusal? {
+        guard let event = try events.state(slot, in: decider) else { return nil }
+        if case .absent = decider.contentKey(toOpen: event.senderSealed) { return .parked }
+        guard let bytes = decider.senderContent(of: event, in: events.head),
+            !bytes.elementsEqual(ContentParts.emptyObject),
+            let content = edit(try JSONValue(parsing: Array(bytes)))
+        else { return nil }
+        return try events.set(slot, to: content, in: &decider)
+    }
+}
+
+extension RoomHead {
+    /// Returns the level for a new administrator: 100, or more if an action requires more, as an
+    /// upgrade does in room version 12. The result is never below the user's current level.
+    fileprivate func administratorLevel(of user: UserID) -> PowerLevel {
+        guard let power, let levels = power.levels else { return 100 }
+        let fields = PowerLevels.Field.allCases.filter { !isArchived || $0 != .eventsDefault }
+        let required = fields.map { power.level(for: $0) } + Array(levels.events.values)
+        return max(100, power.level(of: user), required.max() ?? 0)
+    }
+}
+
+extension JSONValue {
+    /// Returns the content of an `m.room.canonical_alias` event without an alias, or nil if the
+    /// content does not list the alias.
+    package func withoutCanonicalAlias(_ alias: RoomAlias) -> JSONValue? {
+        func matches(_ value: JSONValue?) -> Bool {
+            value?.string.flatMap { RoomAlias($0) } == alias
+        }
+        var content = self
+        if matches(content["alias"]) { content["alias"] = .none }
+        if let others = content["alt_aliases"]?.elements {
+            content["alt_aliases"] = .array(others.filter { !matches($0) })
+        }
+        guard content != self else { return .none }
+        return content
+    }
+}

@@ -1,0 +1,197 @@
+import Commands
+import GatewayCore
+package import Homeserver
+package import MatrixModel
+import MatrixRules
+import Primitives
+import Projections
+package import Queries
+import RoomEvents
+
+/// The changes that the server's own account makes to rooms for an administrator.
+extension RoomAdministration {
+    /// The settings of a room that an administrator creates.
+    package struct NewRoom: Sendable {
+        package var name: String
+        package var topic: String?
+        package var alias: RoomAlias?
+        package var isPublic = false
+        package var isSpace = false
+        /// The space that lists the room.
+        package var parent: RoomID?
+        package var administrator: Member?
+
+        package init(name: String) { self.name = name }
+    }
+
+    /// Returns a room that administrators can manage.
+    ///
+    /// - Throws: `MatrixError` for an unknown or erased room, for a direct chat, and before the
+    ///   upgrade is finalized.
+    @discardableResult
+    package func manageableRoom(_ roomID: RoomID) async throws -> RoomView {
+        try await requireFinalizedUpgrade()
+        let room = try await room(roomID)
+        guard !room.isErased else {
+            throw MatrixError.invalidParam("Room \(roomID) was erased. Create a new room.")
+        }
+        guard try room.kind() != .direct else {
+            throw MatrixError.invalidParam(
+                "Room \(roomID) is a direct chat, which only its members can manage."
+            )
+        }
+        return room
+    }
+
+    /// Changes a room. The caller checks `manageableRoom` and the approval, where they apply.
+    package func apply(_ change: AdministerRoom.Change, to roomID: RoomID) async throws {
+        try await requireFinalizedUpgrade()
+        try await gateway.commands.administer(roomID, change)
+    }
+
+    /// Deletes an alias, and returns the room to which it pointed.
+    package func release(_ alias: RoomAlias) async throws -> RoomID {
+        guard let roomID = try await gateway.reading.latest([alias]).alias(alias)?.roomID else {
+            throw MatrixError.notFound("The alias \(alias) does not exist. Check its spelling.")
+        }
+        try await requireFinalizedUpgrade()
+        // Update the room first, so that a retry still finds the alias.
+        do throws(MatrixError) {
+            try await gateway.commands.administer(roomID, .withdraw(alias))
+        } catch {
+            // The alias is deleted even if the room rejects the event.
+            guard error.status < 500 else { throw error }
+        }
+        let partition = gateway.node.map.partition(of: alias)
+        _ = try await gateway.perform(.removeAlias(RemoveAlias(alias: alias)), in: partition)
+        return roomID
+    }
+
+    /// Creates a room in this node's region. The server's account is its creator but not a member.
+    package func create(_ new: NewRoom) async throws -> RoomID {
+        try await requireFinalizedUpgrade()
+        if let parent = new.parent, try await manageableRoom(parent).kind() != .space {
+            throw MatrixError.invalidParam(
+                "Room \(parent) is not a space. Name a space as the parent."
+            )
+        }
+        if let alias = new.alias { try await gateway.checkNotReserved(alias: alias) }
+        let server = try await AuditScope.recording(nil) {
+            try await ServerNotices(gateway).noticesUser(named: "")
+        }
+        let request = try request(for: new)
+        let events = try RoomDraft(request, creator: server, invitees: []).events()
+        let creation = CreateRoom(
+            creator: server,
+            version: request.version,
+            roomID: nil,
+            events: events.filter { $0.type != "m.room.member" },
+            isPublic: new.isPublic,
+            alias: new.alias,
+            isDirect: false
+        )
+        let topology = gateway.node.topology()
+        let partitions = topology.roomPartitions(in: topology.region(of: gateway.node.number()))
+        guard
+            case .room(let roomID) = try await gateway.createRoom(
+                creation,
+                in: partitions,
+                for: nil
+            )
+        else { throw MatrixError.internalError }
+        do throws(MatrixError) {
+            if let member = new.administrator {
+                try await gateway.commands.administer(roomID, .appoint(member))
+            }
+            if let parent = new.parent {
+                try await gateway.commands.administer(parent, .addChild(roomID))
+            }
+        } catch {
+            let problem = "Room \(roomID) was created, but lacks its administrator or its space."
+            throw MatrixError(error.code, "\(problem) \(error.message)", status: error.status)
+        }
+        return roomID
+    }
+
+    private func request(for new: NewRoom) throws -> NewRoomRequest {
+        let settings = gateway.settings
+        let parameters: JSONValue = [
+            "visibility": new.isPublic ? "public" : "private",
+            "power_level_content_override": [
+                "events": Self.eventLevels, "events_default": new.isSpace ? 100 : 0, "invite": 50,
+            ],
+        ]
+        var request = try NewRoomRequest(
+            JSONDocument(parsing: parameters.serialized()).root,
+            defaultVersion: settings.defaultRoomVersion,
+            server: settings.serverName,
+            limits: settings.limits
+        )
+        (request.name, request.topic, request.alias) = (new.name, new.topic, new.alias)
+        if new.isSpace {
+            request.creationContent = [.init("type", "m.space")]
+        } else if gateway.policies.current.encryptsByDefault(request.preset) {
+            request.initialState.append(
+                .init(type: "m.room.encryption", stateKey: "", content: NewRoomEncryption.content)
+            )
+        }
+        // The join rule is never `restricted`. Adding a member to an empty space needs no approval,
+        // and would otherwise give access to this room.
+        if let parent = new.parent {
+            let content: JSONValue = ["canonical": true, "via": [.string(settings.serverName)]]
+            request.initialState.append(
+                .init(
+                    type: "m.space.parent",
+                    stateKey: ByteString(parent),
+                    content: content.serialized()
+                )
+            )
+        }
+        return request
+    }
+
+    /// Level 100 permits an upgrade, because no user is a creator. Every member can join calls.
+    private static let eventLevels: JSONValue = [
+        "m.room.encryption": 100, "m.room.history_visibility": 100, "m.room.power_levels": 100,
+        "m.room.server_acl": 100, "m.room.tombstone": 100, "org.matrix.msc3401.call.member": 0,
+    ]
+
+    private func requireFinalizedUpgrade() async throws {
+        guard try await gateway.commands.canAdministerRooms() else {
+            throw MatrixError.invalidParam(
+                "Room administration needs a finalized upgrade. Upgrade all nodes, and then run "
+                    + "`warbler cluster finalize`."
+            )
+        }
+    }
+}
+
+extension CommandClient {
+    fileprivate func canAdministerRooms() async throws -> Bool {
+        try await reading.latestIntegrations().featureLevel() >= AdministerRoom.introduced
+    }
+
+    fileprivate func administer(
+        _ roomID: RoomID,
+        _ change: AdministerRoom.Change
+    ) async throws(MatrixError) {
+        let command = AdministerRoom(change, in: roomID)
+        try await perform(.administerRoom(command), in: node.map.partition(of: roomID))
+    }
+
+    /// Sends a user's shared room state again from the server's account, before the user is erased.
+    func preserveSharedState(of user: UserID) async throws {
+        guard try await canAdministerRooms() else { return }
+        let (ids, view) = try await reading.roomsEverEntered(by: user)
+        for roomID in ids {
+            for eventID in try view.room(roomID)?.sharedState(sentBy: user) ?? [] {
+                do throws(MatrixError) {
+                    try await administer(roomID, .resend(eventID))
+                } catch {
+                    // Neither a room's limits nor a full disk may prevent an erasure.
+                    guard error.status < 500 || error == .storageFull else { throw error }
+                }
+            }
+        }
+    }
+}
