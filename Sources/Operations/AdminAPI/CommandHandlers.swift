@@ -109,7 +109,7 @@ package struct CommandHandlers: Sendable {
         add(\.groupAdd) { try $0.server.setGroupMembers($1, areMembers: true) }
         add(\.groupRemove) { try $0.server.setGroupMembers($1, areMembers: false) }
         add(\.groupPreview) { try $0.server.previewGroupLink($1) }
-        add(\.groupLink) { .completed(try $0.server.linkGroup($1)) }
+        add(\.groupLink) { .completed(try $0.server.linkGroup($1, by: $0.caller)) }
         add(\.groupUnlink) { try $0.server.unlinkGroup($1) }
         add(\.groupConfirm) { try $0.server.confirmRemovals($1) }
         add(\.ldapCheck) { try $0.server.syncLDAP(isConfirmed: false) }

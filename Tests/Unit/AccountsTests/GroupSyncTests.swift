@@ -12,7 +12,10 @@ import Testing
 
 @Suite("The membership job", .timeLimit(.minutes(5)))
 struct GroupSyncTests {
-    @Test("Only the leader adds members, and it removes only those members", arguments: [true, false])
+    @Test(
+        "Only the leader adds members, and it removes only those members",
+        arguments: [true, false]
+    )
     func addsAndRemoves(isLeader: Bool) async throws {
         try await TestServer.run { server in
             let creator = try await server.user("alice")
@@ -22,14 +25,18 @@ struct GroupSyncTests {
             let groups = GroupAdministration(server.gateway)
             let id = UserGroupID(trusted: "g")
             let link = GroupLinkRow(powerLevel: 50, adopts: false, opensPrivateRoom: true)
-            try await groups.change([.group(UserGroupRow(id: id, name: "Sales")), .link(id, roomID, link)])
+            try await groups.change([
+                .group(UserGroupRow(id: id, name: "Sales")), .link(id, roomID, link),
+            ])
             let logger = Logger(label: "test") { _ in SwiftLogNoOpLogHandler() }
             let leadership = Leadership { isLeader ? [.control] : [] }
             let job = ScheduledJob.alwaysDue(GroupSync(server.accounts, leadership, logger).job)
             for names in [["sales"], []] as [[String]] {
                 try await groups.apply(groups.plan(assigning: [alice: names, bob: names]))
                 await job.runStep()
-                let room = try #require(try await server.gateway.reading.latest([roomID]).room(roomID))
+                let room = try #require(
+                    try await server.gateway.reading.latest([roomID]).room(roomID)
+                )
                 let isMember = isLeader && !names.isEmpty
                 #expect(try room.currentMembers() == (isMember ? [alice, bob] : [alice]))
                 #expect(try room.power()?.level(of: bob).raw == (isMember ? 50 : 0))

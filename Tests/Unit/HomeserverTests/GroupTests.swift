@@ -21,14 +21,27 @@ enum GoldenGroups {
         GoldenFact(fact: .groupChanged(member), hex: "650101" + "01670440613a7401"),
         GoldenFact(fact: .groupChanged(link()), hex: "650102" + "01670421723a7401320001"),
         GoldenFact(fact: .groupChanged(.deletion(id)), hex: "650103" + "0167"),
-        GoldenFact(fact: .linkedMemberSet(LinkedMemberSet(roomID: "!r:t", revision: 2, userID: "@a:t", row: record)), hex: "66010421723a7402" + "0440613a740132000100"),
+        GoldenFact(
+            fact: .linkedMemberSet(
+                LinkedMemberSet(roomID: "!r:t", revision: 2, userID: "@a:t", row: record)
+            ),
+            hex: "66010421723a7402" + "0440613a740132000100"
+        ),
     ]
 
-    private static let step = SyncLinkedMembers.Step(member: Member(userID: "@a:t", keyID: 9, displayName: nil, avatarURL: nil), row: record)
+    private static let step = SyncLinkedMembers.Step(
+        member: Member(userID: "@a:t", keyID: 9, displayName: nil, avatarURL: nil),
+        row: record
+    )
 
     static let commands = [
         GoldenCommand(action: .changeGroups(ChangeGroups([.deletion(id)])), hex: "650101030167"),
-        GoldenCommand(action: .syncLinkedMembers(SyncLinkedMembers(roomID: "!r:t", revision: 2, steps: [step])), hex: "66010421723a740201" + "0440613a740900000132000100"),
+        GoldenCommand(
+            action: .syncLinkedMembers(
+                SyncLinkedMembers(roomID: "!r:t", revision: 2, steps: [step])
+            ),
+            hex: "66010421723a740201" + "0440613a740900000132000100"
+        ),
     ]
 }
 
@@ -37,7 +50,10 @@ struct GroupTests {
     private let id = GoldenGroups.id
     private let all = [GoldenGroups.group, GoldenGroups.member, GoldenGroups.link()]
 
-    @Test("Invalid and duplicate names are rejected", arguments: ["", " a", "a;b", "a\n", "All-Staff", "N"])
+    @Test(
+        "Invalid and duplicate names are rejected",
+        arguments: ["", " a", "a;b", "a\n", "All-Staff", "N"]
+    )
     func names(name: String) throws {
         var leader = try Leader(seed: 1, of: .control)
         _ = try leader.run(.changeGroups(ChangeGroups(all)))
@@ -75,7 +91,9 @@ struct GroupTests {
     }
 
     private func appended(by changes: RestoredChanges, pausing: Bool = false) -> [GroupChanged] {
-        changes.controlFacts(pausingIntegrations: pausing, pausingExpiry: false).compactMap { $0.payload as? GroupChanged }
+        changes.controlFacts(pausingIntegrations: pausing, pausingExpiry: false).compactMap {
+            $0.payload as? GroupChanged
+        }
     }
 
     @Test("A restore keeps later removals and lower levels, and undoes later grants")
@@ -83,9 +101,14 @@ struct GroupTests {
         let removal = GroupChanged.member(id, "@a:t", isMember: false)
         let kept: [GroupChanged] = [removal, GoldenGroups.link(10), .deletion(id)]
         #expect(appended(by: restore(later: kept)) == kept)
-        let grants: [GroupChanged] = [removal, GoldenGroups.member, .member(id, "@b:t", isMember: true), GoldenGroups.link(100)]
+        let grants: [GroupChanged] = [
+            removal, GoldenGroups.member, .member(id, "@b:t", isMember: true),
+            GoldenGroups.link(100),
+        ]
         #expect(appended(by: restore(later: grants)).isEmpty)
-        #expect(appended(by: restore(later: []), pausing: true) == [GoldenGroups.link(opens: false)])
+        #expect(
+            appended(by: restore(later: []), pausing: true) == [GoldenGroups.link(opens: false)]
+        )
     }
 
     @Test("A restore deletes the rows that a later Raft snapshot lacks")

@@ -619,6 +619,7 @@ struct RandomFacts {
                 AliasConfirmed(alias: alias(), roomID: room(), creator: user())
             )
         case 2: return .aliasRemoved(AliasRemoved(alias: alias()))
+        case 3 where below(3) == 0, 4 where below(2) == 0: return one(of: GoldenGroups.facts).fact
         case 3 where below(2) == 0: return one(of: GoldenIntegrations.facts).fact
         case 3...4:
             sent[target, default: 0] += 1

@@ -12,7 +12,7 @@ package struct GroupLink: Sendable {
         case active, archived
         /// The room is private, but the link was made for a public room or paused by a restore.
         case paused
-        /// Anybody could register an account and enter the private room as a member of all staff.
+        /// A visitor could register an account and enter the private room as a member of all staff.
         case openRegistration = "open-registration"
         /// The room is erased, out of service or in the middle of an upgrade.
         case unavailable

@@ -25,7 +25,7 @@ package struct GroupAdministration: Sendable {
 
     package init(_ gateway: Gateway) { self.gateway = gateway }
 
-    /// Whether anybody can create an account, and thereby become a member of all staff.
+    /// Whether visitors can create accounts, and thereby become members of all staff.
     package var isRegistrationOpen: Bool { gateway.settings.registration == .open }
 
     /// Returns the names of a user's groups, including the built-in one.

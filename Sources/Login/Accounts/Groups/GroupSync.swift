@@ -48,7 +48,9 @@ package final class GroupSync: @unchecked Sendable {
     }
 
     private func step(_ run: JobRun) throws {
-        if MonotonicTime.now >= nextPlan || batches.isEmpty && hasChanges.withLock({ $0 }) {
+        // A new plan could mistake the last part of a hold for a small removal.
+        let isDue = MonotonicTime.now >= nextPlan && batches.first?.purpose != .held
+        if isDue || batches.isEmpty && hasChanges.withLock({ $0 }) {
             try makePlan()
         }
         guard let batch = batches.popFirst() else {
@@ -56,7 +58,7 @@ package final class GroupSync: @unchecked Sendable {
             return
         }
         if !batches.isEmpty { run.runAgain(after: Self.pausePerStep * batch.steps.count) }
-        let count = AuditDetail(batch.purpose, "\(batch.steps.count)")
+        let count = AuditDetail(batch.purpose.rawValue, "\(batch.steps.count)")
         let event = AuditEvent("group.sync", subject: batch.roomID, details: [count])
         do {
             try AuditScope.recording(event) { try batch.commit(&plan, accounts.gateway) }
@@ -78,9 +80,9 @@ package final class GroupSync: @unchecked Sendable {
         plan =
             try gateway.reading.hasLinkedRooms()
             ? GroupAdministration(gateway).membershipPlan() : MembershipPlan()
-        var all = MembershipBatch.split(plan.newlyHeld, "held")
-        all += MembershipBatch.split(plan.removals, "revoked")
-        all += MembershipBatch.split(plan.grants, "granted")
+        var all = MembershipBatch.split(plan.newlyHeld, .held)
+        all += MembershipBatch.split(plan.removals, .revoked)
+        all += MembershipBatch.split(plan.grants, .granted)
         failedRooms.formIntersection(all.map(\.roomID))
         batches += all.filter { !failedRooms.contains($0.roomID) }
         batches += all.filter { failedRooms.contains($0.roomID) }
@@ -98,13 +100,15 @@ package final class GroupSync: @unchecked Sendable {
 
 /// The steps of a plan that one command commits.
 private struct MembershipBatch: Sendable {
-    let roomID: RoomID
     /// The name under which the audit entry counts the steps.
-    let purpose: String
+    enum Purpose: String { case held, confirmed, revoked, granted }
+
+    let roomID: RoomID
+    let purpose: Purpose
     let steps: [(user: UserID, row: LinkedMemberRow?)]
 
     /// Divides steps into batches. Rooms with few steps come first.
-    static func split(_ steps: MembershipPlan.Steps, _ purpose: String) -> [MembershipBatch] {
+    static func split(_ steps: MembershipPlan.Steps, _ purpose: Purpose) -> [MembershipBatch] {
         steps.sorted { $0.value.count < $1.value.count }.flatMap { room, own in
             own.batches(of: SyncLinkedMembers.stepsMax).map {
                 MembershipBatch(roomID: room, purpose: purpose, steps: $0)
@@ -165,7 +169,7 @@ extension GroupAdministration {
                 for index in steps.indices { confirmed[room]?[index].row?.removal = .confirmed }
             }
             var conflicts: Set<RoomID> = []
-            for batch in MembershipBatch.split(confirmed, "confirmed")
+            for batch in MembershipBatch.split(confirmed, .confirmed)
             where !conflicts.contains(batch.roomID) {
                 do {
                     try batch.commit(&plan, gateway)

@@ -1,5 +1,7 @@
 import Accounts
 import AdminProtocol
+import AuditLog
+import Commands
 import GatewayCore
 import Homeserver
 import MatrixModel
@@ -35,7 +37,6 @@ extension AdminCommands {
     func showGroup(_ request: GroupShowRequest, as role: Role) throws(AdminFailure) -> GroupResponse
     {
         let paging = try Paging(search: nil, after: request.after, limit: request.limit)
-        let policy = try waiting { [gateway] in try await gateway.reading.latestRetention().policy }
         return try withGroups { view in
             let group = try view.group(named: request.group)
             let members = try view.members(of: group)
@@ -55,7 +56,7 @@ extension AdminCommands {
                     state: state.rawValue
                 )
                 if state != .unavailable, role.has(.moderateRooms) {
-                    summary.name = try view.view.metadata(of: link.roomID, under: policy)?.name
+                    summary.name = try view.view.metadata(of: link.roomID)?.name()
                 }
                 response.links.append(summary)
             }
@@ -141,10 +142,18 @@ extension AdminCommands {
         }
     }
 
-    func linkGroup(_ request: GroupLinkRequest) throws(AdminFailure) -> GroupChangeResponse {
+    func linkGroup(
+        _ request: GroupLinkRequest,
+        by caller: AdminCaller
+    ) throws(AdminFailure) -> GroupChangeResponse {
         let roomID = try manageableRoom(request.roomID)
         return try withGroups { view in
-            let (group, _, row) = try checkLink(request, to: roomID, view)
+            let (group, room, row) = try checkLink(request, to: roomID, view)
+            // The room may have become private since the dispatcher found that it needs no approval.
+            let isApproved = AuditScope.event?.details.contains { $0.name == "approval" } == true
+            guard try caller.remoteUser == nil || isApproved || !room.accessNeedsApproval() else {
+                throw AdminFailure.denied("The room now needs approval. Run the command again.")
+            }
             let existing = try view.links(of: group).first { $0.roomID == roomID }
             try changeGroups([.link(group.id, existing?.rooms[0] ?? roomID, row)])
             return GroupChangeResponse(group: group.name)
@@ -171,7 +180,7 @@ extension AdminCommands {
         let isPrivate = try room.joinRules().rule != .public
         if isPrivate, group.source == .builtIn, groupAdministration.isRegistrationOpen {
             throw AdminFailure.badArgument(
-                "Cannot link all-staff to a private room while anybody can register. Change "
+                "Cannot link all-staff to a private room while visitors can register. Change "
                     + "`server.registration`, or link another group."
             )
         }

@@ -21,7 +21,7 @@ struct RestoredGroups: Sendable {
 
     /// Returns the facts to append to the restored log of the control partition.
     ///
-    /// - Parameter pausing: Whether later removals are unknown, so that the links must add nobody
+    /// - Parameter pausing: Whether later removals are unknown, so that the links must add no user
     ///   to private rooms.
     func facts(pausing: Bool) -> [Fact] {
         var changes = later.values.filter { $0 == $0.removal }
