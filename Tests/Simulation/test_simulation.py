@@ -15,9 +15,10 @@ from harness.node import Release
 
 #: The simulator also checks that a run contains enough faults, which holds on average and not for every seed.
 SEEDS_PER_TEST = 10
+SEEDS_IN_CI = 5
 #: A run with regions has a shorter fault phase, so that the full tier can afford 2,000 of them.
 REGION_OPTIONS = ("--regions", "--minutes", 0.4)
-REGION_SEEDS_IN_CI = 12
+REGION_SEEDS_IN_CI = 4
 REGION_SEEDS_PER_TEST = 100
 #: Only the test build can run with upgrades, so the full tier uses that build too.
 UPGRADE_OPTIONS = ("--upgrades", "--minutes", 0.5)
@@ -57,10 +58,16 @@ def _tail(run, lines):
 
 
 @pytest.mark.timeout(900)
-@pytest.mark.parametrize("batch", [pytest.param(n, marks=[pytest.mark.ci] if n < 2 else []) for n in range(10)])
-def test_simulated_clusters_keep_all_invariants(batch):
-    first = int(os.environ.get("WARBLER_SEED", 1)) + batch * SEEDS_PER_TEST
-    run = _simulate("--seed", first, "--seeds", SEEDS_PER_TEST, "--minutes", 1)
+@pytest.mark.parametrize(
+    ("offset", "seeds"),
+    [
+        pytest.param(0, SEEDS_IN_CI, marks=pytest.mark.ci),
+        *((SEEDS_IN_CI + n * SEEDS_PER_TEST, SEEDS_PER_TEST) for n in range(10)),
+    ],
+)
+def test_simulated_clusters_keep_all_invariants(offset, seeds):
+    first = int(os.environ.get("WARBLER_SEED", 1)) + offset
+    run = _simulate("--seed", first, "--seeds", seeds, "--minutes", 1)
     assert run.returncode == 0, _tail(run, 60)
 
 
@@ -69,7 +76,8 @@ def test_simulated_clusters_keep_all_invariants(batch):
     ("offset", "seeds"),
     [
         pytest.param(0, REGION_SEEDS_IN_CI, marks=pytest.mark.ci),
-        *((REGION_SEEDS_IN_CI + n * REGION_SEEDS_PER_TEST, REGION_SEEDS_PER_TEST) for n in range(20)),
+        (REGION_SEEDS_IN_CI, 12 - REGION_SEEDS_IN_CI),
+        *((12 + n * REGION_SEEDS_PER_TEST, REGION_SEEDS_PER_TEST) for n in range(20)),
     ],
 )
 def test_simulated_regions_keep_all_invariants(offset, seeds):
@@ -96,7 +104,7 @@ def test_simulated_upgrades_keep_all_invariants(offset, seeds):
 @pytest.mark.timeout(900)
 @pytest.mark.parametrize(
     ("seeds", "options"),
-    [pytest.param(3, ("--minutes", 1), marks=pytest.mark.ci), (50, ("--minutes", 1)), (100, REGION_OPTIONS)],
+    [pytest.param(2, ("--minutes", 1), marks=pytest.mark.ci), (50, ("--minutes", 1)), (100, REGION_OPTIONS)],
 )
 def test_simulated_key_rotations_keep_all_invariants(seeds, options):
     run = _simulate("--seed", os.environ.get("WARBLER_SEED", 1), "--seeds", seeds, "--key-rotation", *options)

@@ -26,8 +26,7 @@ LONGEST_WAIT, P99_LONG = 2_000, 100
 #: How far a node's memory may exceed its baseline after a case, and how long it may take to fall to that level.
 #: The read caches are full by then, and the allocator retains about as much again.
 MEMORY_MORE, MEMORY_SECONDS = 400 << 20, 20
-#: One case that reads and one that writes.
-IN_CI = ("sliding_syncs_from_scratch", "large_state_events")
+IN_CI = ("sliding_syncs_from_scratch",)
 
 
 def memory(node):

@@ -172,7 +172,6 @@ class Walk:
                 raise walker.failure
 
 
-@pytest.mark.ci
 @pytest.mark.timeout(300)
 @pytest.mark.long_timeout(1800)
 def test_bad_input_to_every_route_causes_no_server_error(context):

@@ -104,7 +104,7 @@ class Bystander(threading.Thread):
 @pytest.mark.timeout(2_400)
 @pytest.mark.parametrize(
     "transport, stride",
-    [pytest.param(Transport.HTTP2, 24, id="sample", marks=pytest.mark.ci)]
+    [pytest.param(Transport.HTTP2, 48, id="sample", marks=pytest.mark.ci)]
     + [pytest.param(transport, 1, id=transport.name.lower()) for transport in Transport],
     indirect=["transport"],
 )

@@ -17,7 +17,6 @@ VISITORS = (
 )
 
 
-@pytest.mark.ci
 @pytest.mark.timeout(120)
 def test_landing_page_shows_a_scannable_address_in_three_languages(context):
     scanner = program("zbarimg", "zbar-tools")

@@ -55,7 +55,6 @@ def spray(node, source, *headers):
     )
 
 
-@pytest.mark.ci
 def test_known_browser_logs_in_from_a_new_network_during_an_attack(node):
     known = {name: value for name, value in log_in_on_page(node, HOME).cookies.items() if name.endswith("known")}
     exhaust_shared_limit(node)

@@ -12,7 +12,6 @@ from harness.oauth import App, device_of
 from harness.web import ATTACKER, NEIGHBOUR, SERVER, Web
 
 
-@pytest.mark.ci
 @pytest.mark.timeout(180)
 def test_login_page_works_in_three_languages_by_keyboard_without_scripts(context):
     with Web(context) as web:

@@ -15,7 +15,6 @@ def numbers(response_body):
     return [event["content"]["number"] for event in response_body.get("to_device", {}).get("events", [])]
 
 
-@pytest.mark.ci
 @pytest.mark.timeout(180)
 def test_tokens_refresh_on_every_node_despite_a_node_kill(context):
     three = Cluster(context, 2, FEW)

@@ -84,7 +84,6 @@ def test_audit_log_forged_on_one_node_is_detected_by_its_peers(context):
     assert _offline("audit", "verify", after, "--checkpoint", before / "checkpoint").returncode == 2
 
 
-@pytest.mark.ci
 @pytest.mark.timeout(180)
 def test_fully_forged_audit_log_is_detected_by_a_checkpoint_a_witness_or_a_backup(context):
     node = context.node(settings={**FEW, "server": PUBLIC}).start()

@@ -43,7 +43,6 @@ def _give_away(path):
     os.lchown(path, pwd.getpwnam("nobody").pw_uid, -1)
 
 
-@pytest.mark.ci
 @pytest.mark.timeout(120)
 def test_links_and_special_files_in_a_target_are_replaced(context):
     target, victim = context.scratch / "target", context.scratch / "victim"

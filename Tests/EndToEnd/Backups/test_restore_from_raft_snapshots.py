@@ -77,7 +77,6 @@ def _check_serves(node, anna, room, messages):
     assert node.cli("log", "verify").returncode == 0
 
 
-@pytest.mark.ci
 @pytest.mark.timeout(90)
 def test_snapshot_file_of_truncated_logs_restores_without_its_one_time_keys(context):
     node = context.node("old", settings=_settings()).start()

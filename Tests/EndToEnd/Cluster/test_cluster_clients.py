@@ -22,7 +22,6 @@ from harness.nio_clients import (
 )
 
 
-@pytest.mark.ci
 @pytest.mark.timeout(240)
 def test_nio_and_commander_lose_no_message_during_a_node_kill_and_a_partition(context):
     with Network() as network:

@@ -4,8 +4,6 @@ import json
 import signal
 from urllib.parse import quote
 
-import pytest
-
 from harness.cluster import Cluster, has_lost_one_of_three
 from harness.eventually import eventually
 from harness.matrix import Client
@@ -21,7 +19,6 @@ def _leaderships(node):
     return sum(bool(partition["leader"]) for partition in node.status()["partitions"])
 
 
-@pytest.mark.ci
 def test_stopping_node_hands_over_its_partitions_before_it_exits(context):
     cluster = Cluster(context, 3, SETTINGS)
     first, *others = cluster.nodes.values()

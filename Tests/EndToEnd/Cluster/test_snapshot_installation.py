@@ -52,7 +52,6 @@ def _sync_until_logged_out(client, since):
     return repr(bodies)
 
 
-@pytest.mark.ci
 def test_new_node_catches_up_from_raft_snapshots(context):
     cluster = Cluster(context, 1, _settings())
     first = cluster.nodes["a"]

@@ -32,7 +32,6 @@ def _enrol(browser):
     return browser.follow("")
 
 
-@pytest.mark.ci
 def test_invited_owner_reaches_the_console_and_signs_out(context):
     console = ConsoleCluster(context, nodes=1)
     window = console.web.window(width=1280)

@@ -16,7 +16,7 @@ import pages
 from reference import ROOT
 
 TUTORIALS = [
-    pytest.param(page, id=page.stem, marks=[pytest.mark.ci] if page.stem in ("README", "QuickStart") else [])
+    pytest.param(page, id=page.stem, marks=[pytest.mark.ci] if page.stem == "README" else [])
     for page in (ROOT / "README.md", *sorted((ROOT / "Specs" / "Tutorials").glob("*.md")))
 ]
 _END_OF_STEP = "--- end of step ---"

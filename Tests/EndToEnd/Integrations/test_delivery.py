@@ -49,7 +49,6 @@ def _start(context, **room_options):
     return node, anna, room, receiver
 
 
-@pytest.mark.ci
 def test_outage_stores_nothing_and_applies_redactions(context):
     node, anna, room, receiver = _start(context)
     anna.send(room, "0", "before")

@@ -11,10 +11,11 @@ from pathlib import Path
 import pytest
 
 from harness import coverage, openapi
+from harness.defaults import FEW
 from harness.matrix import Client
 from harness.prerequisites import not_installed
 
-SECONDS, SECONDS_LONG = 35, 600
+SECONDS_SAMPLE, SECONDS, SECONDS_LONG = 15, 35, 600
 CHECKS = (
     "not_a_server_error",
     "status_code_conformance",
@@ -75,16 +76,16 @@ def operations(document):
                 yield f"{method.upper()} {path}", methods, methods[method]
 
 
-@pytest.mark.ci
 @pytest.mark.timeout(120)
 @pytest.mark.long_timeout(900)
-def test_responses_conform_to_the_matrix_openapi_schemas(context):
+@pytest.mark.parametrize("is_sample", [pytest.param(True, id="sample", marks=pytest.mark.ci), False])
+def test_responses_conform_to_the_matrix_openapi_schemas(context, is_sample):
     program = Path(sys.executable).with_name("st")
     if not program.exists():
         raise not_installed("The Python package schemathesis")
     document = openapi.whole()
     served_only(document)
-    node = context.node(settings={"limits": {"long_poll_timeout_seconds": 1}}).start()
+    node = context.node(settings={**FEW, "limits": {"long_poll_timeout_seconds": 1}}).start()
     anna = Client.register(node.port, "anna")
     room = anna.create_room(preset="public_chat")
     values = {
@@ -110,7 +111,7 @@ def test_responses_conform_to_the_matrix_openapi_schemas(context):
         ]  # fmt: skip
     # The short run uses a fixed seed, so that its result depends only on the code under test.
     seed = int(os.environ.get("WARBLER_SEED") or context.pick(1, random.randrange(1 << 31)))
-    seconds = context.pick(SECONDS, SECONDS_LONG)
+    seconds = SECONDS_SAMPLE if is_sample else context.pick(SECONDS, SECONDS_LONG)
     runs = []
     for part in range(PARTS):
         directory = context.scratch / f"part{part}"

@@ -449,7 +449,6 @@ def test_every_check_is_seeded_and_documented(context):
     assert sorted([*NODE_SEEDS, *CLUSTER_SEEDS, *elsewhere]) == sorted(titles)
 
 
-@pytest.mark.ci
 def test_doctor_reports_inactive_security_fixes_until_the_upgrade_is_finalized(context):
     node = context.node(settings=FEW_PARTITIONS, release=Release.PREVIOUS).start().restart_as(Release.CURRENT)
     assert "warbler cluster finalize" in finding_of(run_doctor(node), "upgrade-finalized")["fix"]

@@ -13,6 +13,7 @@ import pytest
 
 from harness.audit_log import Rsyslog
 from harness.browser import Browser
+from harness.defaults import FEW
 from harness.eventually import eventually
 from harness.ldap_server import LDAPServer
 from harness.matrix import Client
@@ -69,7 +70,7 @@ def _reasons(node):
 
 @pytest.mark.parametrize("log_format", [pytest.param("text", marks=pytest.mark.ci), "json"])
 def test_fail2ban_matches_failed_logins_and_no_forged_line(context, log_format):
-    settings = {"logging": {"format": log_format, "access_log": True}, "network": BEHIND_PROXY}
+    settings = {**FEW, "logging": {"format": log_format, "access_log": True}, "network": BEHIND_PROXY}
     node = context.node(settings=settings).start()
     node.create_account("ada", PASSWORD)
     assert _log_in(node, "ada", PASSWORD, "198.51.100.1") == 200

@@ -28,7 +28,6 @@ def _send(client, room, count):
         client.send(room, str(time.monotonic_ns()), "hello")
 
 
-@pytest.mark.ci
 def test_status_has_the_report_of_every_node_and_works_without_a_quorum(context):
     cluster = Cluster(context, 3)
     first, second, third = cluster.nodes.values()

@@ -74,7 +74,6 @@ def test_deploy_run_starts_from_cron_without_swift_or_a_login_session(context):
         run("--stop")
 
 
-@pytest.mark.ci
 @pytest.mark.timeout(180)
 def test_deploy_run_manages_all_local_nodes_when_the_first_is_dead(context):
     run = Checkout(context).run

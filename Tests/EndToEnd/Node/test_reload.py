@@ -156,7 +156,6 @@ def test_sighup_changes_the_log_level_and_rejects_an_invalid_configuration(conte
     assert node.log_text()[:length].count("stopping") == 0
 
 
-@pytest.mark.ci
 @pytest.mark.timeout(90)
 def test_changed_certificate_files_are_loaded_without_a_signal(context):
     pairs = {}

@@ -45,7 +45,6 @@ def _all_keys(node, files):
     return content_encryption.unwrap_all(files, content_encryption.wrap_keys(node))
 
 
-@pytest.mark.ci
 @pytest.mark.timeout(180)
 def test_thief_cannot_sign_in_join_or_decrypt_later_messages(context):
     cluster = Cluster(context, 3, {**FEW, "server": PUBLIC, "limits": None})

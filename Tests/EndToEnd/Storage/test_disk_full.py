@@ -32,7 +32,6 @@ def _free_space(filler):
         os.close(descriptor)
 
 
-@pytest.mark.ci
 @pytest.mark.timeout(90)
 def test_writes_are_refused_below_the_disk_reserve_and_resume_above_it(context):
     require()

@@ -22,7 +22,6 @@ def _run(program, *arguments):
     return subprocess.run([binary(program), *map(str, arguments)], capture_output=True, text=True, timeout=60)
 
 
-@pytest.mark.ci
 @pytest.mark.timeout(120)
 def test_older_data_is_refused_and_left_unchanged(context):
     saved = context.scratch / "saved"
