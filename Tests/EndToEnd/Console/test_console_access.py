@@ -9,6 +9,7 @@ from harness.checkout import ROOT
 from harness.console import CONSOLE, ROLES, ConsoleCluster, Session
 from harness.console_data import DETECTING, ConsoleData
 from harness.eventually import eventually
+from harness.node import SERVER_NAME
 from harness.permissions import PERMISSIONS
 from harness.web import ATTACKER, NEIGHBOUR, SERVER
 
@@ -47,6 +48,14 @@ ACTIONS = {
     "users/deactivate": ("users.manage", "user.deactivate"),
     "users/reactivate": ("users.manage", "user.reactivate"),
     "rooms/close-report": ("rooms.moderate", "report.close"),
+    "rooms/redact": ("rooms.moderate", "report.redact"),
+    "rooms/create": ("rooms.manage", "room.create"),
+    "rooms/add-members": ("rooms.manage", "room.add-member"),
+    "rooms/appoint": ("rooms.manage", "room.appoint"),
+    "rooms/remove-member": ("rooms.manage", "room.remove-member"),
+    "rooms/archive": ("rooms.manage", "room.archive"),
+    "rooms/unarchive": ("rooms.manage", "room.unarchive"),
+    "rooms/release-alias": ("rooms.manage", "room.release-alias"),
     "rooms/quarantine": ("rooms.moderate", "media.quarantine"),
     "rooms/release": ("rooms.moderate", "media.quarantine"),
     "rooms/place-hold": ("holds.manage", "hold.place"),
@@ -99,6 +108,10 @@ class Objects:
         self.client = data.user(f"subject-{name}")
         self.room = self.client.create_room(name="Plans")
         self.report = data.report(self.client, self.room, "spam")
+        self.lobby = self.client.create_room(preset="public_chat", room_alias_name=name)
+        event = self.client.send(self.lobby, "1", "spam")
+        self.client.post(self.client.room_path(self.lobby, f"report/{event}"), {})
+        self.event_report = data.json("report", "list")["reports"][-1]["id"]
         self.file = data.file(self.client)
         self.detection = data.detection(self.client)
         self.erased = [self.client.create_room() for _ in range(2)]
@@ -132,6 +145,12 @@ class Objects:
             "users/reactivate": ({"name": self.closed}, {}),
             "rooms/media": ({"name": user}, {}),
             "rooms/close-report": ({"id": self.report}, {}),
+            "rooms/redact": ({"id": self.event_report}, {}),
+            "rooms/create": ({}, {"name": "Sales"}),
+            "rooms/add-members": ({"room": self.lobby}, {"users": self.name}),
+            "rooms/appoint": ({"room": self.lobby}, {"user": self.name}),
+            "rooms/remove-member": ({"room": self.lobby, "user": self.name}, {}),
+            "rooms/release-alias": ({"alias": f"#{self.name}:{SERVER_NAME}"}, {}),
             "rooms/quarantine": ({"uri": self.file}, {}),
             "rooms/release": ({"uri": self.file}, {}),
             "integrations/pause": ({"name": self.hook}, {}),

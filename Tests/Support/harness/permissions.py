@@ -25,7 +25,9 @@ PERMISSIONS = {
                                         "ldap confirm"),
     "users.erase":      ("2 2 - - - -", "user deactivate --erase"),
     "rooms.moderate":   ("✓ ✓ - ✓ - -", "report list, report close, media list, media quarantine, media purge, "
-                                        "room list, room show"),
+                                        "report redact, room needing-successor, room list, room show"),
+    "rooms.manage":     ("✓ ✓ - - - -", "room create, room appoint, room add-member, room remove-member, "
+                                        "room archive, room unarchive, room release-alias"),
     "rooms.erase":      ("2 2 - 2 - -", "keys shred-room"),
     "retention.manage": ("✓ ✓ - - - -", "retention preview, retention set, retention resume"),
     "integrations.read":   ("✓ ✓ ✓ - ✓ -", "integration list, integration show, appservice ping"),
