@@ -22,6 +22,7 @@ from harness.wire import Connection, Transport
 #: Size limits keep their defaults. Only the limits on rates and daily totals are lifted.
 SETTINGS = {
     "server": PUBLIC,
+    "permissions": {"close_own_account": "all"},
     "limits": {"written_mebibytes_per_user_per_day": 1_000_000, "unknown_network_logins_per_user_per_day": 1_000_000},
     "rate_limits": {
         f"{group}_{kind}": 1_000_000

@@ -50,7 +50,7 @@ EVERYWHERE = re.compile(
 #: Public routes. All other routes count as `chat`.
 OPEN = re.compile(
     r"\w+ /(warbler/.*|login|login/sso/.*|register.*|auth/.*/fallback/web)"
-    r"|GET /|GET /(metrics|directory/room/.*|directory/list/.*|_matrix/federation/v1/openid/userinfo)"
+    r"|GET /|GET /\.well-known/matrix/support|GET /(metrics|directory/room/.*|directory/list/.*|_matrix/federation/v1/openid/userinfo)"
     # The delay ID is the credential of these routes (MSC4140), so that a media server can use them.
     r"|POST /delayed_events/.*"
 )
@@ -155,6 +155,8 @@ class AccessFixture:
             arguments["name"] = "c"
         elif command.startswith(("integration", "webhook rotate")):
             arguments["name"] = "hook"
+        elif command.startswith("policy"):
+            arguments |= {"name": "branding.name", "value": "Changed"}
         status, response = self.remote_users[role].ask(*_request(command, self.harmful | arguments), next(self.node_cycle), source=source)
         assert (status, response.get("code")) == (200, "E-ACCESS-DENIED"), (role, command, arguments, response)
         self.assert_unchanged((role, command))

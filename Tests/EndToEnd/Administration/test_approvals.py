@@ -8,7 +8,7 @@ import pytest
 from harness import clock
 from harness.admin_commands import assert_command_refused, call_as_root, cli_json, wait_for_audit_entry
 from harness.browser import Browser
-from harness.defaults import REMOTE_ADMIN_SETTINGS
+from harness.defaults import REMOTE_ADMIN_SETTINGS, SELF_DEACTIVATION
 from harness.eventually import eventually
 from harness.login_pages import open_my_account
 from harness.matrix import Client
@@ -64,7 +64,7 @@ def test_configured_actions_run_once_after_approval(context):
 
 @pytest.mark.timeout(180)
 def test_erasure_request_of_a_user_never_expires_and_administrators_are_reminded(context):
-    node = context.node(settings={**REMOTE_ADMIN_SETTINGS, "server": {**PUBLIC, "notices": True}}).start()
+    node = context.node(settings={**REMOTE_ADMIN_SETTINGS, **SELF_DEACTIVATION, "server": {**PUBLIC, "notices": True}}).start()
     olga = Client.register(node.port, "olga")
     node.cli("role", "assign", "olga", "owner")
     user = node.create_account("anna", PASSWORD)

@@ -10,7 +10,7 @@ from harness import clock
 from harness.admin_commands import assert_command_refused, cli_json, wait_for_audit_entry
 from harness.backups import restore, wait_for_backup
 from harness.cluster import Cluster
-from harness.defaults import FEW, REMOTE_ADMIN_SETTINGS
+from harness.defaults import FEW, REMOTE_ADMIN_SETTINGS, SELF_DEACTIVATION
 from harness.eventually import eventually
 from harness.ldap_server import ADA, BOB, LDAPServer
 from harness.login_pages import open_my_account
@@ -116,7 +116,7 @@ def test_ldap_groups_assign_roles_but_neither_make_an_owner_nor_lock_the_last(co
 
 @pytest.mark.timeout(120)
 def test_password_reset_does_not_allow_erasing_the_account_as_its_user(context):
-    node = context.node(settings={**REMOTE_ADMIN_SETTINGS, "approvals": {"self_service_erasure": False}}).start()
+    node = context.node(settings={**REMOTE_ADMIN_SETTINGS, **SELF_DEACTIVATION, "approvals": {"self_service_erasure": False}}).start()
     olga = RemoteUser(context, node, "olga").create_with_role("owner").log_in()
     sam = RemoteUser(context, node, "sam").create_with_role("support").log_in()
     anna, ben, carl = (RemoteUser(context, node, name).create_with_role("user") for name in ("anna", "ben", "carl"))

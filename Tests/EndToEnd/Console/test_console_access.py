@@ -21,7 +21,7 @@ PAGES = {
     "rooms/holds": "holds.read", "rooms/retention": "cluster.read", "rooms/show": "rooms.moderate",
     "security": "security.read", "security/ip-rules": "access.read", "security/approvals": "approvals.read",
     "security/keys": "cluster.read", "security/tokens": "tokens.manage",
-    "audit": "audit.read", "audit/show": "audit.read", "settings": "cluster.read",
+    "audit": "audit.read", "audit/show": "audit.read", "settings": "cluster.read", "policies": "cluster.read",
     "integrations": "integrations.read",
 }  # fmt: skip
 #: Action → (permission, the command that the audit log names), in an order in which all actions succeed.
@@ -69,6 +69,8 @@ ACTIONS = {
     "integrations/stop-agents": ("integrations.stop", "agent.stop"),
     "integrations/revoke-agent": ("integrations.stop", "agent.revoke"),
     "integrations/resume-agents": ("integrations.manage", "agent.resume"),
+    "policies/change": ("policies.manage", "policy.set"),
+    "policies/reset": ("policies.manage", "policy.reset"),
     "security/dismiss": ("security.manage", "detection.dismiss"),
     "security/add-ip-rule": ("ip_rules.manage", "access.change"),
     "security/confirm-ip-rules": ("ip_rules.manage", "access.confirm"),
@@ -81,11 +83,11 @@ ACTIONS = {
     "security/revoke-token": ("tokens.manage", "token.revoke"),
 }
 MENUS = {
-    "owner": "Overview, Alerts, Cluster, Backups, Users, Rooms, Integrations, Security, Audit log, Settings",
-    "administrator": "Overview, Alerts, Cluster, Backups, Users, Rooms, Integrations, Security, Settings",
-    "operator": "Overview, Alerts, Cluster, Backups, Rooms, Integrations, Security, Settings",
+    "owner": "Overview, Alerts, Cluster, Backups, Users, Rooms, Integrations, Security, Audit log, Policies, Settings",
+    "administrator": "Overview, Alerts, Cluster, Backups, Users, Rooms, Integrations, Security, Policies, Settings",
+    "operator": "Overview, Alerts, Cluster, Backups, Rooms, Integrations, Security, Policies, Settings",
     "moderator": "Rooms, Security",
-    "auditor": "Overview, Alerts, Cluster, Backups, Users, Rooms, Integrations, Security, Audit log, Settings",
+    "auditor": "Overview, Alerts, Cluster, Backups, Users, Rooms, Integrations, Security, Audit log, Policies, Settings",
     "support": "Users, Security",
 }
 
@@ -129,6 +131,8 @@ class Objects:
         query, fields = {
             "alerts/silence": ({"kind": "test"}, {"duration": "1h"}),
             "alerts/unsilence": ({"kind": "test"}, {}),
+            "policies/change": ({"name": "branding.name"}, {"value": "Northwind"}),
+            "policies/reset": ({"name": "branding.name"}, {}),
             "cluster/drain": ({"name": "c"}, {}),
             "cluster/undrain": ({"name": "c"}, {}),
             "cluster/remove": ({"name": "c"}, {"confirmation": "c"}),

@@ -105,6 +105,8 @@ def test_terminal_is_asked_for_the_name_the_url_and_tls(checkout):
     assert "@admin:example.org" in output and f"to http://127.0.0.1:{port}" in output, output
     assert printed_link(output).startswith("https://chat.example.org/")
     assert "behind_proxy: true" in checkout.cli("config", "show")
+    written = (checkout.home / ".config/warbler/warbler.yaml").read_text()
+    assert "count: 64" in written and "mfa_required_for:" not in written and "\nlimits:" not in written
 
 
 def test_configuration_is_written_only_after_a_join_has_succeeded(context, checkout):

@@ -31,7 +31,6 @@ REASONS = [
     (r"/(email|msisdn)/requestToken$|/account/3pid", "later", "Requires email addresses or phone numbers"),
     (r"/directory/list/appservice/", "later", "Requires a room directory for each bridged network"),
     (r"/matrix/policy_server$", "later", "Requires federation"),
-    (r"/matrix/support$", "404 by design", "Optional; any web server can serve this file"),
     (r"/initialSync$|/v3/events", "404 by design", "Legacy API; use `/sync`"),
 ]
 

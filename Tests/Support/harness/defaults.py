@@ -4,4 +4,5 @@ from .remote_cli import PUBLIC
 
 FEW = {"partitions": {"count": 8}}
 REMOTE_ADMIN_SETTINGS = {**FEW, "server": PUBLIC}
+SELF_DEACTIVATION = {"permissions": {"close_own_account": "all"}}
 PASSWORD = "correct horse battery"

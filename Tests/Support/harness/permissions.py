@@ -8,7 +8,8 @@ PERMISSIONS = {
     "tokens.manage":    ("✓ ✓ ✓ ✓ ✓ ✓", "token create, token list, token revoke"),
     "cluster.read":     ("✓ ✓ ✓ - ✓ -", "status, doctor, keys status, backup status, backup history, backup report, backup signer, cluster status, "
                                         "alert list, settings show, history show, "
-                                        "cluster show, cluster can-stop, cluster check, cluster token list, cluster placement, retention status"),
+                                        "cluster show, cluster can-stop, cluster check, cluster token list, cluster placement, retention status, "
+                                        "policy list"),
     "cluster.manage":   ("✓ ✓ ✓ - - -", "keys rotate, keys rotate-cluster, log verify, log inspect, log digest, rebuild, backup drill, backup watch, "
                                         "cluster drain, cluster undrain, cluster transfer-leadership, cluster remove, "
                                         "cluster stop-lease, cluster release-lease, "
@@ -43,6 +44,7 @@ PERMISSIONS = {
     "approvals.decide": ("✓ ✓ - ✓ - -", "approval approve, approval cancel"),
     "access.read":      ("✓ ✓ - - ✓ -", "role list, access list"),
     "roles.assign":     ("✓ ✓ - - - -", "role assign"),
+    "policies.manage":  ("✓ ✓ - - - -", "policy set, policy reset"),
     "ip_rules.manage":  ("✓ - - - - -", "access change, access confirm"),
     "security.read":    ("✓ ✓ - - ✓ -", "detection list"),
     "security.manage":  ("✓ ✓ - - - -", "detection dismiss"),
