@@ -201,7 +201,7 @@ def test_each_role_sees_and_can_do_exactly_what_the_permission_table_says(contex
         console.node.cli("alert", "test")
         eventually(lambda: "Test alert" in sessions["owner"].get("alerts", node=console.node).text, "the alert is open")
         window, offered[role] = console.window(session, ""), set()
-        menu = window.run("[...document.querySelectorAll('.sidebar a')].map(each => each.innerText)")
+        menu = window.run("[...document.querySelectorAll('.sidebar a:not(.count)')].map(each => each.innerText)")
         assert ", ".join(menu) == MENUS[role], role
         assert "Access denied" not in window.text, f"the start page of {role}"
         for path, permission in PAGES.items():

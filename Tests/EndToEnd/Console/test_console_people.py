@@ -152,7 +152,7 @@ def test_rooms_reports_files_and_legal_holds(context):
     owner.submit(q="lobby")
     assert len(owner.rows) == 1
     owner.follow(HOSTILE_MARKUP)
-    assert [row.split() for row in owner.rows] == [
+    assert [[row.split()[0], row.split("\t")[1].strip()] for row in owner.rows] == [
         [anna.user, "Joined"], [mallory.user, "Joined"], [owner.session.user, "Invited"],
     ]  # fmt: skip
     assert "secret text" not in owner.text

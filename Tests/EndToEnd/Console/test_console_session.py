@@ -41,7 +41,8 @@ def test_invited_owner_reaches_the_console_and_signs_out(context):
     log_in(window, totp_code(window.run("document.querySelector('code').innerText")))
     press(window, "I have saved my codes")
     assert window.address == f"{CONSOLE}/overview"
-    assert "All nodes are running" in window.text and "Backups are not set up" in window.text
+    assert all(text in window.text for text in ("All nodes respond", "Backups are not set up", "First steps"))
+    assert "no open alerts." not in window.text, "no green banner appears above the failed checks"
     console.look(window, "first-overview")
 
     cookies = {each["name"]: each["value"] for each in window.ask("Network.getCookies")["cookies"]}

@@ -26,6 +26,16 @@ _PRIVATE = ("10.0.0.5", "169.254.169.254", "fd00::5", "fe80::1", "64:ff9b::7f00:
 _CLONE_NEWNET = 0x4000_0000
 
 
+def enter_network_namespace(context, commands):
+    """Moves the calling thread into a new network namespace until the test ends, and runs `ip` commands there."""
+    ip, libc = program("ip", "iproute2"), ctypes.CDLL(None, use_errno=True)
+    original = context.cleanup.enter_context(open("/proc/thread-self/ns/net", "rb"))
+    if libc.unshare(_CLONE_NEWNET) != 0:
+        raise needs_root("create a network namespace", os.strerror(ctypes.get_errno()))
+    context.cleanup.callback(libc.setns, original.fileno(), _CLONE_NEWNET)
+    subprocess.run([ip, "-batch", "-"], input="\n".join(["link set lo up", *commands, ""]), text=True, check=True)
+
+
 def head(status=200, kind="text/html", **headers):
     """Returns the head of an HTTP response. Without a length, the body ends with the connection."""
     fields = {"Content-Type": kind} | {name.replace("_", "-"): value for name, value in headers.items()}
@@ -75,17 +85,11 @@ class Internet:
 
     @staticmethod
     def _enter_namespace(context):
-        ip, libc = program("ip", "iproute2"), ctypes.CDLL(None, use_errno=True)
-        original = context.cleanup.enter_context(open("/proc/thread-self/ns/net", "rb"))
-        if libc.unshare(_CLONE_NEWNET) != 0:
-            raise needs_root("create a network namespace", os.strerror(ctypes.get_errno()))
-        context.cleanup.callback(libc.setns, original.fileno(), _CLONE_NEWNET)
-        commands = ["link set lo up"]
         # A local route delivers the packets without making the address one of the machine's own.
-        commands += [f"route add local {address} dev lo" for address in (PUBLIC, OTHER_PUBLIC, PUBLIC_IPV6, AZURE)]
+        commands = [f"route add local {address} dev lo" for address in (PUBLIC, OTHER_PUBLIC, PUBLIC_IPV6, AZURE)]
         for address in (OWN, *_PRIVATE):
             commands.append(f"address add {address} dev lo" + (" nodad" if ":" in address else ""))
-        subprocess.run([ip, "-batch", "-"], input="\n".join(commands) + "\n", text=True, check=True)
+        enter_network_namespace(context, commands)
 
     def attach(self, node):
         """Makes a node that was not started yet use the DNS server and trust the web server's certificate."""

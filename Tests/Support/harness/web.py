@@ -46,14 +46,18 @@ class Web:
         self.node.write_config()
 
     def show_places_to_node(self):
-        """Makes the node resolve `places` and trust their certificate, by using a private mount namespace."""
+        self.node.wrapper = self.resolving(self.places)
+
+    def resolving(self, names):
+        """Returns a command prefix with which a program resolves the names and trusts their certificate."""
         hosts = self.folder / "hosts"
-        hosts.write_text(f"127.0.0.1 localhost {' '.join(self.places)}\n")
+        hosts.write_text(f"127.0.0.1 localhost {' '.join(names)}\n")
         script = 'mount --bind "$0" /etc/hosts && mount --bind "$1" /etc/ssl/certs/ca-certificates.crt && shift && exec "$@"'
-        self.node.wrapper = ["unshare", "--mount", "sh", "-c", script, str(hosts), str(self.certificate.chain)]
-        tried = subprocess.run([*self.node.wrapper, "true"], capture_output=True, text=True)
+        wrapper = ["unshare", "--mount", "sh", "-c", script, str(hosts), str(self.certificate.chain)]
+        tried = subprocess.run([*wrapper, "true"], capture_output=True, text=True)
         if tried.returncode != 0:
             raise needs_root("create a mount namespace", tried.stderr)
+        return wrapper
 
     def __enter__(self):
         with ExitStack() as stack:
