@@ -17,6 +17,7 @@ from harness.web import ATTACKER, NEIGHBOUR, SERVER
 PAGES = {
     "overview": "cluster.read", "alerts": "cluster.read", "cluster": "cluster.read", "backups": "cluster.read",
     "users": "users.read", "users/invitations": "users.read", "users/roles": "access.read", "users/show": "users.read",
+    "users/groups": "users.read", "users/group": "users.read",
     "rooms": "rooms.moderate", "rooms/reports": "rooms.moderate", "rooms/media": "rooms.moderate",
     "rooms/holds": "holds.read", "rooms/retention": "cluster.read", "rooms/show": "rooms.moderate",
     "security": "security.read", "security/ip-rules": "access.read", "security/approvals": "approvals.read",
@@ -41,6 +42,15 @@ ACTIONS = {
     "users/role": ("roles.assign", "role.assign"),
     "users/reset": ("users.support", "user.recover"),
     "users/sign-out": ("users.support", "user.logout"),
+    "users/create-group": ("users.manage", "group.create"),
+    "users/rename-group": ("users.manage", "group.rename"),
+    "users/add-to-group": ("users.manage", "group.add"),
+    "users/remove-from-group": ("users.manage", "group.remove"),
+    "users/link-group": ("rooms.manage", "group.preview"),
+    "users/save-group-link": ("rooms.manage", "group.link"),
+    "users/unlink-group": ("rooms.manage", "group.unlink"),
+    "users/confirm-removals": ("users.manage", "group.confirm"),
+    "users/delete-group": ("users.manage", "group.delete"),
     "users/lock": ("users.manage", "user.lock"),
     "users/unlock": ("users.support", "user.unlock"),
     "users/suspend": ("users.manage", "user.suspend"),
@@ -114,6 +124,7 @@ class Objects:
         event = self.client.send(self.lobby, "1", "spam")
         self.client.post(self.client.room_path(self.lobby, f"report/{event}"), {})
         self.event_report = data.json("report", "list")["reports"][-1]["id"]
+        self.lobby = self.client.create_room(preset="public_chat")
         self.file = data.file(self.client)
         self.detection = data.detection(self.client)
         self.erased = [self.client.create_room() for _ in range(2)]
@@ -128,6 +139,7 @@ class Objects:
     def parameters(self, path):
         """Returns the query of a page or an action, and the fields of the action's form."""
         user, network = self.client.user, {"networks": "127.0.0.9/32"}
+        group = {"group": self.name}
         query, fields = {
             "alerts/silence": ({"kind": "test"}, {"duration": "1h"}),
             "alerts/unsilence": ({"kind": "test"}, {}),
@@ -146,6 +158,16 @@ class Objects:
             "users/sign-in-links": ({}, {}),
             "users/role": ({"name": user}, {"role": "bot"}),
             "users/deactivate": ({"name": user}, {"confirmation": user}),
+            "users/group": ({"group": "all-staff"}, {}),
+            "users/create-group": ({}, {"group": f"new-{self.name}"}),
+            "users/rename-group": ({"group": f"new-{self.name}"}, {"to": self.name}),
+            "users/add-to-group": (group, {"users": user}),
+            "users/remove-from-group": ({"user": user, **group}, {}),
+            "users/link-group": (group, {"room": self.lobby}),
+            "users/save-group-link": ({"room": self.lobby, **group}, {}),
+            "users/unlink-group": ({"room": self.lobby, **group}, {}),
+            "users/confirm-removals": ({}, {"count": "0"}),
+            "users/delete-group": (group, {"confirmation": self.name}),
             "users/reactivate": ({"name": self.closed}, {}),
             "rooms/media": ({"name": user}, {}),
             "rooms/close-report": ({"id": self.report}, {}),

@@ -18,16 +18,17 @@ PERMISSIONS = {
     "backups.stop":     ("✓ - - - - -", "backup stop, backup preview, backup keep"),
     "data.export":      ("- - - - - -", "backup start, snapshot export, cluster add, cluster recover, log accept-loss, "
                                         "keys rotate-root, keys rotate-join-secret, backup note-drill, backup fetch-files, messages sample"),
-    "users.read":       ("✓ ✓ - - ✓ ✓", "user list, user show, rollout status, invitation list, ldap check"),
+    "users.read":       ("✓ ✓ - - ✓ ✓", "user list, user show, rollout status, invitation list, ldap check, group list, group show, group status"),
     "users.support":    ("✓ ✓ - - - ✓", "user unlock, user logout, user reset-password, user recover"),
     "users.manage":     ("✓ ✓ - - - -", "user create, user invite, user lock, user link, user unlink, user deactivate, "
                                         "user edit, user import, user sign-in-links, "
                                         "user reactivate, user suspend, user unsuspend, invitation revoke, "
-                                        "ldap confirm"),
+                                        "group create, group rename, group delete, group add, group remove, group confirm, ldap confirm"),
     "users.erase":      ("2 2 - - - -", "user deactivate --erase"),
     "rooms.moderate":   ("✓ ✓ - ✓ - -", "report list, report close, media list, media quarantine, media purge, "
                                         "report redact, room needing-successor, room list, room show"),
-    "rooms.manage":     ("✓ ✓ - - - -", "room create, room appoint, room add-member, room remove-member, "
+    "rooms.manage":     ("✓ ✓ - - - -", "group preview, group link, group unlink, "
+                                        "room create, room appoint, room add-member, room remove-member, "
                                         "room archive, room unarchive, room release-alias"),
     "rooms.erase":      ("2 2 - 2 - -", "keys shred-room"),
     "retention.manage": ("✓ ✓ - - - -", "retention preview, retention set, retention resume"),
