@@ -91,8 +91,10 @@ package enum CSVReader {
 
     /// Returns a text without white space at its ends.
     package static func trimmed(_ text: String) -> String {
-        var scalars = text.unicodeScalars.drop { $0.properties.isWhitespace }
-        while scalars.last?.properties.isWhitespace == true { scalars = scalars.dropLast() }
-        return String(scalars)
+        let scalars = text.unicodeScalars
+        guard let first = scalars.firstIndex(where: { !$0.properties.isWhitespace }),
+            let last = scalars.lastIndex(where: { !$0.properties.isWhitespace })
+        else { return "" }
+        return String(scalars[first...last])
     }
 }

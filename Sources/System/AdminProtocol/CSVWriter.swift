@@ -26,12 +26,28 @@ package enum CSVWriter {
         return text + "\""
     }
 
+    /// Removes the apostrophes with which an export disables formulas.
+    package static func unescaped(_ value: String) -> String {
+        var (text, isAtStart) = ("", true)
+        var rest = value.unicodeScalars[...]
+        while let scalar = rest.popFirst() {
+            if isAtStart, scalar == "'", let next = rest.first, formulaStarts.contains(next) {
+                continue
+            }
+            text.unicodeScalars.append(scalar)
+            if scalar != "\"", !scalar.properties.isWhitespace { isAtStart = scalar == ";" }
+        }
+        return text
+    }
+
+    /// The columns of an export of accounts.
+    package static let userColumns = [
+        "username", "display_name", "email", "groups", "role", "status", "mfa_enabled",
+        "created_at", "last_active_at",
+    ]
+
     /// Returns the export of a list of accounts.
     package static func text(of users: [UserSummary]) -> String {
-        let header = [
-            "username", "display_name", "email", "groups", "role", "status", "mfa_enabled",
-            "created_at", "last_active_at",
-        ]
         let rows = users.map { user -> [String] in
             [
                 String(user.userID.localpart), user.displayName ?? "", user.email ?? "",
@@ -39,7 +55,7 @@ package enum CSVWriter {
                 "\(user.mfaEnabled)", time(user.createdAt), time(user.lastActiveAt),
             ]
         }
-        return text([header] + rows)
+        return text([userColumns] + rows)
     }
 
     /// Returns the export of a list of rooms.

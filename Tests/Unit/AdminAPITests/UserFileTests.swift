@@ -50,6 +50,13 @@ struct UserFileTests {
         #expect(throws: AdminFailure.self) { try UserFile(text, provider: nil).checkValid() }
     }
 
+    @Test("Long values and their padding are read in linear time", .timeLimit(.minutes(1)))
+    func longValues() throws {
+        let name = String(repeating: "a", count: 300_000)
+        let text = "username\n" + name + String(repeating: " ", count: 300_000)
+        #expect(try UserFile(text, provider: nil).rows.first?.details.name.utf8.count == 300_000)
+    }
+
     @Test("An email address has one spelling")
     func addresses() {
         #expect(EmailAddress("O'Neil+x@Example.org")?.raw == "o'neil+x@example.org")

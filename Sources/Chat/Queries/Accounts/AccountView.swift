@@ -139,11 +139,15 @@ package struct AccountView: Sendable {
         }
     }
 
+    /// Whether the account is active and belongs neither to the server nor to an integration.
+    package var mayHaveCredentials: Bool {
+        !isDeactivated && !isServerNoticesUser && !isIntegration && !isBridged
+    }
+
     /// Whether the account was provisioned for a user who has neither used it nor set credentials.
     package var awaitsFirstSignIn: Bool {
         get throws(MatrixError) {
-            guard !isDeactivated, !isServerNoticesUser, !isIntegration, !isBridged,
-                try !hasSignedIn, try !hasPassword
+            guard mayHaveCredentials, try !hasSignedIn, try !hasPassword
             else { return false }
             return try !factors().requiresSecondFactor
         }
@@ -174,6 +178,11 @@ package struct AccountView: Sendable {
             displayName: profile.displayName,
             avatarURL: profile.avatarURL
         )
+    }
+
+    /// Returns whether the user has ever joined a room or been invited to one.
+    package func hasMemberships() throws -> Bool {
+        try !view.home(of: userID).memberships(userID).isEmpty
     }
 
     package func joinedRoomCount() throws(MatrixError) -> Int {

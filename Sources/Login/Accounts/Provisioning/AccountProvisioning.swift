@@ -100,7 +100,10 @@ package struct AccountProvisioning: Sendable {
         let holder = try await RoleDirectory(gateway).holder(user)
         try await roles.require(.manageUsers, on: holder)
         if let account, change.changesSignIn {
-            change.isRecovery = try holder.role.isPrivileged || !account.awaitsFirstSignIn
+            // An identity also opens the rooms that the account has before its first sign-in.
+            let opensRooms = try change.identity != nil && account.hasMemberships()
+            change.isRecovery =
+                try holder.role.isPrivileged || opensRooms || !account.awaitsFirstSignIn
         }
         return change
     }
@@ -162,6 +165,14 @@ package struct AccountProvisioning: Sendable {
         }
         try administration.checkFinalized("An email address")
         guard let owner = try await EmailDirectory(accounts).owner(of: address) else {
+            if let other = gateway.settings.user(ofAddress: text), other != user,
+                try await gateway.account(other)?.isDeactivated == false
+            {
+                throw MatrixError(
+                    .userInUse,
+                    "The email address is a login name of \(other). Use another address."
+                )
+            }
             return address
         }
         guard owner == user else { throw MatrixError.emailInUse(by: owner) }

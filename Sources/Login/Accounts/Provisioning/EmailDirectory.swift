@@ -1,6 +1,6 @@
 import Commands
 import Credentials
-import GatewayCore
+package import GatewayCore
 package import Homeserver
 package import MatrixModel
 import Primitives
@@ -89,6 +89,19 @@ extension MatrixError {
     }
 }
 
+extension GatewaySettings {
+    /// Parses `localpart@server` as a user ID on this server.
+    package func user(ofAddress text: String) -> UserID? {
+        let parts = text.lowercased().split(
+            separator: "@",
+            maxSplits: 1,
+            omittingEmptySubsequences: false
+        )
+        guard parts.count == 2, parts[1] == serverName.lowercased() else { return nil }
+        return UserID(new: String(parts[0]), on: ServerName(trusted: serverName))
+    }
+}
+
 extension AccountCall {
     /// Returns this call with a `localUser` that also accepts `name` if it is the email address of
     /// an account or has the form `localpart@server`. All names of an account thus share its limits.
@@ -97,13 +110,8 @@ extension AccountCall {
         if let address = EmailAddress(name) {
             user = try await EmailDirectory(accounts).owner(of: address)
         }
-        let parts = name.split(separator: "@", maxSplits: 1, omittingEmptySubsequences: false)
-        if user == nil, parts.count == 2, parts[1].lowercased() == settings.serverName.lowercased()
-        {
-            user = localUser(String(parts[0]))
-        }
         var call = self
-        call.resolvedName = user.map { (name, $0) }
+        call.resolvedName = (user ?? settings.user(ofAddress: name)).map { (name, $0) }
         return call
     }
 }

@@ -41,7 +41,7 @@ extension AdminCommands {
         _ progress: (JSONValue) -> Void
     ) throws(AdminFailure) -> UserImportResponse {
         let allowed = Set((request.signInChanges ?? []).map { UserID(trusted: $0) })
-        let planned = try plan(request, allowing: allowed, by: caller, progress)
+        let (planned, skipped) = try plan(request, allowing: allowed, by: caller, progress)
         var memberships: [UserID: [String]] = [:]
         for item in planned { memberships[item.change.userID] = item.row.groups }
         let groups = GroupAdministration(gateway)
@@ -53,6 +53,7 @@ extension AdminCommands {
         response.created = Int64(pending.count { $0.change.isNew })
         response.updated = Int64(pending.count) - response.created
         response.unchanged = Int64(planned.count - pending.count)
+        response.skipped = skipped.isEmpty ? nil : skipped
         response.groupsCreated = Int64(assignment.createdGroups.count)
         response.groupMembersAdded = Int64(assignment.added.count)
         response.groupMembersRemoved = Int64(assignment.removed.count)
@@ -79,12 +80,25 @@ extension AdminCommands {
         allowing allowed: Set<UserID>,
         by caller: AdminCaller,
         _ progress: (JSONValue) -> Void
-    ) throws(AdminFailure) -> [(row: UserFile.Row, change: AccountChange)] {
+    ) throws(AdminFailure) -> (
+        changes: [(row: UserFile.Row, change: AccountChange)], skipped: [String]
+    ) {
         let accounts = AccountAdministration(accountService)
         try waiting { try accounts.checkFinalized("An import") }
         let onlyProvider = accounts.providerNames.count == 1 ? accounts.providerNames.first : nil
         var file = try UserFile(request.csv, provider: request.provider ?? onlyProvider)
-        let (rows, provisioning) = (file.rows, AccountProvisioning(as: roles(caller)))
+        let closed = try waiting { () -> Set<ByteString> in
+            let found = try await accounts.list().filter { !$0.mayHaveCredentials }
+            return Set(
+                found.flatMap { [ByteString($0.userID), ByteString(String($0.userID.localpart))] }
+            )
+        }
+        func isClosed(_ name: String) -> Bool {
+            closed.contains(ByteString(name)) || closed.contains(ByteString(name.lowercased()))
+        }
+        let skipped = file.rows.map(\.details.name).filter(isClosed)
+        let rows = file.rows.filter { !isClosed($0.details.name) }
+        let provisioning = AccountProvisioning(as: roles(caller))
         let results = try inBatches(rows, step: "checking", progress) {
             row -> Result<AccountChange, AdminFailure> in
             do {
@@ -100,8 +114,10 @@ extension AdminCommands {
         var firstLines: [[String]: Int] = [:]
         for (row, result) in zip(rows, results) {
             let change = try? result.get()
+            let user = try? accounts.userID(row.details.name)
+            let alias = row.details.email.flatMap { gateway.settings.user(ofAddress: $0) }
             let uniqueValues: [(String, String?)] = [
-                ("username", try? accounts.userID(row.details.name).raw),
+                ("login name", user?.raw), ("login name", alias == user ? nil : alias?.raw),
                 ("email address", row.details.email?.lowercased()),
                 ("sign-on identifier", (change?.identity ?? row.details.identity)?.subject),
             ]
@@ -130,7 +146,7 @@ extension AdminCommands {
             }
         }
         try file.checkValid()
-        return planned
+        return (planned, skipped)
     }
 
     func signInLinks(

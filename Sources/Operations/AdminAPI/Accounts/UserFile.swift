@@ -34,7 +34,10 @@ package struct UserFile: Sendable {
         }
         // Spreadsheet programs also write the empty columns that were once in use.
         while header.last == "" { header.removeLast() }
-        guard header.contains("username"), header.allSatisfy({ Self.columns.contains($0) }),
+        // Only an export may have other columns, so that a column `role` is not silently ignored.
+        let isExport = CSVWriter.userColumns.allSatisfy { header.contains($0) }
+        let known = Self.columns + (isExport ? CSVWriter.userColumns : [])
+        guard header.contains("username"), header.allSatisfy({ known.contains($0) }),
             Set(header).count == header.count
         else {
             throw .badArgument(
@@ -53,7 +56,9 @@ package struct UserFile: Sendable {
         guard fields.count >= header.count, fields.dropFirst(header.count).allSatisfy(\.isEmpty)
         else { return reject(line, "Expected \(header.count) values, but found \(fields.count).") }
         func value(_ column: String) -> String? {
-            header.firstIndex(of: column).flatMap { fields[$0].isEmpty ? nil : fields[$0] }
+            header.firstIndex(of: column).flatMap {
+                fields[$0].isEmpty ? nil : CSVWriter.unescaped(fields[$0])
+            }
         }
         guard let name = value("username") else { return reject(line, "The username is missing.") }
         var details = AccountDetails(

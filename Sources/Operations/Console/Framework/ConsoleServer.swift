@@ -24,6 +24,10 @@ package final class ConsoleServer: Sendable {
     /// shorter than the timeouts of common reverse proxies.
     private static let actionWaitMilliseconds = 25_000
     static let templates = ["/console", "/console/{page...}"]
+    /// The paths of the forms that upload a file.
+    private static let uploadPaths = [ConsoleAction.importUsers, .changePolicy].map {
+        "/console/" + $0.path
+    }
 
     private static let busy = MatrixError(
         .limitExceeded,
@@ -61,15 +65,19 @@ package final class ConsoleServer: Sendable {
         } refuse: { [self] call, error, accounts in
             response(to: error, of: AccountCall(call, accounts))
         }
-        let endpoints = [HTTPMethod.get, .post].map {
+        let routes: [(method: HTTPMethod, paths: [String], bytes: Int)] = [
+            (.get, Self.templates, Self.formBytesMax), (.post, Self.templates, Self.formBytesMax),
+            (.post, Self.uploadPaths, UserImportRequest.encodedBytesMax),
+        ]
+        let endpoints = routes.map {
             ServiceEndpoint(
-                $0,
+                $0.method,
                 "",
-                prefixes: Self.templates,
+                prefixes: $0.paths,
                 byHolderOf: session,
                 from: .admin,
                 counts: .request,
-                body: .bytes($0 == .post ? UserImportRequest.encodedBytesMax : Self.formBytesMax),
+                body: .bytes($0.bytes),
                 work: work
             )
         }
@@ -83,22 +91,16 @@ package final class ConsoleServer: Sendable {
         // Sessions cannot be verified now, so every visitor receives the same text.
         guard !lacksQuorum() else { return call.response(.noQuorum) }
         let request = call.request
-        var form: [(name: String, value: String)]?
-        if request.method == .post, let boundary = request.formBoundary,
-            [ConsoleAction.importUsers, .changePolicy].contains(where: {
-                request.path.hasSuffix($0.path)
-            })
+        // Only a signed-in user may make the server decode a file.
+        if request.body.count > Self.formBytesMax,
+            (try? call.base.credential(RoleHolder.self)) == nil
         {
-            // Only a signed-in user may make the server decode a file.
-            guard (try? call.base.credential(RoleHolder.self)) != nil else {
-                return call.consoleLoginRedirect
-            }
-            form = request.multipartItems(boundary: boundary)
-        } else if request.method == .post {
-            guard request.body.count <= Self.formBytesMax else {
-                return gateway.response(to: MatrixError.tooLarge("The form is too large."))
-            }
-            form = (try? request.formItems) ?? []
+            return call.consoleLoginRedirect
+        }
+        var form: [(name: String, value: String)]?
+        if request.method == .post {
+            form =
+                request.formBoundary.map(request.multipartItems) ?? (try? request.formItems) ?? []
         }
         if let form, !call.isConsoleForm(token: form.first { $0.name == "csrf" }?.value ?? "") {
             return call.response(.staleForm)

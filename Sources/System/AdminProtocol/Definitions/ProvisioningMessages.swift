@@ -58,6 +58,8 @@ package struct UserImportResponse: Codable, Sendable {
     package var created: Int64 = 0
     package var updated: Int64 = 0
     package var unchanged: Int64 = 0
+    /// The listed accounts that are deactivated or belong to the server or to an integration.
+    package var skipped: [String]?
     package var groupsCreated: Int64 = 0
     package var groupMembersAdded: Int64 = 0
     package var groupMembersRemoved: Int64 = 0

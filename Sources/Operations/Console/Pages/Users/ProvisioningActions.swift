@@ -114,6 +114,7 @@ extension ConsoleAction {
                 (c.t("Removals from groups"), result.groupMembersRemoved),
             ]
             var facts: [(String, HTML)] = counts.map { ($0.0, "\(c.number($0.1))") }
+            if let names = result.skipped { facts.append((c.t("Skipped accounts"), c.list(names))) }
             if let names = result.signInChanges {
                 facts.append((c.t("Sign-in changes"), c.list(names)))
             }
