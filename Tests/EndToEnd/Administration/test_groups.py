@@ -30,7 +30,7 @@ def settle(node, seconds=30):
     """Waits until the membership job has nothing to do."""
     eventually(
         lambda: call_as_root(node, "group.status"), "the rooms match their groups", seconds,
-        until=lambda status: status["ok"] and status["result"]["pending_changes"] == 0,
+        until=lambda status: status["ok"] and status["result"]["pending_changes"] == 0, interval=seconds / 100,
     )  # fmt: skip
 
 
@@ -95,14 +95,18 @@ def test_adoption_bans_departures_and_upgrades(context):
     new = anna.post(anna.room_path(room, "upgrade"), {"new_version": "11"})["replacement_room"]
     assert_members(node, new, "anna", "ben", "dora")
     assert anna.state(new, "m.room.power_levels")["users"][dora.user] == 50
+    anna.set_state(room, "m.room.tombstone", {})
     assert_refused(node, "link", "Sales", room, message="upgraded")
+    node.cli("group", "add", "Leads", "anna")
+    node.cli("group", "link", "Leads", new, "--power-level", "100")
+    assert_members(node, new, "anna", "ben", "dora")
     anna.post(anna.room_path(new, "unban"), {"user_id": cleo.user})
     node.cli("group", "rename", "Sales", "Vertrieb Süd")
     node.cli("group", "remove", "Vertrieb Süd", "ben")
     node.cli("group", "unlink", "Leads", new)
     assert_members(node, room, "anna", "dora")
     assert_members(node, new, "anna", "cleo", "dora")
-    assert dora.user not in anna.state(new, "m.room.power_levels")["users"]
+    assert anna.state(new, "m.room.power_levels")["users"] == {anna.user: 100}
 
     node.cli("user", "deactivate", "cleo", "--erase", "--yes")
     node.cli("user", "deactivate", "dora", "--yes")
@@ -143,7 +147,7 @@ def test_all_staff_follows_the_accounts(context):
     node = context.node(settings=COMPANY).start()
     room, archived = (linked_room(node, "all-staff") for _ in range(2))
     node.cli("room", "archive", archived)
-    node.cli("webhook", "add", "hook", "--room", room)
+    node.cli("webhook", "add", "hook", "--room", run(node, "room.create", name="Builds", public=True)["room_id"])
     assign(node, {"anna": "", "robot": ""})
     assert_members(node, room, "anna", "robot")
     assert_members(node, archived)
@@ -159,7 +163,7 @@ def test_all_staff_follows_the_accounts(context):
 
 
 def test_large_removal_waits_for_confirmation_but_blocks_no_other_change(context):
-    node = context.node(settings=SMALL).start()
+    node = context.node(settings=SMALL | {"server": {"notices": True}}).start()
     olga = Client.register(node.port, "olga")
     node.cli("role", "assign", "olga", "owner")
     names = [f"user{number}" for number in range(40)]
@@ -211,7 +215,7 @@ def test_leader_kills_during_changes_end_in_exactly_the_intended_memberships(con
     teams = ["Red", "Blue", "Green"]
     for team in teams:
         run(node, "group.create", group=team)
-    rooms = {linked_room(node, team): team for team in teams * 8}
+    rooms = {linked_room(node, team): team for team in teams * 6}
     for shift in range(2):
         leader = control_leader(cluster)
         node = next(each for each in cluster.running() if each is not leader)

@@ -103,14 +103,27 @@ package struct GroupView: Sendable {
         }
     }
 
-    /// Returns the room that replaces a room. Both rooms must name each other, because a tombstone
-    /// can point to any room.
-    package func upgrade(of room: RoomID) throws -> RoomID? {
-        guard isServed(room), let next = try view.room(room)?.replacement(),
-            view.store.map.partition(of: next) == view.store.map.partition(of: room),
-            try view.room(next)?.predecessor() == room
-        else { return nil }
-        return next
+    /// Returns the room that the first upgrade of a room created.
+    ///
+    /// A room administrator can forge, replace and redact tombstones. Only an upgrade creates a room
+    /// in the log entry of a tombstone, and the position of that entry never changes.
+    package func upgrade(of roomID: RoomID) throws -> RoomID? {
+        let rows = view.home(of: roomID)
+        guard isServed(roomID), let room = try rows.room(roomID) else { return nil }
+        var (number, count): (UInt64?, Int) = (nil, 0)
+        try rows.scan(rows.keys.stateHistory(room.number, "m.room.tombstone", "")) { key, _ in
+            let first = StreamPosition(StreamPosition(key.u64() ?? 0).index, 0).raw
+            if first > room.number, try rows[rows.keys.roomHead(first)] != nil { number = first }
+            count += 1
+            return number == nil && count < Self.upgradesMax
+        }
+        guard let number else { return nil }
+        if let named = try view.room(roomID)?.replacement(), try rows.room(named)?.number == number
+        {
+            return named
+        }
+        return try rows.named(rows.keys.rooms, as: RoomID.self).first { $0.row.number == number }?
+            .name
     }
 
     func isServed(_ room: RoomID) -> Bool {
@@ -145,10 +158,13 @@ extension ReadService {
     }
 
     /// Calls `body` when a new `MembershipPlan` may have steps. It must not block.
-    package func whenGroupsChange(_ body: @escaping @Sendable () -> Void) {
+    ///
+    /// - Parameter body: Receives a user if the change matters only for an account that is new.
+    package func whenGroupsChange(_ body: @escaping @Sendable (UserID?) -> Void) {
         feed.observe { change in
             switch change {
-            case .groups, .profile, .deactivated, .role, .partitionReplaced: body()
+            case .groups, .deactivated, .role, .partitionReplaced: body(nil)
+            case .profile(let user): body(user)
             default: break
             }
         }

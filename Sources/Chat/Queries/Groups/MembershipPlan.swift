@@ -16,6 +16,8 @@ package struct MembershipPlan: Sendable {
 
     /// The revisions on which the plan is based. A missing revision is zero.
     package var revisions: [RoomID: UInt64] = [:]
+    /// The accounts that are not deactivated.
+    package private(set) var activeUsers: Set<UserID> = []
     /// The joins, adoptions and changes of power levels.
     package private(set) var grants: Steps = [:]
     package private(set) var removals: Steps = [:]
@@ -45,6 +47,7 @@ package struct MembershipPlan: Sendable {
             }
         }
         let active = Set(try groups.users { !$1.isDeactivated })
+        activeUsers = active
         var members: [UserGroupID: [UserID]] = [:]
         for group in try groups.groups() {
             let own = try groups.links(of: group)
@@ -72,6 +75,7 @@ package struct MembershipPlan: Sendable {
                     var row =
                         wanted[user]
                         ?? LinkedMemberRow(powerLevel: 0, isManaged: old?.isManaged == true)
+                    if let known = old ?? inherited[user] { row.ownLevel = known.ownLevel }
                     let limit: UInt8 = adds ? .max : old?.powerLevel ?? 0
                     row.powerLevel = max(row.powerLevel, min(link.row.powerLevel, limit))
                     if link.row.adopts || inherited[user]?.isManaged == true {

@@ -26,6 +26,8 @@ package final class GroupSync: @unchecked Sendable {
     private let leadership: Leadership
     private let logger: Logger
     private let hasChanges = Shared(true)
+    /// The users whom the plan covers, so that their profile changes cause no new plan.
+    private let plannedUsers = Shared<Set<UserID>>([])
     private var plan = MembershipPlan()
     private var batches: ArraySlice<MembershipBatch> = []
     private var nextPlan = MonotonicTime.zero
@@ -36,7 +38,8 @@ package final class GroupSync: @unchecked Sendable {
         self.accounts = accounts
         self.leadership = leadership
         self.logger = logger
-        accounts.gateway.reading.whenGroupsChange { [hasChanges] in
+        accounts.gateway.reading.whenGroupsChange { [hasChanges, plannedUsers] user in
+            if let user, plannedUsers.withLock({ $0.contains(user) }) { return }
             hasChanges.withLock { $0 = true }
         }
     }
@@ -72,6 +75,7 @@ package final class GroupSync: @unchecked Sendable {
     }
 
     private func makePlan() throws {
+        plannedUsers.withLock { $0 = [] }
         hasChanges.withLock { $0 = false }
         // After an error, the next run plans again.
         (batches, nextPlan) = ([], .zero)
@@ -80,6 +84,7 @@ package final class GroupSync: @unchecked Sendable {
         plan =
             try gateway.reading.hasLinkedRooms()
             ? GroupAdministration(gateway).membershipPlan() : MembershipPlan()
+        plannedUsers.withLock { $0 = plan.activeUsers }
         var all = MembershipBatch.split(plan.newlyHeld, .held)
         all += MembershipBatch.split(plan.removals, .revoked)
         all += MembershipBatch.split(plan.grants, .granted)

@@ -10,6 +10,8 @@ package struct LinkedMemberRow: Row {
     }
 
     package var powerLevel: UInt8
+    /// The level that the user has without groups, or the maximum if none has been recorded.
+    package var ownLevel = UInt8.max
     /// Whether a group added or adopted the user. Groups remove no other user.
     package var isManaged: Bool
     /// Whether the user is joined. Member events update it, so that no plan has to read them.
@@ -22,6 +24,7 @@ package struct LinkedMemberRow: Row {
 
     package func encode(into writer: inout ByteWriter) {
         writer.u8(powerLevel)
+        writer.u8(ownLevel)
         writer.bool(isManaged)
         writer.bool(isJoined)
         writer.u8(removal.rawValue)
@@ -29,6 +32,7 @@ package struct LinkedMemberRow: Row {
 
     package init(from reader: inout ByteReader) throws(DecodeError) {
         powerLevel = try reader.u8()
+        ownLevel = try reader.u8()
         isManaged = try reader.bool()
         isJoined = try reader.bool()
         let number = try reader.u8()

@@ -89,20 +89,25 @@ package struct SyncLinkedMembers: CommandPayload {
             }
             let isJoined = try events.membership(of: user, in: decider) == .join
             row?.isJoined = isJoined
+            let (before, after) = (Int(old?.powerLevel ?? 0), Int(row?.powerLevel ?? 0))
+            let current = head.power?.level(of: user).raw ?? 0
+            // A level that differs from the groups' level was chosen in the room, and stays.
+            var own = UInt8(clamping: current)
+            if old == nil || current == before { own = min(own, (old ?? row)?.ownLevel ?? own) }
+            row?.ownLevel = own
+            if after < before, current == before, own < current {
+                let level = PowerLevel(max(after, Int(own)))
+                let isDefault = level == head.power?.level(for: .usersDefault)
+                lowered.updateValue(isDefault ? nil : level, forKey: user)
+            } else if after > max(current, 0), after > before || old?.isJoined == false && isJoined
+            {
+                raised[user] = PowerLevel(after)
+            }
             records.append(
                 .linkedMemberSet(
                     LinkedMemberSet(roomID: roomID, revision: revision + 1, userID: user, row: row)
                 )
             )
-
-            // A level that differs from the group's level was chosen in the room, and is not lowered.
-            let (before, after) = (Int(old?.powerLevel ?? 0), Int(row?.powerLevel ?? 0))
-            let current = head.power?.level(of: user).raw ?? 0
-            if after < before, current == before {
-                lowered.updateValue(after == 0 ? nil : PowerLevel(after), forKey: user)
-            } else if after > before, current < after {
-                raised[user] = PowerLevel(after)
-            }
         }
         guard !records.isEmpty else { return .rejected(error) }
         // Power levels that are full or erased must not block the changes of membership.
