@@ -115,6 +115,9 @@ def test_one_administrator_gains_no_access_to_a_private_room(context):
     public = anna.create_room(preset="public_chat")
     olga.cli("room", "add-member", public, "mona")
     assert mona.user in _members(node, public)
+    assert olga.json("room", "appoint", public, "olga")["state"] == "pending"
+    node.cli("group", "create", "Leads")
+    assert olga.json("group", "link", "Leads", public, "--power-level", "50")["state"] == "pending"
 
     direct = anna.create_room(name="Us", is_direct=True, invite=[bert.user])
     for words in (("add-member", direct, "olga"), ("appoint", direct, "olga"), ("archive", direct)):
@@ -200,6 +203,31 @@ def test_shared_state_outlasts_the_erasure_of_its_sender(context):
     assert [cli_json(node, "room", "show", each)["name"] for each in personal] == [None, None]
 
 
+@pytest.mark.timeout(120)
+def test_creator_cannot_exempt_a_room_from_administration(context):
+    node = context.node(settings=SETTINGS).start()
+    anna, bert = _users(node, "anna", "bert")
+    room = anna.create_room(name="Team", is_direct=True, invite=[bert.user])
+    for number in range(9):
+        anna.post(anna.room_path(room, "invite"), {"user_id": Client.register(node.port, f"user{number}").user})
+    levels = anna.state(room, "m.room.power_levels")
+    absent = {f"@{number:0200}:x": 1 for number in range(150)}
+    anna.set_state(room, "m.room.power_levels", levels | {"users": levels["users"] | absent, "padding": "x" * 32_000})
+    node.cli("room", "appoint", room, "bert")
+    trimmed = bert.state(room, "m.room.power_levels")
+    assert trimmed["users"].pop(bert.user) >= 100 and trimmed == levels
+
+
+@pytest.mark.timeout(120)
+def test_member_of_a_linked_group_is_not_removed(context):
+    node = context.node(settings=SETTINGS | {"server": PUBLIC | {"default_room_version": "12"}}).start()
+    _users(node, "anna")
+    room = cli_json(node, "room", "create", "Sales", "--admin", "anna")["room_id"]
+    for words in (("create", "Leads"), ("add", "Leads", "anna"), ("link", "Leads", room)):
+        node.cli("group", *words)
+    assert "group Leads" in node.cli("room", "remove-member", room, "anna", check=False).stderr
+
+
 def test_rooms_are_not_changed_before_the_upgrade_is_finalized(context):
     node = context.node(settings=SETTINGS, release=Release.PREVIOUS).start()
     anna, bert = _users(node, "anna", "bert")
@@ -230,7 +258,11 @@ def test_console_forms_manage_a_room(context):
 
     owner.open("users/show?name=anna")
     assert "These rooms need a successor" in owner.act("Deactivate account", confirmation=anna.user)
-    owner.act("Appoint administrator", user="bert")
+    assert "Waiting for approval" in owner.act("Appoint administrator", user="bert")
+    node.cli("approval", "approve", cli_json(node, "approval", "list")["approvals"][0]["id"], room)
+    owner.follow("Done")
+    owner.follow("Appoint administrator")
+    owner.submit(user="bert")
     for label, row in (("Remove from room", carl.user), ("Release address", ""), ("Archive room", "")):
         owner.follow("Done")
         owner.act(label, row)

@@ -108,6 +108,9 @@ extension RoomView {
         {
             return true
         }
+        // The flag must not exempt a large room from administration.
+        let directMembersMax: UInt32 = 10
+        guard try counts().members <= directMembersMax else { return false }
         // The invitations are the last events of the log entry that created the room.
         let start = StreamPosition(room.number)
         let end = StreamPosition(start.index.next, 0)

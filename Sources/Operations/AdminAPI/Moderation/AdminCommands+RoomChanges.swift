@@ -37,7 +37,21 @@ extension AdminCommands {
     }
 
     func removeRoomMembers(_ request: RoomMembersRequest) throws(AdminFailure) -> NamedRoom {
-        try changeRoom(request.roomID, .remove(roomAccounts(request.users).map(\.userID)))
+        let roomID = try manageableRoom(request.roomID)
+        let users = try roomAccounts(request.users).map(\.userID)
+        try waiting {
+            let groups = GroupAdministration(gateway)
+            for (group, _) in try await groups.links(to: roomID) {
+                let members = Set(try await groups.members(ofGroup: group))
+                guard let user = users.first(where: members.contains) else { continue }
+                throw MatrixError.invalidParam(
+                    "The linked group \(group) would add \(user) again. Remove the user from the "
+                        + "group first, or ask a room administrator to ban the user."
+                )
+            }
+            try await roomAdministration.apply(.remove(users), to: roomID)
+        }
+        return try namedRoom(roomID)
     }
 
     func changeRoom(_ id: String, _ change: AdministerRoom.Change) throws(AdminFailure) -> NamedRoom
@@ -81,14 +95,19 @@ extension AdminCommands {
         return roomID
     }
 
-    /// Returns whether a request gives access to a room that needs no approval for new members.
+    /// Returns whether a request for access to a room is exempt from approval.
     func admitsToOpenRoom(_ request: AdminRequest, _ rule: CommandRule) throws(AdminFailure) -> Bool
     {
         guard rule.grantsRoomAccess, let text = request.arguments["room_id"]?.string,
             let roomID = RoomID(text)
         else { return false }
+        // A power level permits redactions, which destroy content even in a public room.
+        let grantsPower =
+            request.matches(\.roomAppoint) || (request.arguments["power_level"]?.integer ?? 0) != 0
         return try waiting {
-            try await gateway.reading.latest([roomID]).room(roomID)?.accessNeedsApproval() == false
+            let view = try await gateway.reading.latest([roomID])
+            if grantsPower { return try view.metadata(of: roomID)?.head.counts.members == 0 }
+            return try view.room(roomID)?.accessNeedsApproval() == false
         }
     }
 

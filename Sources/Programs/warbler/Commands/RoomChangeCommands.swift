@@ -7,8 +7,9 @@ extension ArgumentHelp {
 }
 
 private let approvalNote = """
-    After `warbler login`, the command needs two-person approval, unless the room is public or has \
-    never had a member. It does not override a ban, and does not work in direct chats.
+    After `warbler login`, the command needs two-person approval if the room has ever had a member, \
+    except to add ordinary members to a public room. It does not override a ban, and does not work \
+    in direct chats.
     """
 
 struct RoomCreate: ParsableCommand {
@@ -79,7 +80,7 @@ struct RoomRemoveMember: ParsableCommand {
         abstract: "Remove users and their power levels from a room.",
         discussion: """
             The users can join again if the room is public or admits the members of one of their \
-            spaces. A group that is linked to the room adds its members again.
+            spaces. The command refuses the members of a group that is linked to the room.
             """
     )
 

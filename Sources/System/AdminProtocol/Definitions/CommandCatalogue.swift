@@ -117,7 +117,7 @@ package struct CommandCatalogue: Sendable {
         effect: .readOnly, about: [.argument("room_id")])
     package let groupLink = AdminCommand<GroupLinkRequest, Approvable<GroupChangeResponse>>(
         "group.link", .manageRooms, .atomicWrite(Text("Link group to room")),
-        effect: .grantsRoomAccess(), about: [.argument("room_id")],
+        effect: .grantsRoomAccess, about: [.argument("room_id")],
         audited: ["group", "power_level", "adopt"])
     package let groupUnlink = AdminCommand<GroupUnlinkRequest, GroupChangeResponse>(
         "group.unlink", .manageRooms, .atomicWrite(Text("Unlink room")),
@@ -277,10 +277,10 @@ package struct CommandCatalogue: Sendable {
         about: [.argument("name")], audited: ["public", "space", "parent", "administrator"])
     package let roomAppoint = AdminCommand<RoomAppointRequest, Approvable<NamedRoom>>(
         "room.appoint", .manageRooms, .atomicWrite(Text("Appoint administrator")),
-        effect: .grantsRoomAccess(), about: [.argument("room_id")], audited: ["user"])
+        effect: .grantsRoomAccess, about: [.argument("room_id")], audited: ["user"])
     package let roomAddMember = AdminCommand<RoomMembersRequest, Approvable<NamedRoom>>(
         "room.add-member", .manageRooms, .atomicWrite(Text("Add to room")),
-        effect: .grantsRoomAccess(), about: [.argument("room_id")], audited: ["users"])
+        effect: .grantsRoomAccess, about: [.argument("room_id")], audited: ["users"])
     package let roomRemoveMember = AdminCommand<RoomMembersRequest, NamedRoom>(
         "room.remove-member", .manageRooms, .atomicWrite(Text("Remove from room")),
         effect: .nonDestructive, about: [.argument("room_id")], audited: ["users"])

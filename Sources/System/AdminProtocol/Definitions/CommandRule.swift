@@ -51,9 +51,9 @@ package struct CommandRule: Sendable {
         )
         /// A matching request gives access to content, and always needs approval.
         case disclosesContent(when: @Sendable (AdminRequest) -> Bool = { _ in true })
-        /// A matching request gives users access to the room `room_id`. It needs approval, unless the
-        /// room is public or has never had a member.
-        case grantsRoomAccess(when: @Sendable (AdminRequest) -> Bool = { _ in true })
+        /// The command gives users access to the room `room_id`. It needs approval, unless the
+        /// room has never had a member, or is public and the request grants no power level.
+        case grantsRoomAccess
         /// A matching request irreversibly destroys content, and always needs approval.
         case destroysContent(when: @Sendable (AdminRequest) -> Bool = { _ in true })
         /// Like `destroysContent` if the argument `force` is true, and otherwise like `sensitive`.
@@ -152,7 +152,7 @@ package struct CommandRule: Sendable {
         case .readOnly, .nonDestructive: false
         case .erasure: !action.isErasure
         case .disclosesContent(let applies), .destroysContent(let applies): applies(request)
-        case .grantsRoomAccess(let applies): applies(request)
+        case .grantsRoomAccess: true
         case .destroysContentIfForced(let action):
             request.flag("force") || settings.requiredFor.contains(action)
         case .sensitive(let action, let applies):

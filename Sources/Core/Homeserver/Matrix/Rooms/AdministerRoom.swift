@@ -130,6 +130,7 @@ package struct AdministerRoom: CommandPayload {
             return nil
         case .appoint(let member):
             if let refusal = try events.add(member, in: &decider) { return refusal }
+            if let refusal = try events.trimPowerLevels(in: &decider) { return refusal }
             let level = events.head.administratorLevel(of: member.userID)
             return try events.setLevels([member.userID: level], in: &decider)
         case .redact(let eventID): return try redact(eventID, with: &events, in: &decider)
@@ -137,7 +138,9 @@ package struct AdministerRoom: CommandPayload {
             return try rewrite(StateSlot("m.room.canonical_alias"), with: &events, in: &decider) {
                 $0.withoutCanonicalAlias(alias)
             }
-        case .setArchived(let isArchived): return try events.setArchived(isArchived, in: &decider)
+        case .setArchived(let isArchived):
+            if let refusal = try events.trimPowerLevels(in: &decider) { return refusal }
+            return try events.setArchived(isArchived, in: &decider)
         case .addChild(let child):
             let content: JSONValue = ["via": [.string(decider.server.raw)]]
             return try events.set(StateSlot("m.space.child", child.raw), to: content, in: &decider)

@@ -163,6 +163,8 @@ extension Decider {
         if let before, isRepeat(draft, by: author, of: before, in: head) {
             return .unchanged(before.eventID)
         }
+        // A member who has filled the room's state must not lock out the administrators.
+        if author.isServer { return nil }
         return head.counts.refusal(of: draft, key: stateKey, by: author.sender, over: before)
             .map { .rejected($0) }
     }

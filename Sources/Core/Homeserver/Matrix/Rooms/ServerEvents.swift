@@ -124,6 +124,31 @@ struct ServerEvents {
         return try set(Self.powerLevelsSlot, to: content, in: &decider)
     }
 
+    /// Shortens power levels that are too close to the size limit of an event for another entry. Only
+    /// the defaults and the levels of joined members and of the room's main settings remain.
+    mutating func trimPowerLevels(in decider: inout Decider) throws -> Refusal? {
+        let envelopeBytes = 4 << 10
+        guard head.event(at: Self.powerLevelsSlot)?.clear.count ?? 0 > PDU.bytesMax - envelopeBytes,
+            let levels = head.power?.levels
+        else { return nil }
+        func json(_ level: PowerLevel?) -> JSONValue? { level.map { .integer(Int64($0.raw)) } }
+        var content: JSONValue = [:]
+        content[RoomArchive.key] = try powerLevels()[RoomArchive.key]
+        for field in PowerLevels.Field.allCases { content[field.rawValue] = json(levels[field]) }
+        var events: JSONValue = [:]
+        let types = SendEvent.policySlots.map(\.type) + RoomHead.strippedTypes
+        for type in types + ["m.room.history_visibility"] {
+            events[type] = json(levels.events[PowerLevelKey(trusted: type)])
+        }
+        content["events"] = events
+        var users: [JSONValue.Member] = []
+        for (user, level) in levels.users where try membership(of: user, in: decider) == .join {
+            users.append(.init(user.raw, .integer(Int64(level.raw))))
+        }
+        content["users"] = .object(users)
+        return try set(Self.powerLevelsSlot, to: content, in: &decider)
+    }
+
     private static let powerLevelsSlot = StateSlot("m.room.power_levels")
 
     private func powerLevels() throws -> JSONValue {

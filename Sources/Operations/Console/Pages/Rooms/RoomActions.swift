@@ -97,7 +97,7 @@ extension ConsoleAction {
         let user = try c.required("user")
         return try c.roomForm(
             c.t(
-                "\(user) will be removed from the room. The user can return if the room is public, or through a space or a linked group."
+                "\(user) will be removed from the room. The user can return if the room is public, or through a space."
             )
         )
     } perform: { c in
@@ -176,7 +176,9 @@ extension ConsoleContext {
     }
 
     fileprivate var accessNote: String {
-        t("A second administrator must approve access to a private room that has had members.")
+        t(
+            "A second administrator must approve this, except in an unused room or for ordinary members of a public room."
+        )
     }
 
     fileprivate func cell(of room: NamedRoom) -> HTML {
