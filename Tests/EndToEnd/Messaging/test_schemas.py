@@ -11,7 +11,7 @@ from pathlib import Path
 import pytest
 
 from harness import coverage, openapi
-from harness.defaults import FEW
+from harness.defaults import FEW, SELF_DEACTIVATION
 from harness.matrix import Client
 from harness.prerequisites import not_installed
 
@@ -85,7 +85,7 @@ def test_responses_conform_to_the_matrix_openapi_schemas(context, is_sample):
         raise not_installed("The Python package schemathesis")
     document = openapi.whole()
     served_only(document)
-    node = context.node(settings={**FEW, "limits": {"long_poll_timeout_seconds": 1}}).start()
+    node = context.node(settings={**FEW, **SELF_DEACTIVATION, "limits": {"long_poll_timeout_seconds": 1}}).start()
     anna = Client.register(node.port, "anna")
     room = anna.create_room(preset="public_chat")
     values = {
