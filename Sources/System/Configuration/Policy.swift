@@ -63,8 +63,15 @@ package enum Policy: String, CaseIterable, Sendable {
 
     /// Returns whether `value` permits something that the stored values forbid.
     package func isWeakened(by value: String, from stored: [String]) -> Bool {
-        let both = Configuration().applying([self: [value] + stored])
-        return both != Configuration().applying([self: [value]])
+        let before = Configuration().applying([self: stored])
+        let after = Configuration().applying([self: [value]])
+        // These changes are risky in both directions: alerts disclose detections, the meaning of
+        // a discovery key is unknown, and encryption defeats legal holds.
+        if self == .alertRecipients || self == .wellKnown || before.server.encryptNewRooms == .never
+        {
+            return after != before
+        }
+        return after != Configuration().applying([self: [value] + stored])
     }
 
     fileprivate func apply(
@@ -102,10 +109,16 @@ package enum Policy: String, CaseIterable, Sendable {
                     ? [network] : limits.filter { network.contains($0) }
             }
         case .alertRecipients:
-            let known = Set(result.alerts.roomMembers)
-            result.alerts.roomMembers += other.alerts.roomMembers.filter { !known.contains($0) }
-        // The server cannot know what a key means to clients, so no other value counts as stricter.
-        case .wellKnown: result = other
+            let others = Set(other.alerts.roomMembers)
+            result.alerts.roomMembers.removeAll { !others.contains($0) }
+        case .wellKnown:
+            func members(_ configuration: Configuration) -> [String] {
+                let node = try? YAMLNode.parse(configuration.server.wellKnown ?? "")
+                return (node?.mapping ?? []).map { $0.key.json + ": " + $0.value.json }
+            }
+            let common = members(result).filter(Set(members(other)).contains)
+            result.server.wellKnown =
+                common.isEmpty ? nil : "{" + common.joined(separator: ", ") + "}"
         }
     }
 }

@@ -184,7 +184,7 @@ def test_default_in_one_file_locks_the_policy_until_it_is_pruned(context):
 def test_policy_is_refused_until_the_upgrade_is_finalized(context):
     node = context.node(settings=SETTINGS, release=Release.PREVIOUS).start().restart_as(Release.CURRENT)
     assert "finalize" in node.cli("policy", "set", MFA, "all", check=False).stderr
-    node.cli("cluster", "finalize", "--yes", "--without-backup")
+    node.cli("cluster", "finalize", "--without-backup")
     assert cli_json(node, "policy", "set", MFA, "all")["value"] == "all"
 
 

@@ -5,10 +5,10 @@ import Testing
 @Suite("Policies")
 struct PolicyTests {
     private static let weakAndStrict: [(Policy, String, String)] = [
-        (.mfa, "none", ""), (.mfa, "administrators", "all"), (.encryption, "never", ""),
+        (.mfa, "none", ""), (.mfa, "administrators", "all"),
         (.encryption, "dm", "private"), (.closeOwnAccount, "all", ""),
         (.createRooms, "", "administrators"), (.officeNetworks, "10.0.0.0/8", "10.1.0.0/16"),
-        (.officeNetworks, "10.0.0.1", ""), (.alertRecipients, "a", "a, b"),
+        (.officeNetworks, "10.0.0.1", ""),
     ]
 
     @Test("Of two values, the stricter one applies and only the other one weakens the policy")
@@ -21,8 +21,20 @@ struct PolicyTests {
                 #expect(Configuration().applying([policy: values]) == expected, "\(policy)")
             }
         }
-        #expect(Policy.wellKnown.isWeakened(by: "{a: 1}", from: [""]))
-        #expect(Policy.wellKnown.isWeakened(by: "", from: ["{a: 1}"]))
+    }
+
+    @Test("Some changes weaken a policy in both directions, and a restore keeps the common part")
+    func unordered() {
+        let cases: [(Policy, String, String, String)] = [
+            (.encryption, "never", "all", "all"), (.alertRecipients, "a, b", "a", "a"),
+            (.wellKnown, "{a: 1, b: 1}", "{a: 1, b: 2, c: 3}", #"{"a": 1}"#),
+        ]
+        for (policy, first, second, restored) in cases {
+            #expect(policy.isWeakened(by: first, from: [second]))
+            #expect(policy.isWeakened(by: second, from: [first]))
+            let both = Configuration().applying([policy: [first, second]])
+            #expect(policy.value(in: both) == restored)
+        }
     }
 
     @Test("A default value in the file locks a policy, but no generated file does")

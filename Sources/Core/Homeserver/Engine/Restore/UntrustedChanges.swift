@@ -13,7 +13,7 @@ package struct UntrustedChanges: Sendable {
         .quarantine,
     ]
     /// The kinds that are only listed, because their facts can need keys that the restore lacks
-    /// or, in the case of alert recipients, can give access.
+    /// or, in the case of policies, contain unvalidated values.
     private static let manualKinds: [LaterChange.Kind] = [
         .policy, .group, .integration, .hold, .ban, .removal, .redaction,
     ]
