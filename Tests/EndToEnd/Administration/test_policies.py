@@ -76,13 +76,15 @@ def test_permissions_restrict_every_path_but_allow_direct_chats(context):
     ):  # fmt: skip
         _assert_restricted(anna.post, f"{V3}/createRoom", direct | change)
     chat = anna.create_room(**direct, name="Not a room")
+    for number in range(10):
+        anna.post(anna.room_path(chat, "ban"), {"user_id": f"@unknown{number}:{SERVER_NAME}"})
     _assert_restricted(anna.post, anna.room_path(chat, "invite"), {"user_id": adam.user})
     _assert_restricted(anna.set_state, chat, "m.room.member", {"membership": "invite"}, adam.user)
     _assert_restricted(anna.set_state, chat, "m.room.join_rules", public)
     _assert_restricted(anna.post, anna.room_path(chat, "upgrade"), {"new_version": "12"})
-    for user in (ben.user, adam.user):
-        anna.post(anna.room_path(room, "invite"), {"user_id": user})
-    adam.create_room(visibility="public", room_alias_name="hr")
+    team = adam.create_room(invite=[anna.user], room_alias_name="hr")
+    anna.join(team)
+    anna.post(anna.room_path(team, "invite"), {"user_id": ben.user})
 
     closing = {"auth": {"type": "m.login.password", "user": "ben", "password": PASSWORD}}
     _assert_restricted(ben.post, f"{V3}/account/deactivate", closing)

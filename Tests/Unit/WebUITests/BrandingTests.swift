@@ -24,4 +24,14 @@ struct BrandingTests {
             #expect(logo.head.contains("Content-Security-Policy: sandbox;"))
         }
     }
+
+    @Test("Clients can discover the support contact")
+    func supportContact() async throws {
+        try await TestServer.run {
+            $0.policies.branding.supportContact = "https://help.example.org"
+        } _: { server in
+            let response = try await server.ask("GET", "/.well-known/matrix/support")
+            #expect(response.text == #"{"support_page":"https://help.example.org"}"#)
+        }
+    }
 }

@@ -21,9 +21,13 @@ extension Call {
     /// - Parameter invitee: The invited user, or nil for join rules that admit other users.
     func checkMayExtend(_ roomID: RoomID, by invitee: UserID?) async throws {
         guard !may(\.createRooms), let room = try await latest(roomID).room(roomID),
-            try room.kind() == .direct
+            let creator = try room.power()?.create.sender, !creator.isServerNoticesUser,
+            !may(\.createRooms, as: creator), try room.joinRules().rule != .public
         else { return }
-        if let invitee, try Set(room.currentMembers() + [invitee]).count <= 2 { return }
+        // The size decides, because members can redact the event that contains `is_direct`.
+        let members = try room.currentMembers()
+        guard members.count <= 2 else { return }
+        if let invitee, members.count < 2 || members.contains(invitee) { return }
         try require(\.createRooms, to: "open a direct chat to more users")
     }
 
