@@ -17,7 +17,7 @@ from harness.console_user import HOSTILE_MARKUP, Administrator
 from harness.eventually import eventually
 from harness.login_pages import open_my_account
 from harness.matrix import Client
-from harness.node import SERVER_NAME, Release, binary
+from harness.node import SERVER_NAME, NotReady, Release, binary
 from harness.raft_snapshots import await_snapshots, control_and_audit
 from harness.refusals import refusal
 from harness.remote_cli import PASSWORD, PUBLIC, RemoteUser
@@ -237,3 +237,17 @@ def test_console_changes_policies_and_shows_locks(context):
     adam.window.ask("DOM.setFileInputFiles", objectId=field["objectId"], files=[str(logo)])
     adam.submit()
     assert _get(console.node, "/_matrix/client/unstable/warbler/logo") == LOGO
+
+
+def test_stored_mfa_policy_stops_a_node_without_the_login_page_but_not_a_drill(context):
+    node = context.node(settings=SETTINGS).start()
+    node.cli("policy", "set", MFA, "all")
+    recovery_file = str(context.scratch / "recovery")
+    node.cli("backup", "start", str(context.scratch / "target"), "--recovery-file", recovery_file)
+    wait_for_backup(node)
+    node.cli("backup", "drill", "--recovery-file", recovery_file)
+    node.stop()
+    node.settings = {"partitions": SETTINGS["partitions"]}
+    node.write_config()
+    with pytest.raises(NotReady, match="(?s)status 78.*needs the login page"):
+        node.start()
