@@ -254,6 +254,14 @@ groups:
           summary: Cluster {{ $labels.job }} cannot deliver events to an integration.
           runbook: Specs/Reference/Runbook.md#warblerintegrationfailing
 
+      - alert: WarblerConnectionsRefused
+        expr: rate(warbler_http_connections_refused_total[5m]) > 0
+        for: 10m
+        labels: {severity: warning}
+        annotations:
+          summary: Node {{ $labels.instance }} refuses client connections.
+          runbook: Specs/Reference/Runbook.md#warblerconnectionsrefused
+
       - alert: WarblerHighErrorRate
         expr: |
           sum by (job, instance) (rate(warbler_http_requests_total{status=~"5..", route=~"/_matrix/.*"}[5m]))
