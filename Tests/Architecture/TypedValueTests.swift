@@ -8,8 +8,9 @@ import Testing
 /// unit. The rules match declarations by name, so they catch the common forms only.
 @Suite("Typed identifiers and times")
 struct TypedValueTests {
+    /// After a bracket, the name is a dictionary's key type, as in `[UserID: String]`.
     private static let identifier =
-        #"\b(\w*(?i:user|room|event|device|transaction)IDs?|users?|rooms?|devices?|senders?"#
+        #"(?<!\[)\b(\w*(?i:user|room|event|device|transaction)IDs?|users?|rooms?|devices?|senders?"#
         + #"|stateKeys?): (inout )?\[?String\b(?!\.)"#
     private static let collection = #"\[String: |Set<String>"#
     private static let instant = #"\b(now|deadline|\w+[a-z]At|wallMilliseconds): UInt64"#
@@ -57,7 +58,7 @@ struct TypedValueTests {
     @Test("No module declares a Matrix identifier as a String")
     func identifiersInAllModules() throws {
         let rule = try NSRegularExpression(
-            pattern: #"\b\w*(?i:user|room|event|device)IDs?: (inout )?\[?String\b(?!\.)"#
+            pattern: #"(?<!\[)\b\w*(?i:user|room|event|device)IDs?: (inout )?\[?String\b(?!\.)"#
         )
         #expect(Self.violates("case remote(userID: String)", rule))
         for module in try SourceTree.modules() where !module.hasSuffix("/AdminProtocol") {

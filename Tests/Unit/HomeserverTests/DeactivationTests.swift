@@ -14,12 +14,12 @@ struct DeactivationTests {
         .account, .crossSigning, .keyUpdates, .deviceList, .deviceListLog,
         // These rows belong to rooms, to other users or to the audit log.
         .currentState, .stateHistory, .membership, .relationBy, .receipt, .receiptLog, .report,
-        .keySignature, .auditMetadata,
+        .keySignature, .auditMetadata, .linkedMember,
         // Content stays readable until an erasure destroys the user's key.
         .accountData, .accountDataCounts, .accountDataLog, .filter, .mediaOfUser, .mediaCounts,
         .deferredPurge,
         // These rows grant nothing to a deactivated account.
-        .role, .invitation, .openIDTokens,
+        .role, .invitation, .openIDTokens, .groupMember,
     ]
 
     @Test("Deactivation deletes a user's rows from every table that is not listed as retained")

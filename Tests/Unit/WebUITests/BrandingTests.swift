@@ -31,7 +31,7 @@ struct BrandingTests {
             $0.policies.branding.supportContact = "https://help.example.org"
         } _: { server in
             let response = try await server.ask("GET", "/.well-known/matrix/support")
-            #expect(response.text == #"{"support_page":"https://help.example.org"}"#)
+            #expect(response.text == #"200 {"support_page":"https://help.example.org"}"#)
         }
     }
 }
