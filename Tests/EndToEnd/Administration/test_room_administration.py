@@ -229,7 +229,7 @@ def test_member_of_a_linked_group_is_not_removed(context):
 
 
 def test_rooms_are_not_changed_before_the_upgrade_is_finalized(context):
-    node = context.node(settings=SETTINGS, release=Release.PREVIOUS).start()
+    node = context.node(settings=SETTINGS, release=Release.PREVIOUS).start().restart_as(Release.CURRENT)
     anna, bert = _users(node, "anna", "bert")
     room = anna.create_room(name="Sales", preset="public_chat")
     bert.join(room)
