@@ -123,10 +123,10 @@ class Window:
             self.ask("Input.dispatchKeyEvent", type="keyUp", **more)
 
     def click(self, selector):
-        """Clicks the centre of the element with the mouse."""
+        """Clicks the centre of the element, or of its first line if it wraps, with the mouse."""
         place = self.run(
             f"(() => {{ const at = document.querySelector({json.dumps(selector)}); at.scrollIntoView();"
-            "const box = at.getBoundingClientRect(); return [box.x + box.width / 2, box.y + box.height / 2] })()"
+            "const box = at.getClientRects()[0]; return [box.x + box.width / 2, box.y + box.height / 2] })()"
         )
         for kind in ("mousePressed", "mouseReleased"):
             self.ask("Input.dispatchMouseEvent", type=kind, x=place[0], y=place[1], button="left", clickCount=1)
