@@ -93,11 +93,8 @@ package struct AdminDispatcher: Sendable {
         } else {
             guard let ready else { throw notReady }
             var command: CommandApproval?
-            if !permit.needsApproval, request.remoteUser != nil,
-                rule.needsApproval(request, under: ready.configuration.approvals),
-                try !ready.admitsToOpenRoom(request, rule)
-            {
-                let wanted = CommandApproval(request, rule, auditEvent, node: ready.node)
+            if !permit.needsApproval, ready.needsApproval(request, rule) {
+                let wanted = try ready.approval(for: request, rule, auditEvent)
                 if try !ready.useApproval(wanted, of: request, in: &auditEvent) { command = wanted }
             }
             let isRequest = permit.needsApproval || command != nil

@@ -85,7 +85,7 @@ package struct CommandHandlers: Sendable {
         add(\.integrationDiscard) { try $0.server.repairDelivery($1, .discard) }
         add(\.integrationRemove) { try $0.server.removeIntegration($1) }
         add(\.webhookAdd) { try $0.server.addWebhook($1, by: $0.caller) }
-        add(\.webhookRotate) { try $0.server.rotateWebhook($1) }
+        add(\.webhookRotate) { .completed(try $0.server.rotateWebhook($1)) }
         add(\.appServicePreview) { try $0.server.previewAppService($1) }
         add(\.appServiceAdd) { .completed(try $0.server.addAppService($1, by: $0.caller)) }
         add(\.appServiceRotate) { .completed(try $0.server.rotateAppService($1)) }
@@ -116,7 +116,7 @@ package struct CommandHandlers: Sendable {
         add(\.ldapConfirm) { try $0.server.syncLDAP(isConfirmed: true) }
         add(\.reportList) { try $0.server.listReports() }
         add(\.reportClose) { try $0.server.closeReport($1) }
-        add(\.reportRedact) { try $0.server.redactReportedEvent($1, by: $0.caller) }
+        add(\.reportRedact) { .completed(try $0.server.redactReportedEvent($1)) }
         add(\.roomCreate) { try $0.server.createRoom($1) }
         add(\.roomAppoint) { .completed(try $0.server.appointRoomAdministrator($1)) }
         add(\.roomAddMember) { .completed(try $0.server.addRoomMembers($1)) }

@@ -247,7 +247,8 @@ def test_each_role_sees_and_can_do_exactly_what_the_permission_table_says(contex
                 expected = 403, 403
                 denials.add((session.user, command))
             else:
-                expected = 200, {"cluster/remove": 202, "rooms/lift-hold": 202, "rooms/appoint": 202, "integrations/revoke-agent": 404, "users/link": 400}.get(path, 200)
+                expected = 200, {"cluster/remove": 202, "rooms/lift-hold": 202, "rooms/appoint": 202, "rooms/redact": 202,
+                                 "integrations/revoke-agent": 404, "users/link": 400}.get(path, 200)
             if (form.status, result.status) != expected:
                 mismatches.append(f"{role} at {path}: {form.status}, {result.status}: {result.text}")
             if path == "security/create-token":

@@ -70,16 +70,16 @@ struct RoomAdministrationTests {
         }
     }
 
-    @Test("A new private room needs approval from its first member on, even after all have left")
+    @Test("A new room counts as used from its first member on, even after all have left")
     func approval() async throws {
         try await TestServer.run { server in
             let alice = try await member(server.user("alice"), on: server)
             let rooms = RoomAdministration(server.gateway)
             let id = try await rooms.create(.init(name: "Sales"))
-            #expect(try await !rooms.manageableRoom(id).accessNeedsApproval())
+            #expect(try await rooms.manageableRoom(id).isUnused())
             try await rooms.apply(.add([alice]), to: id)
             try await rooms.apply(.remove([alice.userID]), to: id)
-            #expect(try await rooms.manageableRoom(id).accessNeedsApproval())
+            #expect(try await !rooms.manageableRoom(id).isUnused())
         }
     }
 

@@ -71,7 +71,9 @@ struct CommandDefinitionTests {
         "A remote command that needs approval is audited, names a target and can return a request"
     )
     func approvals() {
-        let arguments: JSONValue = ["shorten": true, "broad": true, "name": "a", "room_id": "b"]
+        let arguments: JSONValue = [
+            "shorten": true, "broad": true, "name": "a", "room_id": "b", "id": "c",
+        ]
         for (name, signature) in CommandSignature.all where signature.rule.action != .exportData {
             let (rule, request) = (
                 signature.rule, AdminRequest(command: name, arguments: arguments)
@@ -80,6 +82,22 @@ struct CommandDefinitionTests {
             #expect(signature.isApprovable && rule.audit != .unaudited, "\(name)")
             #expect(rule.subject(of: request)?.name != nil, "\(name)")
         }
+    }
+
+    @Test("A private room needs approval for any access, and a public room for a power level")
+    func roomAccess() throws {
+        let rooms: [CommandRule.RoomProtection] = [.unprotected, .public, .private]
+        func needs(_ name: String, _ arguments: JSONValue = [:]) throws -> [Bool] {
+            let request = AdminRequest(command: name, arguments: arguments)
+            return try rooms.map { room in
+                try rule(name).needsApproval(request, under: Configuration().approvals) { room }
+            }
+        }
+        for name in ["room.add-member", "group.link", "webhook.rotate"] {
+            #expect(try needs(name) == [false, false, true])
+        }
+        #expect(try needs("room.appoint") == [false, true, true])
+        #expect(try needs("group.link", ["power_level": 1]) == [false, true, true])
     }
 
     @Test("Removing a node needs approval by default only if files may be lost")

@@ -42,6 +42,11 @@ enum GoldenDelivery {
             hex: "b501" + "0440613a74" + "01"
         ),
         GoldenCommand(
+            action: .admitMember(AdmitMember(GoldenDelayedEvents.event.send, on: .groupOf("!s:t"))),
+            hex: "cd01" + "01" + "0421723a740440613a74ac020000" + "017401016b027b7d000000"
+                + "000000" + "020421733a74"
+        ),
+        GoldenCommand(
             action: .sendBackdatedEvent(
                 SendBackdatedEvent(GoldenDelayedEvents.event.send, at: 300)
             ),

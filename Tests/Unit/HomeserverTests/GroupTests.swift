@@ -25,7 +25,7 @@ enum GoldenGroups {
             fact: .linkedMemberSet(
                 LinkedMemberSet(roomID: "!r:t", revision: 2, userID: "@a:t", row: record)
             ),
-            hex: "66010421723a7402" + "0440613a740132ff000100"
+            hex: "66010421723a7402" + "0440613a740132ff00000100"
         ),
     ]
 
@@ -40,7 +40,7 @@ enum GoldenGroups {
             action: .syncLinkedMembers(
                 SyncLinkedMembers(roomID: "!r:t", revision: 2, steps: [step])
             ),
-            hex: "66010421723a740201" + "0440613a740900000132ff000100"
+            hex: "66010421723a740201" + "0440613a740900000132ff00000100"
         ),
     ]
 }

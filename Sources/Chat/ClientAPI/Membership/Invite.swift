@@ -18,7 +18,7 @@ extension Endpoint {
     ) { call in
         let roomID = try call.roomID()
         let (user, reason) = try call.target(try call.body())
-        try await call.checkMayExtend(roomID, by: user)
+        let condition = try await call.checkMayExtend(roomID, by: user)
         try call.countInvitations(1)
         try await call.provision([user])
         // The account's leader withdraws the invitation if the account was just deactivated.
@@ -28,7 +28,8 @@ extension Endpoint {
                 roomID: roomID,
                 target: user,
                 content: MemberContents(.invite, of: member, reason: reason),
-                subject: member
+                subject: member,
+                condition: condition
             )
         )
         return .empty

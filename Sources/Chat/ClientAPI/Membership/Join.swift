@@ -65,29 +65,35 @@ extension Call {
                 rejection = error
             }
         }
-        join.content.authoriser = try await authoriser(in: roomID, expecting: allowedRooms)
-        if let rejection, join.content.authoriser == nil { throw rejection }
+        let permit = try await permitToJoin(roomID, expecting: allowedRooms)
+        if let rejection, permit == nil { throw rejection }
+        (join.content.authoriser, join.condition) = (permit?.authoriser, permit?.condition)
         return try await change(join).roomReply
     }
 
     /// For a restricted room, returns a member who may authorise the join, if the caller is in one
     /// of the allowed rooms. The command carries this user, and the room's leader checks the
-    /// remaining rules.
+    /// remaining rules. If the caller is in the allowed rooms only through groups, the condition
+    /// lets those groups manage the new membership too.
     ///
     /// The leader cannot check the allowed rooms, so these reads are always linearizable.
     ///
     /// - Parameter expected: The allowed rooms, if they are known from an earlier read. They then
     ///   share the read barrier of the room.
-    func authoriser(in roomID: RoomID, expecting expected: [RoomID] = []) async throws -> UserID? {
+    func permitToJoin(
+        _ roomID: RoomID,
+        expecting expected: [RoomID] = []
+    ) async throws -> (authoriser: UserID, condition: AdmitMember.Condition?)? {
         var view = try await gateway.reading.latest([roomID] + expected)
         let room = try view.existingRoom(roomID)
         let allowedRooms = try room.roomsThatAdmit(user)
         guard !allowedRooms.isEmpty else { return nil }
         if allowedRooms != expected { view = try await gateway.reading.latest(allowedRooms) }
-        guard
-            try allowedRooms.contains(where: { try view.room($0)?.membership(of: user) == .join }),
-            let power = try room.power()
-        else { return nil }
+        let sources = try allowedRooms.compactMap { try view.room($0) }
+            .filter { try $0.membership(of: user) == .join }
+            .map { try $0.linkedRoom(admitting: user) }
+        guard !sources.isEmpty, let power = try room.power() else { return nil }
+        let condition = sources.contains(nil) ? nil : sources[0].map(AdmitMember.Condition.groupOf)
         let candidates =
             [power.create.sender] + power.create.additionalCreators
             + (power.levels?.users.keys.sorted() ?? [])
@@ -95,13 +101,13 @@ extension Call {
         where power.permitsAuthorisingJoins(candidate)
             && candidate.serverName == settings.serverName
         {
-            if try room.membership(of: candidate) == .join { return candidate }
+            if try room.membership(of: candidate) == .join { return (candidate, condition) }
         }
         // If the default power level is sufficient, any member qualifies.
         let any = try room.firstJoined { user in
             user.serverName == settings.serverName && power.permitsAuthorisingJoins(user)
         }
-        if let any { return any }
+        if let any { return (any, condition) }
         throw MatrixError(
             .unableToGrantJoin,
             "Cannot join the room because no member on this server has permission to invite users"

@@ -16,30 +16,30 @@ struct MembershipChange: Sendable {
     /// The memberships that the target may currently have. Empty allows any that the authorisation
     /// rules permit.
     var required: [Membership] = []
+    var condition: AdmitMember.Condition?
 }
 
 extension Call {
     /// Sends a membership event. The result contains the room ID.
     @discardableResult
     func change(_ change: MembershipChange) async throws(MatrixError) -> CommandResult {
-        try await perform(
-            .sendEvent(
-                SendEvent(
-                    roomID: change.roomID,
-                    sender: user,
-                    senderKeyID: session.keyID,
-                    deviceID: session.deviceID,
-                    draft: EventIntent(
-                        type: "m.room.member",
-                        stateKey: ByteString(change.target),
-                        content: change.content.bytes,
-                        subject: change.subject
-                    ),
-                    returnsRoomID: true,
-                    isDirect: change.content.isDirect,
-                    requiredMemberships: change.required
-                )
+        let event = SendEvent(
+            roomID: change.roomID,
+            sender: user,
+            senderKeyID: session.keyID,
+            deviceID: session.deviceID,
+            draft: EventIntent(
+                type: "m.room.member",
+                stateKey: ByteString(change.target),
+                content: change.content.bytes,
+                subject: change.subject
             ),
+            returnsRoomID: true,
+            isDirect: change.content.isDirect,
+            requiredMemberships: change.required
+        )
+        return try await perform(
+            change.condition.map { .admitMember(AdmitMember(event, on: $0)) } ?? .sendEvent(event),
             in: partition(of: change.roomID)
         )
     }

@@ -78,6 +78,7 @@ extension Call {
             relation: Relation(of: view)
         )
         var isDirect = false
+        var condition: AdmitMember.Condition?
         switch type {
         // `sendLater` rejects membership changes, so they must have no side effects here.
         case "m.room.member" where delay == nil:
@@ -89,14 +90,17 @@ extension Call {
             draft.subject = try await subject(target, view)
             try await checkDisplayName(in: view, of: target)
             if view["membership"]?.isString("invite") == true {
-                try await checkMayExtend(roomID, by: target)
+                condition = try await checkMayExtend(roomID, by: target)
             }
-            draft.content = try await authorised(view, content, target, in: roomID)
+            var authoriser: UserID?
             isDirect = try view.flag("is_direct") ?? false
             if target == user, view["membership"]?.isString("join") == true {
                 let room = try await locally { try await $0.room(roomID) }
                 try await inheritPersonalSettings(in: room, roomID)
+                let permit = try await permitToJoin(roomID)
+                (authoriser, condition) = (permit?.authoriser, permit?.condition)
             }
+            draft.content = try authorised(view, content, by: authoriser)
         case "m.room.encryption": try await checkEnablingEncryption(view, in: roomID)
         case "m.room.join_rules" where stateKey.isEmpty:
             try await checkEncryption(under: JoinRules(view), in: roomID)
@@ -129,7 +133,9 @@ extension Call {
             isDirect: isDirect
         )
         if let delay { return try await sendLater(event, afterMilliseconds: delay) }
-        return try await perform(action(sending: event), in: partition(of: roomID)).eventReply
+        let command: Command.Action =
+            try condition.map { .admitMember(AdmitMember(event, on: $0)) } ?? action(sending: event)
+        return try await perform(command, in: partition(of: roomID)).eventReply
     }
 
     /// Returns the other user whose profile is in a member event, so that it can be encrypted with
@@ -179,14 +185,9 @@ extension Call {
     private func authorised(
         _ view: JSONView,
         _ content: [UInt8],
-        _ target: UserID,
-        in roomID: RoomID
-    ) async throws -> [UInt8] {
+        by authoriser: UserID?
+    ) throws -> [UInt8] {
         let key = "join_authorised_via_users_server"
-        var authoriser: UserID?
-        if target == user, view["membership"]?.isString("join") == true {
-            authoriser = try await self.authoriser(in: roomID)
-        }
         guard authoriser != nil || view[key] != nil else { return content }
         var changed = JSONValue(view)
         changed[key] = authoriser.map { .string($0.raw) }

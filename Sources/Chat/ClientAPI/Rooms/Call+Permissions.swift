@@ -19,16 +19,25 @@ extension Call {
     /// Throws if a caller who may not create rooms would turn a direct chat into a room.
     ///
     /// - Parameter invitee: The invited user, or nil for join rules that admit other users.
-    func checkMayExtend(_ roomID: RoomID, by invitee: UserID?) async throws {
+    /// - Returns: The condition with which the room's leader rejects concurrent invitations.
+    @discardableResult
+    func checkMayExtend(
+        _ roomID: RoomID,
+        by invitee: UserID?
+    ) async throws -> AdmitMember.Condition? {
         guard !may(\.createRooms), let room = try await latest(roomID).room(roomID),
             let creator = try room.power()?.create.sender, !creator.isServerNoticesUser,
             !may(\.createRooms, as: creator), try room.joinRules().rule != .public
-        else { return }
+        else { return nil }
         // The size decides, because members can redact the event that contains `is_direct`.
         let members = try room.currentMembers()
-        guard members.count <= 2 else { return }
-        if let invitee, members.count < 2 || members.contains(invitee) { return }
+        guard members.count <= 2 else { return nil }
+        if let invitee, members.count < 2 || members.contains(invitee) {
+            let level = try gateway.reading.localIntegrations().featureLevel()
+            return level >= AdmitMember.introduced ? .directChat : nil
+        }
         try require(\.createRooms, to: "open a direct chat to more users")
+        return nil
     }
 
     /// Throws if a member event has another name than the profile of its user, unless the caller

@@ -180,11 +180,6 @@ package struct AccountView: Sendable {
         )
     }
 
-    /// Returns whether the user has ever joined a room or been invited to one.
-    package func hasMemberships() throws -> Bool {
-        try !view.home(of: userID).memberships(userID).isEmpty
-    }
-
     package func joinedRoomCount() throws(MatrixError) -> Int {
         try view.mappingErrors { try view.rooms(of: userID).count }
     }

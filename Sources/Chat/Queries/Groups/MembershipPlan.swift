@@ -57,6 +57,7 @@ package struct MembershipPlan: Sendable {
                 for room in link.rooms { links[room, default: []].append(link) }
             }
         }
+        let memberSets = members.mapValues { Set($0) }
         var managed: Set<UserID> = []
         for (roomID, linked) in links where groups.isServed(roomID) {
             guard let room = try rooms.room(roomID) else { continue }
@@ -84,6 +85,16 @@ package struct MembershipPlan: Sendable {
                     row.isJoined = adds || (wanted[user] ?? old)?.isJoined == true
                     wanted[user] = row
                 }
+            }
+            // A user who joined through a linked room stays while a group gives access to it, or to
+            // another room whose members may join.
+            let allowed = try room.joinRules().allowedRooms.filter { links[$0] != nil }
+            for (user, row) in records where row.isJoined && wanted[user] == nil {
+                guard let source = row.source else { continue }
+                let isAdmitted = ([source] + allowed).flatMap { links[$0] ?? [] }.contains {
+                    memberSets[$0.group.id]?.contains(user) == true
+                }
+                if isAdmitted || !groups.isServed(source) { wanted[user] = row }
             }
             for (user, row) in wanted where row != records[user] {
                 if try room.membership(of: user) != .ban {

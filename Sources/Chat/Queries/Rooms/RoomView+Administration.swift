@@ -45,11 +45,8 @@ extension RoomView {
         }
     }
 
-    /// Returns whether adding a member needs two-person approval. It does not if every user can
-    /// join, or if the room has never had a member, which is true only of rooms that the server created.
-    package func accessNeedsApproval() throws(MatrixError) -> Bool {
-        try view.mappingErrors { try joinRules().rule != .public && counts().members > 0 }
-    }
+    /// Returns whether the room has never had a member. Only the server creates such rooms.
+    package func isUnused() throws -> Bool { try counts().members == 0 }
 
     /// Returns the joined members who can change the power levels, sorted by user ID.
     package func administrators() throws(MatrixError) -> [UserID] {
@@ -99,18 +96,20 @@ extension RoomView {
         return try counts().joined > own && kind() != .direct
     }
 
+    /// The server's account joins only the server notice rooms.
+    func isServerNoticeRoom() throws -> Bool {
+        try room.creator.isServerNoticesUser && membership(of: room.creator) == .join
+    }
+
     private func isDirect() throws -> Bool {
-        // The server's account joins only the server notice rooms.
-        if room.creator.isServerNoticesUser { return try membership(of: room.creator) == .join }
+        if room.creator.isServerNoticesUser { return try isServerNoticeRoom() }
+        // A creator must not be able to exempt a team's room from administration.
+        guard try counts().members <= 2 else { return false }
         // Not every client sets `is_direct`, and the flag is erased with its sender.
-        if try counts().members <= 2, try stateEventID("m.room.name") == nil,
-            try stateEventID("m.room.canonical_alias") == nil
+        if try stateEventID("m.room.name") == nil, try stateEventID("m.room.canonical_alias") == nil
         {
             return true
         }
-        // The flag must not exempt a large room from administration.
-        let directMembersMax: UInt32 = 10
-        guard try counts().members <= directMembersMax else { return false }
         // The invitations are the last events of the log entry that created the room.
         let start = StreamPosition(room.number)
         let end = StreamPosition(start.index.next, 0)

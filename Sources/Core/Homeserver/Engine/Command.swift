@@ -30,6 +30,7 @@ package struct Command: Hashable, Sendable {
         case createRoom(CreateRoom)
         indirect case upgradeRoom(UpgradeRoom)
         case sendEvent(SendEvent)
+        indirect case admitMember(AdmitMember)
         indirect case sendBackdatedEvent(SendBackdatedEvent)
         case publishRoom(PublishRoom)
         case reportContent(ReportContent)
@@ -175,6 +176,7 @@ extension Command.Action {
         case .createRoom(let command): command
         case .upgradeRoom(let command): command
         case .sendEvent(let command): command
+        case .admitMember(let command): command
         case .sendBackdatedEvent(let command): command
         case .publishRoom(let command): command
         case .reportContent(let command): command
@@ -308,6 +310,7 @@ extension Command.Action {
         case CreateRoom.kind: self = .createRoom(try .read(version, from: &reader))
         case UpgradeRoom.kind: self = .upgradeRoom(try .read(version, from: &reader))
         case SendEvent.kind: self = .sendEvent(try .read(version, from: &reader))
+        case AdmitMember.kind: self = .admitMember(try .read(version, from: &reader))
         case SendBackdatedEvent.kind: self = .sendBackdatedEvent(try .read(version, from: &reader))
         case PublishRoom.kind: self = .publishRoom(try .read(version, from: &reader))
         case ReportContent.kind: self = .reportContent(try .read(version, from: &reader))

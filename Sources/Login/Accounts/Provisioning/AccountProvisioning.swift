@@ -100,10 +100,10 @@ package struct AccountProvisioning: Sendable {
         let holder = try await RoleDirectory(gateway).holder(user)
         try await roles.require(.manageUsers, on: holder)
         if let account, change.changesSignIn {
-            // An identity also opens the rooms that the account has before its first sign-in.
-            let opensRooms = try change.identity != nil && account.hasMemberships()
-            change.isRecovery =
-                try holder.role.isPrivileged || opensRooms || !account.awaitsFirstSignIn
+            let isInUse = try holder.role.isPrivileged || !account.awaitsFirstSignIn
+            // An account can have private rooms before its first sign-in. An identity opens them,
+            // and an address receives the sign-in link that does.
+            change.isRecovery = isInUse ? true : try await gateway.reading.hasPersonalAccess(user)
         }
         return change
     }

@@ -15,7 +15,13 @@ struct CommandApproval: Sendable {
     let subject: ByteString
     let purpose: ApprovalRow.Purpose
 
-    init(_ request: AdminRequest, _ rule: CommandRule, _ event: AuditEvent, node: RocksNode) {
+    init(
+        _ request: AdminRequest,
+        _ rule: CommandRule,
+        _ event: AuditEvent,
+        consequences: [String],
+        node: RocksNode
+    ) {
         let named = rule.subject(of: request)
         subject = event.subject ?? ByteString(named?.name ?? "")
         // JSON quoting keeps one argument from imitating another.
@@ -44,7 +50,7 @@ struct CommandApproval: Sendable {
             }
         }
         purpose = .command(
-            ([rule.name] + arguments).joined(separator: " "),
+            ([rule.name] + arguments + consequences).joined(separator: " "),
             rule.action,
             assigning: request.assignedRole
         )
@@ -53,6 +59,20 @@ struct CommandApproval: Sendable {
 
 /// The commands for two-person approval.
 extension AdminCommands {
+    /// Returns the approval that a request needs. An invalid target is audited as a failed attempt.
+    func approval(
+        for request: AdminRequest,
+        _ rule: CommandRule,
+        _ event: AuditEvent
+    ) throws(AdminFailure) -> CommandApproval {
+        var found: [String] = []
+        _ = try audited(event, isAtomic: true) { () throws(AdminFailure) in
+            found = try consequences(of: request)
+            return .null
+        }
+        return CommandApproval(request, rule, event, consequences: found, node: node)
+    }
+
     /// Uses up the caller's approval for a command, and adds the approver to the command's audit
     /// event. Returns false if the command has not been approved.
     func useApproval(
@@ -80,10 +100,6 @@ extension AdminCommands {
         if let command {
             guard !command.subject.raw.isEmpty else {
                 throw .badArgument("The command does not name its target.")
-            }
-            if let roomID = request.arguments["room_id"]?.string {
-                _ = try RoomRequest(roomID: roomID).room()
-                if rule.grantsRoomAccess { _ = try manageableRoom(roomID) }
             }
             let pending = try waiting {
                 try await roles.request(command.purpose, of: command.subject)

@@ -137,6 +137,7 @@ extension AdminCommands {
                 }
                 others.remove(user)
             }
+            preview.alsoOpens = try roomsOpened(by: roomID)
             preview.unchanged = others.sorted().map(\.raw)
             return preview
         }
@@ -151,7 +152,10 @@ extension AdminCommands {
             let (group, room, row) = try checkLink(request, to: roomID, view)
             // The room may have become private since the dispatcher found that it needs no approval.
             let isApproved = AuditScope.event?.details.contains { $0.name == "approval" } == true
-            guard try caller.remoteUser == nil || isApproved || !room.accessNeedsApproval() else {
+            guard
+                try caller.remoteUser == nil || isApproved || !row.opensPrivateRoom
+                    || room.isUnused()
+            else {
                 throw AdminFailure.denied("The room now needs approval. Run the command again.")
             }
             let existing = try view.links(of: group).first { $0.roomID == roomID }

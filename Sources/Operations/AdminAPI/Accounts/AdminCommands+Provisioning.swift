@@ -149,6 +149,13 @@ extension AdminCommands {
         return (planned, skipped)
     }
 
+    /// Returns the accounts that receive a sign-in link unless the command names one.
+    func accountsAwaitingLinks() async throws -> [AccountView] {
+        try await AccountAdministration(accountService).list().filter {
+            try $0.awaitsFirstSignIn && !gateway.role(of: $0.userID).isPrivileged
+        }
+    }
+
     func signInLinks(
         _ request: SignInLinksRequest,
         by caller: AdminCaller,
@@ -157,9 +164,7 @@ extension AdminCommands {
         let accounts = AccountAdministration(accountService)
         let candidates = try waiting { () -> [AccountView] in
             if let name = request.name { return [try await accounts.find(name)] }
-            return try await accounts.list().filter {
-                try $0.awaitsFirstSignIn && !gateway.role(of: $0.userID).isPrivileged
-            }
+            return try await accountsAwaitingLinks()
         }
         let (provisioning, token) = (
             AccountProvisioning(as: roles(caller)), caller.serviceToken?.id

@@ -48,18 +48,8 @@ extension AdminCommands {
 
     /// Redacts a reported event and closes the report. This works in direct chats too, because one
     /// of their members has asked for it.
-    func redactReportedEvent(
-        _ request: IDRequest,
-        by caller: AdminCaller
-    ) throws(AdminFailure) -> IDResponse {
-        let report = try openReport(request.id).report
-        guard let eventID = report.eventID else {
-            throw .badArgument("This report names no event. Run `warbler report close` instead.")
-        }
-        guard report.userID != caller.remoteUser else {
-            throw .denied("You made this report yourself. Ask another moderator to handle it.")
-        }
-        let roomID = RoomID(trusted: report.roomID.raw)
+    func redactReportedEvent(_ request: IDRequest) throws(AdminFailure) -> IDResponse {
+        let (roomID, eventID) = try reportedEvent(request.id)
         try waiting {
             var event = AuditScope.event
             event?.personal += [AuditDetail("room", roomID.raw), AuditDetail("event", eventID.raw)]
@@ -68,6 +58,14 @@ extension AdminCommands {
             }
         }
         return try closeReport(request)
+    }
+
+    func reportedEvent(_ id: String) throws(AdminFailure) -> (RoomID, EventID) {
+        let report = try openReport(id).report
+        guard let eventID = report.eventID else {
+            throw .badArgument("This report names no event. Run `warbler report close` instead.")
+        }
+        return (RoomID(trusted: report.roomID.raw), eventID)
     }
 
     private func openReport(_ id: String) throws(AdminFailure) -> ReportView {

@@ -95,22 +95,6 @@ extension AdminCommands {
         return roomID
     }
 
-    /// Returns whether a request for access to a room is exempt from approval.
-    func admitsToOpenRoom(_ request: AdminRequest, _ rule: CommandRule) throws(AdminFailure) -> Bool
-    {
-        guard rule.grantsRoomAccess, let text = request.arguments["room_id"]?.string,
-            let roomID = RoomID(text)
-        else { return false }
-        // A power level permits redactions, which destroy content even in a public room.
-        let grantsPower =
-            request.matches(\.roomAppoint) || (request.arguments["power_level"]?.integer ?? 0) != 0
-        return try waiting {
-            let view = try await gateway.reading.latest([roomID])
-            if grantsPower { return try view.metadata(of: roomID)?.head.counts.members == 0 }
-            return try view.room(roomID)?.accessNeedsApproval() == false
-        }
-    }
-
     private func localAlias(_ text: String) throws(AdminFailure) -> RoomAlias {
         let server = gateway.settings.serverName
         var localpart = text.hasPrefix("#") ? text.dropFirst() : text[...]

@@ -34,7 +34,7 @@ struct ReportRedact: ParsableCommand {
         abstract: "Permanently delete the content of a reported event, and close the report.",
         discussion: """
             The event's edits are redacted too. An attached file remains, so quarantine it first. \
-            After `warbler login`, the report must come from another user.
+            After `warbler login`, the command needs two-person approval.
             """
     )
 

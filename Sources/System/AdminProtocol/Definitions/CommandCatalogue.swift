@@ -1,6 +1,7 @@
 import Configuration
 import Homeserver
 import Localization
+import MatrixModel
 
 // swift-format-ignore
 /// The definitions of all admin commands. The server rejects a command that is not defined here.
@@ -117,8 +118,8 @@ package struct CommandCatalogue: Sendable {
         effect: .readOnly, about: [.argument("room_id")])
     package let groupLink = AdminCommand<GroupLinkRequest, Approvable<GroupChangeResponse>>(
         "group.link", .manageRooms, .atomicWrite(Text("Link group to room")),
-        effect: .grantsRoomAccess, about: [.argument("room_id")],
-        audited: ["group", "power_level", "adopt"])
+        effect: .grantsRoomAccess { ($0.arguments["power_level"]?.integer ?? 0) != 0 },
+        about: [.argument("room_id")], audited: ["group", "power_level", "adopt"])
     package let groupUnlink = AdminCommand<GroupUnlinkRequest, GroupChangeResponse>(
         "group.unlink", .manageRooms, .atomicWrite(Text("Unlink room")),
         effect: .nonDestructive, about: [.argument("room_id")], audited: ["group"])
@@ -211,9 +212,9 @@ package struct CommandCatalogue: Sendable {
         "webhook.add", .manageIntegrations, .atomicWrite(Text("Add webhook")),
         effect: .nonDestructive, about: [.argument("name")],
         audited: ["rooms", "allow_room_mention"])
-    package let webhookRotate = AdminCommand<NameRequest, WebhookResponse>(
+    package let webhookRotate = AdminCommand<NameRequest, Approvable<WebhookResponse>>(
         "webhook.rotate", .manageIntegrations, .atomicWrite(Text("Rotate webhook secret")),
-        effect: .nonDestructive, about: [.argument("name")])
+        effect: .grantsRoomAccess(), about: [.argument("name")])
 
     package let accessExplain = AdminCommand<AccessExplainRequest, AccessExplainResponse>(
         "access.explain", .ownAccess, .unaudited, effect: .readOnly)
@@ -267,20 +268,20 @@ package struct CommandCatalogue: Sendable {
     package let reportClose = AdminCommand<IDRequest, IDResponse>(
         "report.close", .moderateRooms, .atomicWrite(Text("Close abuse report")),
         effect: .nonDestructive, about: [.argument("id")])
-    /// The user who reported the event takes the place of an approver.
-    package let reportRedact = AdminCommand<IDRequest, IDResponse>(
+    /// A report cannot replace the approval, because the moderator may control the reporter.
+    package let reportRedact = AdminCommand<IDRequest, Approvable<IDResponse>>(
         "report.redact", .moderateRooms, .atomicWrite(Text("Delete reported message")),
-        effect: .nonDestructive, about: [.argument("id")])
+        effect: .destroysContent(), about: [.argument("id")])
 
     package let roomCreate = AdminCommand<RoomCreateRequest, NamedRoom>(
         "room.create", .manageRooms, .atomicWrite(Text("Create room")), effect: .nonDestructive,
         about: [.argument("name")], audited: ["public", "space", "parent", "administrator"])
     package let roomAppoint = AdminCommand<RoomAppointRequest, Approvable<NamedRoom>>(
         "room.appoint", .manageRooms, .atomicWrite(Text("Appoint administrator")),
-        effect: .grantsRoomAccess, about: [.argument("room_id")], audited: ["user"])
+        effect: .grantsRoomAccess { _ in true }, about: [.argument("room_id")], audited: ["user"])
     package let roomAddMember = AdminCommand<RoomMembersRequest, Approvable<NamedRoom>>(
         "room.add-member", .manageRooms, .atomicWrite(Text("Add to room")),
-        effect: .grantsRoomAccess, about: [.argument("room_id")], audited: ["users"])
+        effect: .grantsRoomAccess(), about: [.argument("room_id")], audited: ["users"])
     package let roomRemoveMember = AdminCommand<RoomMembersRequest, NamedRoom>(
         "room.remove-member", .manageRooms, .atomicWrite(Text("Remove from room")),
         effect: .nonDestructive, about: [.argument("room_id")], audited: ["users"])

@@ -51,15 +51,23 @@ package struct CommandRule: Sendable {
         )
         /// A matching request gives access to content, and always needs approval.
         case disclosesContent(when: @Sendable (AdminRequest) -> Bool = { _ in true })
-        /// The command gives users access to the room `room_id`. It needs approval, unless the
-        /// room has never had a member, or is public and the request grants no power level.
-        case grantsRoomAccess
+        /// The command gives access to a room. A matching request also grants a power level.
+        case grantsRoomAccess(withPower: @Sendable (AdminRequest) -> Bool = { _ in false })
         /// A matching request irreversibly destroys content, and always needs approval.
         case destroysContent(when: @Sendable (AdminRequest) -> Bool = { _ in true })
         /// Like `destroysContent` if the argument `force` is true, and otherwise like `sensitive`.
         case destroysContentIfForced(otherwise: Configuration.Approvals.Action)
         /// The command destroys a key. Its permission requires approval, and the approver runs it.
         case erasure
+    }
+
+    /// The degree to which approval protects the room that a command gives access to.
+    package enum RoomProtection: Sendable {
+        /// The access exposes nothing, as in a room that has never had a member.
+        case unprotected
+        /// Only a power level needs approval, because it permits redactions.
+        case `public`
+        case `private`
     }
 
     /// The kind of account that a command lets its caller log in to. The handler must use
@@ -137,22 +145,21 @@ package struct CommandRule: Sendable {
         }
     }
 
-    /// Whether the state of the room `room_id` can exempt a request from its approval.
-    package var grantsRoomAccess: Bool {
-        if case .grantsRoomAccess = effect { true } else { false }
-    }
-
     /// Returns whether a remote caller needs two-person approval for a request, apart from the
     /// approval that the permission for an erasure requires.
+    ///
+    /// - Parameter room: Reads the state of the room, if the command gives access to one.
     package func needsApproval(
         _ request: AdminRequest,
-        under settings: Configuration.Approvals
+        under settings: Configuration.Approvals,
+        room: () -> RoomProtection = { .private }
     ) -> Bool {
         switch effect {
         case .readOnly, .nonDestructive: false
         case .erasure: !action.isErasure
         case .disclosesContent(let applies), .destroysContent(let applies): applies(request)
-        case .grantsRoomAccess: true
+        case .grantsRoomAccess(let grantsPower):
+            grantsPower(request) ? room() != .unprotected : room() == .private
         case .destroysContentIfForced(let action):
             request.flag("force") || settings.requiredFor.contains(action)
         case .sensitive(let action, let applies):

@@ -142,6 +142,8 @@ package struct GroupPreviewResponse: Codable, Sendable {
     /// The other members of the room.
     package var unchanged: [String] = []
     package var banned: [String] = []
+    /// The restricted rooms that the members can then join.
+    package var alsoOpens: [String] = []
 
     package init(roomID: RoomID) { self.roomID = roomID }
 }

@@ -63,6 +63,7 @@ extension Command.Action {
                 subject: command.userID
             )
         case .sendEvent(let command): return command.auditEvent
+        case .admitMember(let command): return command.send.auditEvent
         case .sendBackdatedEvent(let command): return command.send.auditEvent
         case .destroyKeys: return AuditEvent("keys.destroy")
         case .upgradeRoom(let command):

@@ -12,6 +12,8 @@ package struct LinkedMemberRow: Row {
     package var powerLevel: UInt8
     /// The level that the user has without groups, or the maximum if none has been recorded.
     package var ownLevel = UInt8.max
+    /// The linked room whose membership let the user join this restricted room.
+    package var source: RoomID?
     /// Whether a group added or adopted the user. Groups remove no other user.
     package var isManaged: Bool
     /// Whether the user is joined. Member events update it, so that no plan has to read them.
@@ -22,9 +24,13 @@ package struct LinkedMemberRow: Row {
         (self.powerLevel, self.isManaged) = (powerLevel, isManaged)
     }
 
+    /// Returns the scope for commands that read the records of a room.
+    static func scope(of room: RoomID) -> ByteString { "linked members of \(room)" }
+
     package func encode(into writer: inout ByteWriter) {
         writer.u8(powerLevel)
         writer.u8(ownLevel)
+        writer.optional(source)
         writer.bool(isManaged)
         writer.bool(isJoined)
         writer.u8(removal.rawValue)
@@ -33,6 +39,7 @@ package struct LinkedMemberRow: Row {
     package init(from reader: inout ByteReader) throws(DecodeError) {
         powerLevel = try reader.u8()
         ownLevel = try reader.u8()
+        source = try reader.optionalString()
         isManaged = try reader.bool()
         isJoined = try reader.bool()
         let number = try reader.u8()
@@ -104,6 +111,11 @@ extension StateKeys {
 }
 
 extension StateReader {
+    /// Returns the record of what groups have given a user in a room.
+    package func linkedMember(_ user: UserID, of room: RoomID) throws -> LinkedMemberRow? {
+        try self[keys.linkedMember(room, user)]
+    }
+
     /// Returns the rooms of this partition that have had linked members, with their revisions.
     package func linkedRooms() throws -> [(name: RoomID, row: Counter)] {
         try named(RowPrefix<Counter>(keys.key(.linkedRoom)), as: RoomID.self)

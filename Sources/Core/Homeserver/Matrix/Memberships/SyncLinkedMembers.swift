@@ -54,7 +54,7 @@ package struct SyncLinkedMembers: CommandPayload {
         }
     }
 
-    package var scopes: [ByteString] { ["linked members of \(roomID)"] }
+    package var scopes: [ByteString] { [LinkedMemberRow.scope(of: roomID)] }
     package var isAllowedOnLowDisk: Bool { steps.allSatisfy { $0.row?.removal != .notHeld } }
 
     package func decide(in decider: inout Decider, _ context: DecisionContext) throws -> Decision {

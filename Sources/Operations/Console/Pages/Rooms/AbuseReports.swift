@@ -69,8 +69,9 @@ extension ConsoleAction {
             details: try c.requestedReport().details
         )
     } perform: { c in
-        try c.run(\.reportRedact, IDRequest(id: c.required("id")))
-        return .done(c.t("The message has been deleted."))
+        try c.run(\.reportRedact, IDRequest(id: c.required("id"))).result { _ in
+            .done(c.t("The message has been deleted."))
+        }
     }
 }
 

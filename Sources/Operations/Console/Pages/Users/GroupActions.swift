@@ -138,6 +138,7 @@ extension ConsoleAction {
             (c.t("Will be adopted"), c.userCount(preview.adopted)),
             (c.t("Stay without being adopted"), c.userCount(preview.unchanged)),
             (c.t("Banned"), c.userCount(preview.banned)),
+            (c.t("Other rooms that members can join"), c.userCount(preview.alsoOpens)),
         ])
         let adopt: String? = request.adopt == true ? "yes" : nil
         let next = c.button(
