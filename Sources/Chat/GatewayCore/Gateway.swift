@@ -27,6 +27,7 @@ package final class Gateway: Sendable {
     let ipRuleCache = IPRuleCache()
     package let policies: PolicyCache
     let emptyServerGuard = EmptyServerGuard()
+    let incompleteBodies = InFlightCounters()
     package let integrations: IntegrationRegistry
     package let limiter: RateLimiter
     package let addresses: AddressClassifier

@@ -17,7 +17,7 @@ extension Gateway {
             case .accountData: settings.limits.accountDataBodyBytes
             case .toDevice: settings.limits.toDeviceBodyBytes
             case .upload: settings.media.uploadBytes
-            case .bytes(let count): count
+            case .bytes(let count), .afterAdmission(let count): count
             }
         let route = HTTPRoute(
             bodyBytesMax: bodyBytesMax,
@@ -28,7 +28,7 @@ extension Gateway {
                 else { return nil }
                 return response(to: missingToken(in: request, to: endpoint))
             },
-            streamsBody: endpoint.descriptor.body == .upload,
+            streamsBody: endpoint.descriptor.body.isStreamed,
             handle: { [self] request, responder in
                 var call = Call(gateway: self, request: request, endpoint: endpoint)
                 call.authenticateAndAdmit(responder)

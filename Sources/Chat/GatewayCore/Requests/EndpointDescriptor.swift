@@ -65,6 +65,10 @@ package struct EndpointDescriptor: Sendable {
         case upload
         /// A fixed limit.
         case bytes(Int)
+        /// A fixed limit for a body that the handler reads with `Call.receivingBody`.
+        case afterAdmission(Int)
+
+        var isStreamed: Bool { if case .afterAdmission = self { true } else { self == .upload } }
     }
 
     /// The exceptions that an endpoint makes to the ordinary handling of requests.

@@ -14,7 +14,7 @@ package struct HTTPRequest: Sendable {
     /// The route's template, as in the access log.
     package internal(set) var template = ""
     package internal(set) var parameters = PathParameters()
-    package internal(set) var body: [UInt8] = []
+    package var body: [UInt8] = []
     /// The streamed body, or nil if the request has no body or the route does not stream it.
     package internal(set) var incoming: IncomingBody?
 

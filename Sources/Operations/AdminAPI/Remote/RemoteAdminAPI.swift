@@ -21,8 +21,6 @@ package final class RemoteAdminAPI: Sendable {
     /// disconnected.
     private static let commandsMax = 32
     private static let commandsPerUserMax = 4
-    /// The maximum size of a request other than an import.
-    private static let requestBytesMax = 1 << 20
 
     private static let busy = MatrixError(
         .limitExceeded,
@@ -64,7 +62,7 @@ package final class RemoteAdminAPI: Sendable {
         let streaming = endpoint("/_matrix/client/unstable/warbler/command") {
             try await $0.holderOfCLILogin()
         } handle: { [self] in
-            try stream($0, to: $1)
+            try await stream($0, to: $1)
         }
         let json = endpoint(JSONAPI.prefix + "{command}") { call in
             let login = call.request.bearerToken.flatMap {
@@ -73,7 +71,7 @@ package final class RemoteAdminAPI: Sendable {
             guard login == nil else { return try await call.holderOfCLILogin() }
             return try await ServiceTokenVerifier(call.gateway).holderOfServiceToken(in: call.base)
         } handle: { [self] in
-            try respond(to: $0, $1)
+            try await respond(to: $0, $1)
         }
         let description = ServiceEndpoint<AccountService>(
             .get,
@@ -95,7 +93,7 @@ package final class RemoteAdminAPI: Sendable {
     private func endpoint(
         _ path: String,
         verify: @escaping @Sendable (AccountCall) async throws -> CredentialHolder,
-        handle: @escaping @Sendable (Call, Responder) throws -> Void
+        handle: @escaping @Sendable (Call, Responder) async throws -> Void
     ) -> ServiceEndpoint<AccountService> {
         ServiceEndpoint(
             .post,
@@ -107,10 +105,9 @@ package final class RemoteAdminAPI: Sendable {
             ),
             from: .admin,
             counts: .request,
-            body: .bytes(UserImportRequest.encodedBytesMax),
+            body: .afterAdmission(CommandRule.requestBytesMax),
             work: .deferred { call, responder, _ in
-                try await call.reconfirmIfLate()
-                try handle(call, responder)
+                try await handle(call, responder)
                 return nil
             } refuse: { call, error, _ in
                 call.gateway.response(to: error)
@@ -119,14 +116,16 @@ package final class RemoteAdminAPI: Sendable {
     }
 
     /// Serves `warbler`, which receives progress lines and then the result.
-    private func stream(_ call: Call, to responder: Responder) throws {
-        let caller = try Caller(call)
-        guard let command = try? AdminRequest(line: call.request.body) else {
+    private func stream(_ call: Call, to responder: Responder) async throws {
+        let (caller, body) = (try Caller(call), try await call.receivingBody().body)
+        guard let command = try? AdminRequest(line: body) else {
             let failure = AdminFailure.badArgument("The request is not a valid admin command.")
             return AdminResponseStream(to: responder, gateway.timers)
                 .send(AdminReply.failure(failure).line, isLast: true)
         }
-        try checkSize(of: command, in: call)
+        let bytesMax = Self.requestBytesMax(of: command.command)
+        guard body.count <= bytesMax else { throw MatrixError.requestTooLarge(bytesMax: bytesMax) }
+        try await call.reconfirmIfLate()
         try reserveSlot(for: caller)
         let lines = AdminResponseStream(to: responder, gateway.timers)
         start(command, by: caller) {
@@ -137,13 +136,14 @@ package final class RemoteAdminAPI: Sendable {
     }
 
     /// Serves the JSON API, which accepts service tokens and the tokens of remote CLI logins.
-    private func respond(to call: Call, _ responder: Responder) throws {
+    private func respond(to call: Call, _ responder: Responder) async throws {
         let (caller, name) = (try Caller(call), call.path("command"))
+        let body = try await call.receivingBody(upTo: Self.requestBytesMax(of: name)).body
         let command: AdminRequest
         do throws(AdminFailure) {
-            command = try JSONAPI.request(name, body: call.request.body)
+            command = try JSONAPI.request(name, body: body)
         } catch { return responder.respond(JSONAPI.response(to: name, .failure(error))) }
-        try checkSize(of: command, in: call)
+        try await call.reconfirmIfLate()
         try reserveSlot(for: caller)
         start(command, by: caller) { _ in
         } finish: {
@@ -151,11 +151,8 @@ package final class RemoteAdminAPI: Sendable {
         }
     }
 
-    private func checkSize(of command: AdminRequest, in call: Call) throws(MatrixError) {
-        guard call.request.body.count <= Self.requestBytesMax || command.matches(\.userImport)
-        else {
-            throw .tooLarge("The request must not be larger than \(Self.requestBytesMax) bytes.")
-        }
+    private static func requestBytesMax(of command: String) -> Int {
+        CommandRule.all[command]?.uploadBytesMax ?? 1 << 20
     }
 
     private func reserveSlot(for caller: Caller) throws {

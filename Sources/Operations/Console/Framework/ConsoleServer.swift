@@ -24,10 +24,6 @@ package final class ConsoleServer: Sendable {
     /// shorter than the timeouts of common reverse proxies.
     private static let actionWaitMilliseconds = 25_000
     static let templates = ["/console", "/console/{page...}"]
-    /// The paths of the forms that upload a file.
-    private static let uploadPaths = [ConsoleAction.importUsers, .changePolicy].map {
-        "/console/" + $0.path
-    }
 
     private static let busy = MatrixError(
         .limitExceeded,
@@ -65,19 +61,15 @@ package final class ConsoleServer: Sendable {
         } refuse: { [self] call, error, accounts in
             response(to: error, of: AccountCall(call, accounts))
         }
-        let routes: [(method: HTTPMethod, paths: [String], bytes: Int)] = [
-            (.get, Self.templates, Self.formBytesMax), (.post, Self.templates, Self.formBytesMax),
-            (.post, Self.uploadPaths, UserImportRequest.encodedBytesMax),
-        ]
-        let endpoints = routes.map {
+        let endpoints = [HTTPMethod.get, .post].map {
             ServiceEndpoint(
-                $0.method,
+                $0,
                 "",
-                prefixes: $0.paths,
+                prefixes: Self.templates,
                 byHolderOf: session,
                 from: .admin,
                 counts: .request,
-                body: .bytes($0.bytes),
+                body: .afterAdmission(CommandRule.requestBytesMax),
                 work: work
             )
         }
@@ -90,13 +82,11 @@ package final class ConsoleServer: Sendable {
         guard call.settings.oauth != nil else { return call.response(.disabled) }
         // Sessions cannot be verified now, so every visitor receives the same text.
         guard !lacksQuorum() else { return call.response(.noQuorum) }
-        let request = call.request
-        // Only a signed-in user may make the server decode a file.
-        if request.body.count > Self.formBytesMax,
-            (try? call.base.credential(RoleHolder.self)) == nil
-        {
-            return call.consoleLoginRedirect
-        }
+        let path = call.request.path.split(separator: "/").dropFirst().joined(separator: "/")
+        let holder = try? call.base.credential(RoleHolder.self)
+        let uploadBytesMax = ConsoleAction.all.first { $0.path == path }?.rule.uploadBytesMax
+        if holder == nil, uploadBytesMax != nil { return call.consoleLoginRedirect }
+        let request = try await call.base.receivingBody(upTo: uploadBytesMax ?? Self.formBytesMax)
         var form: [(name: String, value: String)]?
         if request.method == .post {
             form =
@@ -106,12 +96,11 @@ package final class ConsoleServer: Sendable {
             return call.response(.staleForm)
         }
         let update = request.header("x-console-update").flatMap(ConsoleContext.Update.init)
-        guard let holder = try? call.base.credential(RoleHolder.self) else {
+        guard let holder else {
             return update == nil
                 ? call.consoleLoginRedirect
                 : HTTPResponse(status: 401, headers: Page.headers, body: [])
         }
-        let path = request.path.split(separator: "/").dropFirst().joined(separator: "/")
         if path == "session" { return HTTPResponse(status: 204, headers: Page.headers, body: []) }
         if path == "sign-out", form != nil { return try await call.signOutOfConsole() }
         let context = ConsoleContext(
@@ -160,6 +149,7 @@ package final class ConsoleServer: Sendable {
     private func response(to error: MatrixError, of call: AccountCall) -> HTTPResponse {
         if error == .addressNotAllowed { return call.response(.addressBlocked) }
         if error.status == 401, !lacksQuorum() { return call.consoleLoginRedirect }
+        if error.status == 413 { return call.response(.tooLarge) }
         if error.status == 429 { return call.response(.tooManyRequests) }
         return call.response(lacksQuorum() ? .noQuorum : .unavailable)
     }

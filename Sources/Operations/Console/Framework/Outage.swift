@@ -9,6 +9,7 @@ import WebUI
 /// node and reveal nothing that `/readyz` does not.
 enum Outage {
     case noQuorum, starting, unavailable, tooManyRequests, addressBlocked, staleForm, disabled
+    case tooLarge
 
     private var status: Int {
         switch self {
@@ -16,6 +17,7 @@ enum Outage {
         case .tooManyRequests: 429
         case .addressBlocked, .staleForm: 403
         case .disabled: 404
+        case .tooLarge: 413
         }
     }
 
@@ -49,6 +51,7 @@ enum Outage {
             Text("The server is busy")
         case .addressBlocked: Text("Access denied")
         case .staleForm: Text("The form has expired")
+        case .tooLarge: Text("The form is too large")
         case .disabled:
             Text("The console is turned off")
         }
@@ -64,6 +67,8 @@ enum Outage {
             Text("The console opens by itself when the node is ready.")
         case .unavailable, .tooManyRequests:
             Text("Try again in a few seconds.")
+        case .tooLarge:
+            Text("Nothing was changed. Go back, and use a smaller file or a shorter text.")
         case .addressBlocked:
             Text("An IP rule does not allow administration from your network.")
         case .staleForm:

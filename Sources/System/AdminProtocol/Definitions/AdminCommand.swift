@@ -15,7 +15,8 @@ package struct AdminCommand<Request: Codable, Response: Codable>: Sendable, Rule
         audited: [String] = [],
         concealed: [String] = [],
         opens: CommandRule.OpenedAccount? = nil,
-        variant: CommandRule.Variant? = nil
+        variant: CommandRule.Variant? = nil,
+        uploadBytesMax: Int? = nil
     ) {
         precondition(variant == nil || auditing.label != nil, "A variant needs a label.")
         rule = CommandRule(
@@ -28,7 +29,8 @@ package struct AdminCommand<Request: Codable, Response: Codable>: Sendable, Rule
             subjects: subjects,
             effect: effect,
             opens: opens,
-            variant: variant
+            variant: variant,
+            uploadBytesMax: uploadBytesMax
         )
     }
 }

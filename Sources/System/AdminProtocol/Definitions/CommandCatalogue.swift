@@ -52,7 +52,7 @@ package struct CommandCatalogue: Sendable {
         "user.import", .manageUsers, .write(Text("Import users")),
         effect: .sensitive(.passwordReset, when: { $0.has("sign_in_changes") }),
         about: [.fixed("users")], audited: ["provider", "dry_run", "sign_in_changes"],
-        concealed: ["csv"], opens: .existing)
+        concealed: ["csv"], opens: .existing, uploadBytesMax: UserImportRequest.encodedBytesMax)
     package let userSignInLinks = AdminCommand<SignInLinksRequest, Approvable<SignInLinksResponse>>(
         "user.sign-in-links", .manageUsers, .write(Text("Download sign-in links")),
         effect: .sensitive(.passwordReset), about: [.user("name"), .fixed("users")],
@@ -322,7 +322,8 @@ package struct CommandCatalogue: Sendable {
         "policy.list", .readCluster, .unaudited, effect: .readOnly)
     package let policySet = AdminCommand<PolicySetRequest, PolicyResponse>(
         "policy.set", .managePolicies, .atomicWrite(Text("Change policy")), effect: .nonDestructive,
-        about: [.argument("name")], audited: ["value"], concealed: ["image"])
+        about: [.argument("name")], audited: ["value"], concealed: ["image"],
+        uploadBytesMax: 1 << 20)
     package let policyReset = AdminCommand<NameRequest, PolicyResponse>(
         "policy.reset", .managePolicies, .atomicWrite(Text("Reset policy")),
         effect: .nonDestructive, about: [.argument("name")])

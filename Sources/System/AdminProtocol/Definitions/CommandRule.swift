@@ -96,6 +96,11 @@ package struct CommandRule: Sendable {
     let effect: Effect
     package let opens: OpenedAccount?
     package let variant: Variant?
+    /// The size limit of a remote request that contains a file, or nil if the command takes none.
+    package let uploadBytesMax: Int?
+
+    /// The size limit of the largest remote request.
+    package static let requestBytesMax = all.values.compactMap(\.uploadBytesMax).max() ?? 0
 
     /// The rules of all commands in `CommandCatalogue`, by command name.
     package static let all = [String: CommandRule](
