@@ -1,3 +1,5 @@
+import MatrixModel
+import Primitives
 import Accounts
 import AdminAPI
 import AdminProtocol
@@ -65,9 +67,17 @@ struct UserFileTests {
         }
     }
 
-    @Test("The serial number of an invitation preserves every role", arguments: Role.allCases)
-    func invitedRoles(role: Role) {
-        let serial = role.invitationBits | UInt64.max >> 8
-        #expect(Role(invitationSerial: serial, isOwner: role == .owner) == role)
+    @Test(
+        "An invitation stores every role, and only two roles at level 1",
+        arguments: Role.allCases
+    )
+    func invitedRoles(role: Role) throws {
+        let row = InvitationRow(serial: 5, role: role, creator: nil, expiresAt: .zero)
+        var writer = ByteWriter(reserving: 8)
+        row.encode(into: &writer)
+        var reader = ByteReader(writer.bytes)
+        #expect(try InvitationRow(from: &reader).role == role)
+        let command = SetInvitation(InvitationSet(userID: UserID(trusted: "@a:t"), row: row))
+        #expect((command.requiredLevel == .first) == (writer.bytes[1] <= 1))
     }
 }

@@ -22,7 +22,7 @@ extension RoleRow {
 }
 
 extension InvitationRow {
-    static let golden = InvitationRow(serial: 5, isOwner: true, creator: alice, expiresAt: 300)
+    static let golden = InvitationRow(serial: 5, role: .owner, creator: alice, expiresAt: 300)
 }
 
 extension ServiceTokenRow {

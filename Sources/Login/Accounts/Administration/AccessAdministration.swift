@@ -32,11 +32,11 @@ extension AccountAdministration {
                 } else { "" }
             throw MatrixError(.userInUse, "User \(user) already exists.\(remedy)")
         }
-        let random: UInt64 = gateway.node.random(7).reduce(0) { $0 << 8 | UInt64($1) }
+        if role.invitationLevel > .first { try checkFinalized("An invitation with this role") }
         let lifetime = UInt64(Self.invitationDays) * 24 * Self.hour
         let row = InvitationRow(
-            serial: role.invitationBits | random,
-            isOwner: role == .owner,
+            serial: gateway.node.random(7).reduce(0) { $0 << 8 | UInt64($1) },
+            role: role,
             creator: creator,
             expiresAt: gateway.time.adding(milliseconds: lifetime)
         )
@@ -44,7 +44,7 @@ extension AccountAdministration {
             AccountLink(
                 kind: .invitation,
                 userID: user,
-                isAdministrator: row.isOwner,
+                invitedRole: role,
                 passwordVersion: row.serial,
                 creator: creator,
                 serviceToken: serviceToken
@@ -120,7 +120,6 @@ extension AccountAdministration {
             AccountLink(
                 kind: .recovery,
                 userID: recovered.userID,
-                isAdministrator: false,
                 passwordVersion: recovered.passwordVersion,
                 creator: creator,
                 serviceToken: serviceToken

@@ -18,7 +18,8 @@ package struct AccountLink: Sendable, Hashable {
 
     package let kind: Kind
     package let userID: UserID
-    package let isAdministrator: Bool
+    /// The role that the link grants, or nil if it is not an invitation.
+    package var invitedRole: Role?
     /// The password version of the account that is being recovered, or the serial number of an
     /// invitation.
     package let passwordVersion: UInt64
@@ -31,12 +32,6 @@ package struct AccountLink: Sendable, Hashable {
     /// valid and its role permits the link.
     package var serviceToken: String?
 
-    /// The role that the link grants, or nil if it is not an invitation.
-    package var invitedRole: Role? {
-        kind == .invitation
-            ? Role(invitationSerial: passwordVersion, isOwner: isAdministrator) : nil
-    }
-
     package func sealed(
         by codec: EncryptedTokenCodec,
         until end: WallTime,
@@ -45,7 +40,7 @@ package struct AccountLink: Sendable, Hashable {
         var writer = ByteWriter(reserving: 128)
         writer.u8(kind.rawValue)
         writer.string(userID)
-        writer.bool(isAdministrator)
+        (invitedRole ?? .user).encode(intoInvitation: &writer)
         writer.varint(passwordVersion)
         if let creator {
             writer.string(creator)
@@ -61,13 +56,14 @@ package struct AccountLink: Sendable, Hashable {
         guard let token = codec.open(text.utf8, now: now) else { return nil }
         var reader = ByteReader(token.content)
         guard let number = try? reader.u8(), let kind = Kind(rawValue: number),
-            let userID: UserID = try? reader.string(), let isAdministrator = try? reader.bool(),
+            let userID: UserID = try? reader.string(),
+            let role = try? Role(fromInvitation: &reader),
             let version = try? reader.varint()
         else { return nil }
         return Self(
             kind: kind,
             userID: userID,
-            isAdministrator: isAdministrator,
+            invitedRole: kind == .invitation ? role : nil,
             passwordVersion: version,
             creator: try? reader.string(),
             creatorRevocations: (try? reader.varint()) ?? 0,

@@ -211,7 +211,6 @@ package struct AccountProvisioning: Sendable {
         let link = AccountLink(
             kind: .firstSignIn,
             userID: user,
-            isAdministrator: false,
             passwordVersion: account.passwordVersion,
             creator: roles.actor,
             serviceToken: serviceToken

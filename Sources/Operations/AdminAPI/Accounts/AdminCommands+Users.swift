@@ -199,7 +199,7 @@ extension AdminCommands {
             invitations: all.map {
                 InvitationSummary(
                     userID: $0.userID,
-                    role: Role(invitationSerial: $0.row.serial, isOwner: $0.row.isOwner).name,
+                    role: $0.row.role.name,
                     createdBy: $0.row.creator?.raw,
                     expiresAt: Int64($0.row.expiresAt.milliseconds)
                 )

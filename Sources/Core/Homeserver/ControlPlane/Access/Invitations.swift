@@ -5,47 +5,54 @@ package import Projections
 /// The current invitation for a user name. An invitation link works only while this row has the
 /// link's serial number.
 package struct InvitationRow: Row {
-    /// A random number that distinguishes the link from earlier links for the same name. Its
-    /// top byte holds the role (see `Role.invitationBits`).
+    /// A random number that distinguishes the link from earlier links for the same name.
     package var serial: UInt64
-    /// Whether the account will have the role `owner`.
-    package var isOwner: Bool
+    /// The role that the account will have.
+    package var role: Role
     /// Nil for the local admin socket.
     package var creator: UserID?
     package var expiresAt: WallTime
 
-    package init(serial: UInt64, isOwner: Bool, creator: UserID?, expiresAt: WallTime) {
+    package init(serial: UInt64, role: Role, creator: UserID?, expiresAt: WallTime) {
         self.serial = serial
-        self.isOwner = isOwner
+        self.role = role
         self.creator = creator
         self.expiresAt = expiresAt
     }
 
     package func encode(into writer: inout ByteWriter) {
         writer.varint(serial)
-        writer.bool(isOwner)
+        role.encode(intoInvitation: &writer)
         writer.stringOrEmpty(creator)
         writer.varint(expiresAt)
     }
 
     package init(from reader: inout ByteReader) throws(DecodeError) {
         serial = try reader.varint()
-        isOwner = try reader.bool()
+        role = try Role(fromInvitation: &reader)
         creator = try reader.stringOrNil()
         expiresAt = try reader.wallTime()
     }
 }
 
+/// The encoding of a role in invitations and links. Release 0.9.0 reads it as "is an owner".
 extension Role {
-    /// The top byte of the serial number of an invitation for this role. Release 0.9.0 ignores it.
-    package var invitationBits: UInt64 {
-        self == .user || self == .owner ? 0 : UInt64(0x80 | rawValue) << 56
+    /// The feature level that an invitation for this role needs.
+    package var invitationLevel: FeatureLevel {
+        self == .user || self == .owner ? .first : .integrations
     }
 
-    /// Creates the role that an invitation grants.
-    package init(invitationSerial serial: UInt64, isOwner: Bool) {
-        let byte = UInt8(serial >> 56)
-        self = isOwner ? .owner : byte < 0x80 ? .user : Role(rawValue: byte & 0x7F) ?? .user
+    /// Writes the role's number, or 0 for `user`.
+    package func encode(intoInvitation writer: inout ByteWriter) {
+        writer.u8(self == .user ? 0 : rawValue)
+    }
+
+    /// Reads what `encode(intoInvitation:)` writes.
+    package init(fromInvitation reader: inout ByteReader) throws(DecodeError) {
+        let number = try reader.u8()
+        guard number != Role.user.rawValue, let role = number == 0 ? .user : Role(rawValue: number)
+        else { throw .unknownKind(UInt64(number)) }
+        self = role
     }
 }
 
@@ -69,6 +76,7 @@ extension StateReader {
 package struct InvitationSet: FactPayload {
     package static var kind: UInt8 { 176 }
     package static var introduced: FeatureLevel { .first }
+    package var requiredLevel: FeatureLevel { row?.role.invitationLevel ?? .first }
     package var restoreRule: RestoreRule { .undo }
     package var userID: UserID
     /// Nil deletes the invitation.
@@ -116,6 +124,7 @@ package struct SetInvitation: CommandPayload {
         change = try InvitationSet(from: &reader)
     }
 
+    package var requiredLevel: FeatureLevel { change.requiredLevel }
     package var scopes: [ByteString] { ["invitations"] }
     package var isAllowedOnLowDisk: Bool { change.row == nil }
 

@@ -138,7 +138,7 @@ extension AccountCall {
                 CreateAccount(
                     userID: link.userID,
                     passwordHash: hash,
-                    isAdministrator: link.isAdministrator,
+                    isAdministrator: link.invitedRole == .owner,
                     device: nil
                 )
             )
