@@ -1,3 +1,4 @@
+import Homeserver
 import MatrixModel
 import Platform
 import Primitives

@@ -24,11 +24,6 @@ package final class RoomMetadata {
     package var row: RoomRow { rows.room }
     package var state: RoomView { RoomView(rows, view) }
 
-    /// Whether the room's key was destroyed.
-    package var isErased: Bool {
-        if case .destroyed = view.decryptor.key(row.keyID) { true } else { false }
-    }
-
     package func name() throws -> String? { try text("m.room.name") { $0["name"] } }
     package func alias() throws -> String? { try text("m.room.canonical_alias") { $0["alias"] } }
     package func isHeld() throws -> Bool { try view.legalHold(on: roomID) != nil }
@@ -64,7 +59,7 @@ package final class RoomMetadata {
     }
 
     private func text(_ type: ByteString, _ field: (JSONView) -> JSONView?) throws -> String? {
-        guard !isErased, let event = try rows.currentState(type),
+        guard !state.isErased, let event = try rows.currentState(type),
             let content = try? JSONDocument(parsing: event.content).root,
             let text = field(content)?.string, !text.isEmpty
         else { return nil }

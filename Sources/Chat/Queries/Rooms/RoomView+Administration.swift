@@ -1,20 +1,9 @@
-import Homeserver
+package import Homeserver
 package import MatrixModel
 import MatrixRules
 import Primitives
 import Projections
 import Sync
-
-/// The kind of a room, as administrators see it.
-package enum RoomKind: String, CaseIterable, Sendable {
-    case space
-    /// A room that every user can join.
-    case `public`
-    /// A room that needs an invitation or the membership of another room.
-    case `private`
-    /// A personal conversation, which administrators cannot manage.
-    case direct
-}
 
 /// The properties of a room that determine how administrators can manage it.
 extension RoomView {

@@ -111,7 +111,7 @@ extension AdminCommands {
             var joined = JoinedRoom(roomID: id)
             guard let room = try? view.metadata(of: id) else { return joined }
             joined.name = try? room.name() ?? room.alias()
-            joined.kind = try? room.kind()
+            joined.kind = try? room.state.kind()
             return joined
         }.sorted { ($0.name ?? "\u{10FFFF}") < ($1.name ?? "\u{10FFFF}") }
     }

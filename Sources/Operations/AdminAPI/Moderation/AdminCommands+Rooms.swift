@@ -18,7 +18,7 @@ extension AdminCommands {
             let policy = try await gateway.reading.latestRetention().policy
             let (view, now) = (try await gateway.reading.latestOfAll(), gateway.time)
             let found = try rooms(matching: paging.search, in: view).filter { room in
-                if let kind = request.kind, try room.kind() != kind { return false }
+                if let kind = request.kind, try room.state.kind() != kind { return false }
                 if let inactivity, try room.lastActivity().adding(milliseconds: inactivity) > now {
                     return false
                 }
@@ -98,7 +98,7 @@ extension AdminCommands {
         var summary = RoomSummary(roomID: room.roomID)
         summary.name = try room.name()
         summary.alias = try room.alias()
-        summary.kind = try room.kind()
+        summary.kind = try room.state.kind()
         summary.lastActiveAt = Int64(clamping: try room.lastActivity().milliseconds)
         summary.joinedMembers = Int64(room.head.counts.joined)
         // A room's events form one chain, so the depth of the newest event is their number.
@@ -108,23 +108,15 @@ extension AdminCommands {
         summary.retention = Lifetime.text(try room.lifetime(under: policy))
         summary.held = try room.isHeld()
         summary.archived = try room.state.isArchived()
-        summary.erased = room.isErased
+        summary.erased = room.state.isErased
         return summary
     }
 }
 
 extension RoomMetadata {
-    func kind() throws -> RoomCategory {
-        switch try state.kind() {
-        case .space: .space
-        case .public: .public
-        case .private: .private
-        case .direct: .direct
-        }
-    }
-
     fileprivate func needsAdministrator() throws -> Bool {
-        try head.counts.joined > 0 && !isErased && state.kind() != .direct && !state.isArchived()
+        try head.counts.joined > 0 && !state.isErased && state.kind() != .direct
+            && !state.isArchived()
             && state.administrators().isEmpty && state.replacement() == nil
     }
 }

@@ -1,10 +1,11 @@
+import Homeserver
 import AdminProtocol
 import ArgumentParser
 import MatrixModel
 
 extension UserStatus: ExpressibleByArgument {}
 extension UserOrder: ExpressibleByArgument {}
-extension RoomCategory: ExpressibleByArgument {}
+extension RoomKind: ExpressibleByArgument {}
 extension RoomOrder: ExpressibleByArgument {}
 
 /// The options that `user list` and `room list` share.
@@ -100,7 +101,7 @@ struct RoomList: ParsableCommand {
             valueName: "text"
         )
     ) var search: String?
-    @Option(help: "List only rooms of this kind.") var kind: RoomCategory?
+    @Option(help: "List only rooms of this kind.") var kind: RoomKind?
     @Flag(help: "List only rooms that have members but no administrator.")
     var withoutAdministrator = false
     @Option(help: "The order of the rooms.") var sort: RoomOrder = .name

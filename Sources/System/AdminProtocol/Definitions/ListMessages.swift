@@ -1,3 +1,4 @@
+package import Homeserver
 package import MatrixModel
 
 /// The state of an account. If several cases apply, the last one counts.
@@ -13,8 +14,7 @@ package enum UserStatus: String, AdminChoice {
 /// The value by which `user.list` sorts accounts.
 package enum UserOrder: String, AdminChoice { case id, name, created, activity }
 
-/// The purpose and the audience of a room. Any user can join a `public` room.
-package enum RoomCategory: String, AdminChoice { case space, `public`, `private`, direct }
+extension RoomKind: AdminChoice {}
 
 /// The value by which `room.list` sorts rooms.
 package enum RoomOrder: String, AdminChoice { case id, name, members, events, activity }
@@ -47,7 +47,7 @@ package struct UserListRequest: Codable, Sendable {
 package struct JoinedRoom: Codable, Sendable {
     package let roomID: RoomID
     @Nullable package var name: String?
-    @Nullable package var kind: RoomCategory?
+    @Nullable package var kind: RoomKind?
     package init(roomID: RoomID) { self.roomID = roomID }
 }
 

@@ -1,3 +1,4 @@
+package import Homeserver
 package import MatrixModel
 
 // The arguments and results of the room commands. They never contain message content.
@@ -6,7 +7,7 @@ package import MatrixModel
 package struct RoomListRequest: Codable, Sendable {
     /// Text that the name or the main alias must contain, or a complete alias or room ID.
     package var search: String?
-    package var kind: RoomCategory?
+    package var kind: RoomKind?
     /// Selects the rooms that have received no event for this number of days.
     package var inactiveDays: Int64?
     /// Selects the rooms that need an administrator, which excludes direct and archived rooms.
@@ -30,7 +31,7 @@ package struct RoomSummary: Codable, Sendable {
     /// The main alias, as the room's state names it.
     @Nullable package var alias: String?
     /// The kind of room. Release 0.9.0 omits it.
-    package var kind: RoomCategory?
+    package var kind: RoomKind?
     /// The time of the newest stored event.
     @Nullable package var lastActiveAt: Int64?
     package var joinedMembers: Int64 = 0

@@ -1,3 +1,4 @@
+import Homeserver
 import AdminProtocol
 import Localization
 import MatrixModel
@@ -157,7 +158,7 @@ extension ConsoleContext {
             after: self["after"],
             limit: Self.rowsPerPage
         )
-        request.kind = self["kind"].flatMap { RoomCategory(rawValue: $0) }
+        request.kind = self["kind"].flatMap { RoomKind(rawValue: $0) }
         request.inactiveDays = self["inactive"].flatMap { Int64($0) }
         request.withoutAdministrator = self["administrators"] == "none"
         (request.sort, request.descending) = order(default: "-members")
@@ -166,7 +167,7 @@ extension ConsoleContext {
 
     fileprivate var roomFilters: HTML {
         let all = [("", t("All"))]
-        let kinds = RoomCategory.allCases.map { ($0.rawValue, label(ofKind: $0)) }
+        let kinds = RoomKind.allCases.map { ($0.rawValue, label(ofKind: $0)) }
         let orders = [
             ("-members", membersLabel), ("name", t("Name")), ("-events", sizeLabel),
             ("-activity", t("Recently active")), ("activity", t("Longest inactive")),
@@ -179,7 +180,7 @@ extension ConsoleContext {
         ])
     }
 
-    func label(ofKind kind: RoomCategory?) -> String {
+    func label(ofKind kind: RoomKind?) -> String {
         switch kind {
         case .space: t("Space")
         case .public: t("Public room")
