@@ -210,10 +210,7 @@ package struct AccountAdministration: Sendable {
     /// Throws unless the feature level allows `feature`, which begins the error message.
     package func checkFinalized(_ feature: String) throws {
         guard try gateway.reading.localIntegrations().featureLevel() >= .integrations else {
-            throw MatrixError.invalidParam(
-                "\(feature) needs a finalized upgrade. Upgrade all nodes, and then run "
-                    + "`warbler cluster finalize`."
-            )
+            throw MatrixError.needsFinalization(feature)
         }
     }
 
@@ -278,6 +275,13 @@ extension AccountView {
 }
 
 extension MatrixError {
+    static func needsFinalization(_ feature: String) -> MatrixError {
+        invalidParam(
+            "\(feature) needs a finalized upgrade. Upgrade all nodes, and then run "
+                + "`warbler cluster finalize`."
+        )
+    }
+
     static let needsReactivation = notFound(
         "This account is deactivated. Unless it was erased, run `warbler user reactivate` first."
     )

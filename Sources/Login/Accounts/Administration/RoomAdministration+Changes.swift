@@ -158,10 +158,7 @@ extension RoomAdministration {
 
     private func requireFinalizedUpgrade() async throws {
         guard try await gateway.commands.canAdministerRooms() else {
-            throw MatrixError.invalidParam(
-                "Room administration needs a finalized upgrade. Upgrade all nodes, and then run "
-                    + "`warbler cluster finalize`."
-            )
+            throw MatrixError.needsFinalization("Room administration")
         }
     }
 }

@@ -166,7 +166,8 @@ extension CommandClient {
 }
 
 extension Array {
-    func batches(of size: Int) -> [[Element]] {
+    /// Returns consecutive parts of at most `size` elements.
+    package func batches(of size: Int) -> [[Element]] {
         stride(from: 0, to: count, by: size).map { Array(self[$0...].prefix(size)) }
     }
 }

@@ -203,11 +203,11 @@ extension AdminCommands {
         _ body: @escaping @Sendable (Item) async throws -> Value
     ) throws(AdminFailure) -> [Value] {
         var values: [Value] = []
-        for start in stride(from: 0, to: items.count, by: Self.batchSize) {
+        for batch in items.batches(of: Self.batchSize) {
             values += try waiting { () -> [Value] in
                 try await withThrowingTaskGroup(of: (Int, Value).self) { group in
-                    for index in items.indices.dropFirst(start).prefix(Self.batchSize) {
-                        group.addTask { (index, try await body(items[index])) }
+                    for (index, item) in batch.enumerated() {
+                        group.addTask { (index, try await body(item)) }
                     }
                     var results: [(Int, Value)] = []
                     for try await result in group { results.append(result) }
