@@ -71,10 +71,16 @@ struct AddressTests {
         let untrusted = try #require(IPAddress("1.2.3.4"))
         let loopback = try #require(IPAddress("127.0.0.1"))
         func results(_ address: IPAddress, _ count: Int) -> [ConnectionLimiter.Limit?] {
-            (0..<count).map { _ in ledger.enter(address) }
+            (0..<count).map { _ -> ConnectionLimiter.Limit? in
+                do throws(ConnectionLimiter.Limit) { _ = try ledger.enter(address) } catch {
+                    return error
+                }
+                return nil
+            }
         }
-        #expect(results(untrusted, 3) == [nil, nil, .address])
-        ledger.leave(untrusted)
+        let first = try ledger.enter(untrusted)
+        #expect(results(untrusted, 2) == [nil, .address])
+        first.release()
         #expect(results(loopback, 4) == [nil, nil, nil, .trustedAddress])
         #expect(results(untrusted, 1) == [.total])
         #expect(ledger.refused == 3)
@@ -98,8 +104,7 @@ struct AddressTests {
         // The second round shows that all counts have returned to zero.
         for _ in 0..<2 {
             var slots: [ConnectionSlot] = []
-            while limiter.enter(address) == nil {
-                let slot = ConnectionSlot(of: address, in: limiter)
+            while let slot = try? limiter.enter(address) {
                 if users > 0 { slot.assign(to: "\(slots.count % users)") }
                 slots.append(slot)
             }
@@ -119,12 +124,12 @@ struct AddressTests {
         settings.limits.connectionsPerAddress = 2
         let ledger = ConnectionLimiter(settings)
         let networks = try (1...9).map { try #require(IPAddress("2001:db8:1:\($0)::1")) }
-        func enters(_ address: IPAddress) -> Bool { ledger.enter(address) == nil }
-        for network in networks[..<4] { #expect(enters(network) && enters(network)) }
+        func enters(_ address: IPAddress) -> Bool { (try? ledger.enter(address)) != nil }
+        let slots = try networks[..<4].flatMap { try [ledger.enter($0), ledger.enter($0)] }
         for network in networks[4...] { #expect(!enters(network)) }
         let elsewhere = try #require(IPAddress("2001:db8:2:1::1"))
         #expect(enters(elsewhere))
-        ledger.leave(networks[0])
+        slots[0].release()
         #expect(enters(networks[8]) && !enters(networks[7]))
     }
 }

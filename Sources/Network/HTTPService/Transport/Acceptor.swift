@@ -5,8 +5,6 @@ import Primitives
 /// A channel initialiser that installs the handlers of an accepted connection, or rejects it if a
 /// connection limit is reached.
 struct Acceptor: Sendable {
-    private struct Refused: Error {}
-
     let service: ServiceCore
     let loops: Loops
     /// The certificates, or nil for plain HTTP.
@@ -14,15 +12,17 @@ struct Acceptor: Sendable {
 
     func take(_ channel: any Channel) -> EventLoopFuture<Void> {
         let address = IPAddress(channel.remoteAddress)
-        if let limit = service.connectionLimiter.enter(address) {
-            service.logRejectedConnection(address, limit)
-            return channel.eventLoop.makeFailedFuture(Refused())
+        let slot: ConnectionSlot
+        do throws(ConnectionLimiter.Limit) {
+            slot = try service.connectionLimiter.enter(address)
+        } catch {
+            service.logRejectedConnection(address, error)
+            return channel.eventLoop.makeFailedFuture(error)
         }
         let context = loops.context(of: channel.eventLoop)
         bump(context.counters.connectionsOpen)
         bump(context.counters.connectionsAccepted)
         let mailbox = context.mailbox
-        let slot = ConnectionSlot(of: address, in: service.connectionLimiter)
         channel.closeFuture.whenComplete { _ in
             slot.release()
             bump(mailbox.counters.connectionsOpen, by: -1)

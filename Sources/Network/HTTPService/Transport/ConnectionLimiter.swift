@@ -70,22 +70,20 @@ package final class ConnectionLimiter: Sendable {
     }
 
     /// A connection limit. The raw value is its configuration key.
-    package enum Limit: String, Sendable {
+    package enum Limit: String, Error {
         case total = "limits.connections"
         case address = "limits.connections_per_address"
         case trustedAddress = "limits.connections_per_trusted_address"
     }
 
-    /// Registers a connection.
-    ///
-    /// - Returns: The limit that was exceeded, or nil if the connection is admitted. The caller
-    ///   must call `leave` when an admitted connection closes.
-    package func enter(_ address: IPAddress) -> Limit? {
+    /// Registers a connection, or throws the limit that it exceeds. The caller must release the
+    /// slot when the connection closes.
+    package func enter(_ address: IPAddress) throws(Limit) -> ConnectionSlot {
         let addressKind = kind(of: address)
         let base = addressKind == nil ? perTrustedAddressMax : perAddressMax
         let factor = addressKind?.connectionFactor ?? 1
         let siteMax = base * max(factor, AddressKind.siteFactor)
-        return counts.withLock { counts -> Limit? in
+        let exceeded = counts.withLock { counts -> Limit? in
             let network = counts.open[address.network] ?? 0
             let site = counts.sites[address.site] ?? 0
             let isOwn = network >= base * factor || site >= siteMax
@@ -98,6 +96,8 @@ package final class ConnectionLimiter: Sendable {
             counts.add(1, for: address)
             return nil
         }
+        if let exceeded { throw exceeded }
+        return ConnectionSlot(of: address, in: self)
     }
 
     /// Moves a connection from the count of its address to the count of a user.
@@ -116,7 +116,7 @@ package final class ConnectionLimiter: Sendable {
         }
     }
 
-    package func leave(_ address: IPAddress) {
+    func leave(_ address: IPAddress) {
         counts.withLock { $0.add(-1, for: address) }
     }
 

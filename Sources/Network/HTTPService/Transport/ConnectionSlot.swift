@@ -13,8 +13,7 @@ package final class ConnectionSlot: Sendable {
     private let limiter: ConnectionLimiter
     private let state = Mutex(State.anonymous)
 
-    /// Creates the slot of a connection that `limiter.enter` has admitted.
-    package init(of address: IPAddress, in limiter: ConnectionLimiter) {
+    init(of address: IPAddress, in limiter: ConnectionLimiter) {
         self.address = address
         self.limiter = limiter
     }
