@@ -14,7 +14,7 @@ typealias Endpoint = ServiceEndpoint<ClientServices>
 /// The services that the endpoints of the Matrix Client-Server API use in addition to the gateway.
 package final class ClientServices: Sendable {
     /// Every endpoint of this module.
-    package static let endpoints = EndpointTable(Endpoint.byAction)
+    package static let endpoints = EndpointTable(groups: Endpoint.groups)
 
     let accounts: AccountService
     let syncs: SyncWaiter

@@ -2,18 +2,26 @@ import GatewayCore
 import Homeserver
 
 extension Endpoint {
-    /// Every endpoint, grouped by the permission that it requires.
+    /// Every endpoint, grouped by the permission that it requires and its rule for external accounts.
     /// `Specs/Reference/MatrixCoverage.md` is generated from the endpoints' declarations.
-    static let byAction: [(action: AccessAction, endpoints: [Endpoint])] = [
-        (.discover, discovery), (.login, authentication), (.login, otherCredentials),
-        (.chat, services), (.chat, sessions), (.chat, accounts), (.chat, profiles), (.chat, rooms),
-        (.chat, timelines), (.chat, directory), (.chat, reading), (.chat, userData),
-        (.chat, pushRules), (.chat, deviceKeys), (.chat, keyBackups), (.chat, media),
-    ]
-
-    private static let discovery: [Endpoint] = [
-        versions, wellKnown, wellKnownSupport, getAlias, getListing, publicRooms, getProfile,
-        getProfileField,
+    static let groups: [EndpointTable<ClientServices>.Group] = [
+        (.discover, .unrestricted, [versions, wellKnown, wellKnownSupport]),
+        (.discover, .ownRoom, [getAlias, getListing]),
+        (.discover, .contact, [getProfile, getProfileField]),
+        (.discover, .filtered, [publicRooms]),
+        (.login, .unrestricted, authentication), (.login, .refused, otherCredentials),
+        (.chat, .unrestricted, services), (.chat, .unrestricted, sessions),
+        (.chat, .unrestricted, accounts), (.chat, .unrestricted, profiles),
+        (.chat, .unrestricted, ownMemberships), (.chat, .unrestricted, userData),
+        (.chat, .unrestricted, pushRules), (.chat, .unrestricted, deviceKeys),
+        (.chat, .unrestricted, keyBackups), (.chat, .unrestricted, media),
+        (.chat, .ownRoom, rooms), (.chat, .ownRoom, timelines), (.chat, .ownRoom, reading),
+        (.chat, .contact, [getPresence, reportUser]),
+        (.chat, .filtered, searches),
+        (.chat, .filtered, [createRoom, queryKeys, claimKeys, sendToDevice, uploadSignatures]),
+        (.chat, .refused, [invite, knock, upgradeRoom, setAlias, deleteAlias, setListing]),
+        // A preview can show a page of the organisation's internal network.
+        (.chat, .refused, [previewURL, pingAppService]),
     ]
 
     private static let authentication: [Endpoint] = [
@@ -28,9 +36,7 @@ extension Endpoint {
     ]
 
     private static let services: [Endpoint] = [
-        capabilities, turnServer, thirdPartyIDs, thirdPartyProtocols,
-        thirdPartyProtocol, thirdPartyRooms, thirdPartyProtocolRooms, thirdPartyUsers,
-        thirdPartyProtocolUsers, pingAppService, rtcTransports, getDelayedEvents,
+        capabilities, turnServer, thirdPartyIDs, rtcTransports, getDelayedEvents,
     ]
 
     private static let sessions: [Endpoint] = [
@@ -43,25 +49,28 @@ extension Endpoint {
     ]
 
     private static let profiles: [Endpoint] = [
-        setDisplayName, setAvatar, setProfileField, deleteProfileField,
-        getPresence, setPresence,
+        setDisplayName, setAvatar, setProfileField, deleteProfileField, setPresence,
+    ]
+
+    private static let ownMemberships: [Endpoint] = [
+        sync, slidingSync, joinedRooms, mutualRooms, forget,
     ]
 
     private static let rooms: [Endpoint] = [
-        createRoom, joinByAlias, join, invite, leave, kick, ban, unban, knock, forget,
-        joinedRooms, upgradeRoom, roomSummary, olderRoomSummary, hierarchy, mutualRooms,
+        joinByAlias, join, leave, kick, ban, unban, roomSummary, olderRoomSummary, hierarchy,
+        roomAliases,
     ]
 
     private static let timelines: [Endpoint] = [
-        sync, slidingSync, sendMessageEvent, redact, setState, setStateWithoutKey, getState,
+        sendMessageEvent, redact, setState, setStateWithoutKey, getState,
         getStateWithoutKey, getWholeState, getEvent, getContext, getMessages, getMembers,
-        getJoinedMembers, eventAtTime, reportRoom, reportEvent, reportUser, relations,
-        relationsOfKind, relationsOfType, threads, searchMessages,
+        getJoinedMembers, eventAtTime, reportRoom, reportEvent, relations,
+        relationsOfKind, relationsOfType, threads,
     ]
 
-    private static let directory: [Endpoint] = [
-        setAlias, deleteAlias, roomAliases, setListing,
-        searchPublicRooms, searchUsers,
+    private static let searches: [Endpoint] = [
+        searchPublicRooms, searchUsers, searchMessages, thirdPartyProtocols, thirdPartyProtocol,
+        thirdPartyRooms, thirdPartyProtocolRooms, thirdPartyUsers, thirdPartyProtocolUsers,
     ]
 
     private static let reading: [Endpoint] = [typing, setReceipt, readMarkers]
@@ -78,14 +87,14 @@ extension Endpoint {
     ]
 
     private static let deviceKeys: [Endpoint] = [
-        uploadKeys, queryKeys, claimKeys, keyChanges, sendToDevice, uploadCrossSigningKeys,
-        uploadSignatures, setDehydratedDevice, getDehydratedDevice, deleteDehydratedDevice,
+        uploadKeys, keyChanges, uploadCrossSigningKeys, setDehydratedDevice, getDehydratedDevice,
+        deleteDehydratedDevice,
         dehydratedMessages, getDehydratedMessages,
     ]
 
     private static let media: [Endpoint] = [
         mediaConfig, uploadMedia, createMedia, uploadToMedia, downloadMedia, downloadNamedMedia,
-        getThumbnail, previewURL,
+        getThumbnail,
     ]
 
     private static let keyBackups: [Endpoint] = [

@@ -47,7 +47,7 @@ package struct ReadView: Sendable {
         else {
             throw forbidden
         }
-        if try isForgotten(access) { throw forbidden }
+        if try isHidden(access) { throw forbidden }
         return access
     }
 
@@ -77,9 +77,12 @@ package struct ReadView: Sendable {
         return access
     }
 
-    /// Returns whether the reader has left the room and forgotten it.
-    func isForgotten(_ access: RoomAccess) throws -> Bool {
-        guard !access.isJoined, access.visible.visibility != .worldReadable else { return false }
+    /// Returns whether the reader has left the room and forgotten it, or is an external account
+    /// that is not in the room.
+    func isHidden(_ access: RoomAccess) throws -> Bool {
+        guard !access.isJoined else { return false }
+        if access.visible.membership != .invite, try isExternal(access.userID) { return true }
+        guard access.visible.visibility != .worldReadable else { return false }
         let own = try home(of: access.userID).membership(access.userID, access.rows.roomID)
         return own?.isForgotten == true
     }

@@ -44,7 +44,7 @@ package enum CSVWriter {
     /// The columns of an export of accounts.
     package static let userColumns = [
         "username", "display_name", "email", "groups", "role", "status", "mfa_enabled",
-        "created_at", "last_active_at",
+        "created_at", "last_active_at", "kind", "expires",
     ]
 
     /// Returns the export of a list of accounts.
@@ -54,6 +54,7 @@ package enum CSVWriter {
                 String(user.userID.localpart), user.displayName ?? "", user.email ?? "",
                 user.groups.joined(separator: ";"), user.role, user.status?.rawValue ?? "",
                 "\(user.mfaEnabled)", time(user.createdAt), time(user.lastActiveAt),
+                user.kind?.rawValue ?? "", time(user.expiresAt),
             ]
         }
         return text([userColumns] + rows)

@@ -195,6 +195,10 @@ struct GoldenCommand: Sendable, CustomStringConvertible {
             hex: "4f010440613a74"
         ),
         GoldenCommand(
+            action: .setAccountKind(SetAccountKind(AccountKindSet(userID: alice, kind: .staff))),
+            hex: "c2010440613a7440"
+        ),
+        GoldenCommand(
             action: .setEmail(SetEmail(of: alice, to: EmailAddress("A@t"))),
             hex: "72010440613a740103614074"
         ),

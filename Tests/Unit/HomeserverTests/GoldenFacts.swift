@@ -175,6 +175,12 @@ struct GoldenFact: Sendable, CustomStringConvertible {
             hex: "4f010440613a74"
         ),
         GoldenFact(
+            fact: .accountKindSet(
+                AccountKindSet(userID: alice, kind: .external(until: WallTime(milliseconds: 300)))
+            ),
+            hex: "c2010440613a7480ac02"
+        ),
+        GoldenFact(
             fact: .emailSet(EmailSet(userID: alice, ciphertext: [1, 2])),
             hex: "72010440613a74020102"
         ),

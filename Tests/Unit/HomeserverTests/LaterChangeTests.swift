@@ -122,6 +122,23 @@ struct LaterChangeTests {
         return try history.roomEntries().filter { $0.hasPrefix("$") }
     }
 
+    @Test("A restore keeps the latest kind of an account only if it gives less access")
+    func kinds() {
+        func set(_ kind: AccountKind) -> Fact {
+            .accountKindSet(AccountKindSet(userID: "@a:t", kind: kind))
+        }
+        let ascending: [AccountKind] = [.external(until: 5), .external(until: 6), .other, .staff]
+        for (rank, restored) in ascending.enumerated() {
+            for (laterRank, later) in ascending.enumerated() {
+                var history = History(before: restored == .other ? [] : [set(restored)])
+                history.add(set(.external(until: 1)))
+                history.add(set(later))
+                #expect(history.facts == (laterRank < rank ? [set(later)] : []))
+                #expect(history.changes.level == .integrations)
+            }
+        }
+    }
+
     @Test("A selector names a kind and optionally an actor")
     func selectors() {
         #expect(LaterChange.Selector("sign-out:@a:t")?.actor?.raw == "@a:t")

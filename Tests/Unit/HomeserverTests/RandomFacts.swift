@@ -216,6 +216,7 @@ struct RandomFacts {
                 )
             )
         case 2:
+            if below(3) == 0 { return .accountKindSet(AccountKindSet(userID: user, kind: .staff)) }
             return below(3) == 0
                 ? .accountReactivated(AccountReactivated(userID: user))
                 : .accountDeactivated(AccountDeactivated(userID: user, erased: false))

@@ -41,9 +41,10 @@ extension Endpoint {
         }
         let view = try await call.gateway.reading.latest(users.map(\.id) + [call.user])
         let signer = try Signer(call.user, view)
+        let isVisible = try await call.userFilter()
         var good: [KeySignature] = []
         var failures: [JSONValue.Member] = []
-        for user in users {
+        for user in users where isVisible(user.id) {
             var failed: [JSONValue.Member] = []
             for object in user.keys.members {
                 do throws(MatrixError) {

@@ -16,7 +16,9 @@ extension Endpoint {
         counts: .request,
         options: .whileSuspended
     ) { call in
+        let isVisible = try await call.userFilter()
         let commands = try call.claims(try call.body().requiredObject("one_time_keys"))
+            .filter { isVisible($0.userID) }
         let rooms = Set(try call.gateway.reading.localView().rooms(of: call.user))
         let outcomes = await call.forEach(commands) { command in
             (command.userID, try await call.claim(command, joinedRooms: rooms))

@@ -20,6 +20,7 @@ extension Endpoint {
         guard wanted.count <= 10_000 else {
             throw MatrixError.tooLarge("A request may specify at most 10,000 users")
         }
+        let isVisible = try await call.userFilter()
         var users: [(id: UserID, devices: [DeviceID])] = []
         for member in wanted.members {
             guard let devices = member.value.strings ?? (member.value.isNull ? [] : nil) else {
@@ -28,7 +29,7 @@ extension Endpoint {
                 )
             }
             // Clients pass along member lists unchecked, so one malformed ID must not fail the query.
-            guard let user = UserID(member.key) else { continue }
+            guard let user = UserID(member.key), isVisible(user) else { continue }
             for device in devices { try MatrixError.checkKey(device, "A device ID") }
             // A malformed device ID matches no device.
             users.append((user, devices.map { DeviceID(trusted: $0) }))

@@ -19,7 +19,9 @@ extension Endpoint {
         try MatrixError.checkKey(type, "The event type")
         let transaction = try call.transactionID()
         let body = try call.body(bytesMax: call.settings.limits.toDeviceBodyBytes)
+        let isVisible = try await call.userFilter()
         let messages = try call.messages(of: ByteString(type), try body.requiredObject("messages"))
+            .filter { isVisible($0.target) }
         let sent = await call.forEach(messages) { message in
             // Each recipient has its own command ID, so a retry reaches the missed recipients and
             // none twice.

@@ -20,7 +20,9 @@ extension Endpoint {
     ) { call in
         let alias = try call.alias()
         let unknown = MatrixError.notFound("Room alias not found")
-        guard let roomID = try await call.roomID(of: alias) else { throw unknown }
+        guard try !call.hidesRoomsFromAnonymousCaller(),
+            let roomID = try await call.roomID(of: alias)
+        else { throw unknown }
         if call.authenticated == nil, !call.settings.server.directoryWithoutLogin {
             guard let room = try await call.latest(roomID).room(roomID),
                 try room.joinRules().rule == .public || room.isPublished()

@@ -9,10 +9,11 @@ extension Endpoint {
     static let getListing = Endpoint(
         .get,
         "/directory/list/room/{roomId}",
-        by: .anyone,
+        by: .anyoneOrUser,
         counts: .request,
         options: .localReads
     ) { call in
+        if try call.hidesRoomsFromAnonymousCaller() { return Reply(["visibility": "private"]) }
         let room = try await call.room(try call.roomID())
         return Reply(["visibility": try room.isPublished() ? "public" : "private"])
     }

@@ -48,6 +48,7 @@ extension Call {
                 "Cannot list the rooms of another server because this server does not support federation"
             )
         }
+        guard !isExternal else { return Reply(["chunk": [], "total_room_count_estimate": 0]) }
         return Reply(try await latestOfAll().publicRooms(request))
     }
 }

@@ -19,9 +19,10 @@ extension Endpoint {
         guard limit ?? 1 > 0 else {
             throw MatrixError.invalidParam("limit must be a positive integer")
         }
+        let isVisible = try await call.userFilter()
         return Reply(
             try await call.latestOfAll()
-                .users(named: term, limit: limit.map { Int(clamping: $0) })
+                .users(named: term, limit: limit.map { Int(clamping: $0) }, where: isVisible)
         )
     }
 }

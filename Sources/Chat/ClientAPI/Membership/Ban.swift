@@ -15,6 +15,7 @@ extension Endpoint {
     ) { call in
         let roomID = try call.roomID()
         let (user, reason) = try call.target(try call.body())
+        try await call.checkMayFind([user])
         try await call.change(
             MembershipChange(
                 roomID: roomID,

@@ -130,7 +130,8 @@ extension Call {
             senderKeyID: session.keyID,
             deviceID: session.deviceID,
             draft: draft,
-            isDirect: isDirect
+            isDirect: isDirect,
+            requiredMemberships: ownMemberships
         )
         if let delay { return try await sendLater(event, afterMilliseconds: delay) }
         let command: Command.Action =
@@ -153,6 +154,7 @@ extension Call {
         case .leave, .ban: break
         }
         guard target != user else { return nil }
+        guard !isExternal else { throw MatrixError.refusedToExternal }
         guard let account = try await gateway.account(target) else {
             if membership == .invite {
                 throw MatrixError.notFound("User not found on this server")

@@ -27,6 +27,7 @@ extension Endpoint {
             limits: call.settings.limits
         )
         try call.checkPermissions(for: request)
+        try await call.checkMayFind(request.invitees)
         try request.encrypt(by: call.policies.newRoomEncryption)
         let partitions = try call.roomPartitions(in: try body.text(regionField))
         return try await call.makeRoom(request, in: partitions).roomReply

@@ -85,7 +85,8 @@ extension Call {
 
     /// Returns whether the policies give a permission to a user, by default the caller.
     package func may(_ permission: Permission, as userID: UserID? = nil) -> Bool {
-        policies.configuration.permissions[keyPath: permission] == .all || appService != nil
+        if isExternal, permission == \.createRooms || permission == \.publishRooms { return false }
+        return policies.configuration.permissions[keyPath: permission] == .all || appService != nil
             || gateway.role(of: userID ?? user).includes(.administrator)
     }
 
@@ -98,6 +99,7 @@ extension Call {
         as userID: UserID? = nil
     ) throws(MatrixError) {
         guard !may(permission, as: userID) else { return }
+        guard !isExternal else { throw .forbidden("An external account cannot \(action).") }
         let contact = policies.branding.supportContact ?? "your administrator"
         throw .forbidden("Only administrators can \(action) on this server. Contact \(contact).")
     }

@@ -49,10 +49,14 @@ package struct RoleDirectory: Sendable {
         guard let account else {
             return RoleHolder(user, row, restriction: .missing)
         }
+        // Roles are stored in another partition, so a race can give one to an external account.
+        let role = Role(assigned: row.role, isInitialOwner: account.isAdministrator)
         let obstacle: RoleHolder.RoleRestriction? =
             if account.isDeactivated {
                 .deactivated
-            } else if !account.locks.isEmpty || account.isBridged {
+            } else if !account.locks.isEmpty || account.isBridged
+                || account.kind.isExternal && role.isPrivileged
+            {
                 .locked
             } else if account.isSuspended {
                 .suspended

@@ -74,6 +74,16 @@ extension Call {
             default: break
             }
         }
+        guard isExternal else { return startHandler(responder) }
+        run(responder) {
+            try await locally { try await $0.checkExternalAccess() }
+            try await reconfirmIfLate()
+            startHandler(responder)
+            return nil
+        }
+    }
+
+    private func startHandler(_ responder: Responder) {
         switch endpoint.work {
         case .start(let start):
             responder.trace.enter(.handler)

@@ -157,6 +157,9 @@ extension Call {
         }
         try current.checkOrigin()
         try current.checkPermitted()
+        if current.isExternal, !isExternal {
+            throw .unavailable("The account has changed. Try again.")
+        }
         // The handler has decided what it may publish from the earlier state of the account.
         if current.restrictions.isSuspended, !restrictions.isSuspended,
             endpoint.descriptor.rate == .message

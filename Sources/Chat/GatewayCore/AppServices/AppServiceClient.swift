@@ -106,7 +106,7 @@ extension Call {
     ///
     /// A service's own request is never sent back to it, because it may be answering a query.
     package var queryableServices: [Integration] {
-        guard authenticated != nil else { return [] }
+        guard authenticated != nil, !isExternal else { return [] }
         let own = appService?.id
         return gateway.integrations.all.filter {
             $0.isActive && $0.appService?.url != nil && $0.id != own

@@ -137,7 +137,8 @@ extension Gateway {
                 keyID: account.keyID,
                 partition: partition,
                 isLocked: !account.locks.isEmpty,
-                isSuspended: account.isSuspended
+                isSuspended: account.isSuspended,
+                isExternal: account.kind.isExternal
             )
         }
         // A refusal needs a read barrier, because another node may have just created the account.

@@ -139,7 +139,8 @@ extension Gateway {
             partition: mac.partition,
             recheckAt: recordUse(of: mac, by: owner),
             isLocked: owner.isLocked,
-            isSuspended: owner.isSuspended
+            isSuspended: owner.isSuspended,
+            isExternal: owner.kind.isExternal
         )
         sessions.insert(session, for: mac.digest, generation: generation)
         return session

@@ -33,6 +33,7 @@ extension Gateway {
                 _ = try? await perform(.recordSessionUse(use), in: mac.partition)
             }
         }
+        if !owner.isLocked, let end = owner.kind.expiresAt { next = min(next, end) }
         return min(next, node.sessionLifetime.end(loggedInAt: owner.loggedInAt))
     }
 }

@@ -39,7 +39,8 @@ package struct AccountView: Sendable {
     /// Whether an application service created this account. No person can log in to it.
     package var isBridged: Bool { row.isBridged }
 
-    package var locks: AccountLocks { row.locks }
+    package var kind: AccountKind { row.kind }
+    package var locks: AccountLocks { row.locks(at: view.now()) }
     package var isSuspended: Bool { row.isSuspended }
 
     /// Returns the plaintext of an encrypted row in the account's partition, or nil if the row does

@@ -13,6 +13,7 @@ package struct TokenOwner: Sendable {
     package let keyID: UInt64
     package let isLocked: Bool
     package let isSuspended: Bool
+    package let kind: AccountKind
     /// For refreshable tokens, the latest refresh generation that the client has used.
     package let refreshGeneration: UInt64
     /// The time at which the client first used that generation.
@@ -86,8 +87,9 @@ extension ReadView {
             userID: token.userID,
             deviceID: token.deviceID,
             keyID: account.keyID,
-            isLocked: !account.locks.isEmpty,
+            isLocked: !account.locks(at: now()).isEmpty,
             isSuspended: account.isSuspended,
+            kind: account.kind,
             refreshGeneration: token.refreshGeneration,
             refreshedAt: token.refreshedAt,
             refreshHistory: token.refreshHistory,

@@ -9,14 +9,19 @@ extension ReadView {
     private static var resultsMax: Int { 50 }
     private static var resultsDefault: Int { 10 }
 
-    /// Serves `POST /user_directory/search`, which searches all active local accounts by name.
-    package func users(named term: String, limit: Int?) throws(MatrixError) -> [UInt8] {
+    /// Serves `POST /user_directory/search`, which searches the active local accounts by name.
+    package func users(
+        named term: String,
+        limit: Int?,
+        where isVisible: (UserID) -> Bool
+    ) throws(MatrixError) -> [UInt8] {
         try mappingErrors {
             let limit = max(1, min(limit ?? Self.resultsDefault, Self.resultsMax))
             let query = SearchQuery(term)
             let found = try service.caches.users.users(service).values.compactMap { entry in
                 entry.rank(of: query).map { (rank: $0, entry: entry) }
             }
+            .filter { isVisible($0.entry.userID) }
             .sorted { ($0.rank, $0.entry.userID) < ($1.rank, $1.entry.userID) }
             var writer = JSONWriter()
             writer.beginObject()

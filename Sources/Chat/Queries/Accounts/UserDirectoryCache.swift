@@ -9,6 +9,7 @@ import UnicodeText
 struct UserDirectoryEntry: Sendable {
     let userID: UserID
     let profile: Profile
+    let isExternal: Bool
     private let name: SearchText
     /// The user ID without its sigil.
     private let id: SearchText
@@ -19,6 +20,7 @@ struct UserDirectoryEntry: Sendable {
         guard !account.isDeactivated, !account.isServerNoticesUser else { return nil }
         userID = account.userID
         profile = try account.profile()
+        isExternal = account.kind.isExternal
         name = SearchText(profile.displayName)
         id = SearchText(String(userID.raw.dropFirst()))
         words = SearchText(String(userID.localpart), profile.displayName)

@@ -12,8 +12,6 @@ package struct GroupLink: Sendable {
         case active, archived
         /// The room is private, but the link was made for a public room or paused by a restore.
         case paused
-        /// A visitor could register an account and enter the private room as a member of all staff.
-        case openRegistration = "open-registration"
         /// The room is erased, out of service or in the middle of an upgrade.
         case unavailable
     }
@@ -52,7 +50,7 @@ package struct GroupView: Sendable {
         try groups().filter { group in
             guard group.source == .builtIn else { return try control.isMember(user, of: group.id) }
             guard let account = try view.home(of: user).account(user) else { return false }
-            return try Self.isStaff(user, account, role: control.roleRow(of: user).role)
+            return try Self.isStaff(account, role: control.roleRow(of: user).role)
         }
     }
 
@@ -60,12 +58,11 @@ package struct GroupView: Sendable {
     package func members(of group: UserGroupRow) throws -> [UserID] {
         guard group.source == .builtIn else { return try control.groupMembers(group.id) }
         let roles = try control.assignedRoles()
-        return try users { Self.isStaff($0, $1, role: roles[$0]) }.sorted()
+        return try users { Self.isStaff($1, role: roles[$0]) }.sorted()
     }
 
-    private static func isStaff(_ user: UserID, _ account: AccountRow, role: Role?) -> Bool {
-        !account.isDeactivated && role != .bot && !user.isServerNoticesUser
-            && account.restrictions.isDisjoint(with: [.integration, .bridged])
+    private static func isStaff(_ account: AccountRow, role: Role?) -> Bool {
+        account.kind == .staff && !account.isDeactivated && role != .bot
     }
 
     /// Throws if a partition is out of service, because its accounts must not count as gone.
@@ -131,7 +128,7 @@ package struct GroupView: Sendable {
     }
 
     /// Returns whether a link adds members now.
-    package func state(of link: GroupLink, isRegistrationOpen: Bool) throws -> GroupLink.State {
+    package func state(of link: GroupLink) throws -> GroupLink.State {
         // An upgrade sets the join rules after it has copied the bans.
         guard isServed(link.roomID), let room = try view.room(link.roomID),
             case .found = view.decryptor.key(room.keyID),
@@ -139,7 +136,6 @@ package struct GroupView: Sendable {
         else { return .unavailable }
         if try room.isArchived() { return .archived }
         if try room.joinRules().rule == .public { return .active }
-        if isRegistrationOpen, link.group.source == .builtIn { return .openRegistration }
         return link.row.opensPrivateRoom ? .active : .paused
     }
 }

@@ -38,7 +38,7 @@ package struct MembershipPlan: Sendable {
 
     /// - Parameter rooms: A view that was created before the read barrier of `groups`. The groups
     ///   are then at least as new as those on which the rooms' revisions are based.
-    fileprivate init(rooms: ReadView, groups: GroupView, isRegistrationOpen: Bool) throws {
+    fileprivate init(rooms: ReadView, groups: GroupView) throws {
         var links: [RoomID: [GroupLink]] = [:]
         for partition in rooms.served {
             for (room, revision) in try rooms.reader(partition).linkedRooms() {
@@ -67,7 +67,7 @@ package struct MembershipPlan: Sendable {
             for link in linked {
                 let adds =
                     try link.roomID == roomID
-                    && groups.state(of: link, isRegistrationOpen: isRegistrationOpen) == .active
+                    && groups.state(of: link) == .active
                 let previous = adds ? link.rooms.dropLast().last : nil
                 let inherited = try previous.map { try rows.linkedMembers(of: $0) } ?? [:]
                 for user in members[link.group.id] ?? [] {
@@ -150,13 +150,11 @@ extension ReadService {
 
     /// Waits for the read barriers, and returns a function that computes the current plan. Its
     /// cost is linear in the number of memberships, so do not call it on a request thread.
-    package func membershipPlanner(
-        isRegistrationOpen: Bool
-    ) async throws -> @Sendable () throws -> MembershipPlan {
+    package func membershipPlanner() async throws -> @Sendable () throws -> MembershipPlan {
         let rooms = try await latestOfAll(.confirmedIfReachable)
         let groups = try await latestGroups()
         return {
-            try MembershipPlan(rooms: rooms, groups: groups, isRegistrationOpen: isRegistrationOpen)
+            try MembershipPlan(rooms: rooms, groups: groups)
         }
     }
 }

@@ -33,7 +33,7 @@ extension ReadView {
         let missing = MatrixError.notFound("Event not found")
         guard let access = try roomAccess(to: roomID, as: requester.userID),
             let event = try access.rows.event(eventID), access.permits(event),
-            try !isForgotten(access)
+            try !isHidden(access)
         else { throw missing }
         return (access, event)
     }

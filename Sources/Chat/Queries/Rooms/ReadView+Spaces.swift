@@ -157,14 +157,15 @@ extension ReadView {
     }
 
     /// Returns whether a user may see a room's summary: the user is a member or may join, or the
-    /// room is world-readable.
+    /// room is world-readable. An external account sees only its own rooms.
     private func mayPreview(of room: PublicRoom, _ userID: UserID) throws -> Bool {
+        if try isJoinedOrInvited(userID, in: room.roomID) { return true }
+        if try isExternal(userID) { return false }
         if room.isWorldReadable { return true }
         switch room.joinRule.flatMap({ JoinRule(rawValue: $0) }) {
         case .public, .knock, .knockRestricted: return true
         case .restricted, .invite, .private, nil: break
         }
-        if [.join, .invite].contains(try membership(of: userID, in: room.roomID)) { return true }
         return try room.allowedRooms.prefix(100).contains {
             try membership(of: userID, in: $0) == .join
         }

@@ -81,6 +81,7 @@ extension ReadView {
             let access = try roomAccess(to: roomID, as: user), access.visible.hasEverJoined
         else { return nil }
         if access.isJoined { return access }
+        if try isExternal(user) { return nil }
         return try home(of: user).membership(user, roomID)?.isForgotten == true ? nil : access
     }
 }

@@ -5,11 +5,13 @@ package import Primitives
 package struct AccountCreated: FactPayload {
     package static var kind: UInt8 { 30 }
     package static var introduced: FeatureLevel { .first }
+    package var requiredLevel: FeatureLevel { kind.requiredLevel }
     package var restoreRule: RestoreRule { .undoAccount(self) }
     package var userID: UserID
     package var keyID: UInt64
     package var createdAt: WallTime
     package var isAdministrator: Bool
+    package var kind: AccountKind
     package var encryptedCredentials: [UInt8]
 
     package init(
@@ -17,12 +19,14 @@ package struct AccountCreated: FactPayload {
         keyID: UInt64,
         createdAt: WallTime,
         isAdministrator: Bool,
+        kind: AccountKind = .other,
         encryptedCredentials: [UInt8]
     ) {
         self.userID = userID
         self.keyID = keyID
         self.createdAt = createdAt
         self.isAdministrator = isAdministrator
+        self.kind = kind
         self.encryptedCredentials = encryptedCredentials
     }
 
@@ -30,7 +34,7 @@ package struct AccountCreated: FactPayload {
         writer.string(userID)
         writer.varint(keyID)
         writer.varint(createdAt)
-        writer.bool(isAdministrator)
+        writer.u8(isAdministrator ? 1 : 0, with: kind)
         writer.blob(encryptedCredentials)
     }
 
@@ -38,7 +42,7 @@ package struct AccountCreated: FactPayload {
         userID = try reader.string()
         keyID = try reader.varint()
         createdAt = try reader.wallTime()
-        isAdministrator = try reader.bool()
+        (isAdministrator, kind) = try reader.boolWithKind()
         encryptedCredentials = Array(try reader.blob())
     }
 
@@ -50,6 +54,7 @@ package struct AccountCreated: FactPayload {
             keyID: keyID,
             createdAt: createdAt,
             isAdministrator: isAdministrator,
+            kind: kind,
             isDeactivated: false,
             encryptedCredentials: encryptedCredentials
         )

@@ -9,6 +9,7 @@ package struct AccountRow: Row {
     package var keyID: UInt64
     package var createdAt: WallTime
     package var isAdministrator: Bool
+    package var kind: AccountKind
     package var isDeactivated: Bool
     package var encryptedCredentials: [UInt8]
     /// A counter that increases with each new password and each logout of all devices. An increase
@@ -21,15 +22,22 @@ package struct AccountRow: Row {
     /// The lock reasons and the suspension.
     package var restrictions: AccountLocks = []
 
-    /// The reasons for which the account is locked.
+    /// The stored reasons for which the account is locked. See also `locks(at:)`.
     package var locks: AccountLocks { restrictions.subtracting([.suspension, .bridged]) }
     package var isBridged: Bool { restrictions.contains(.bridged) }
     package var isSuspended: Bool { restrictions.contains(.suspension) }
+
+    /// Returns the reasons for which the account is locked, including its expiry.
+    package func locks(at now: @autoclosure () -> WallTime) -> AccountLocks {
+        guard let end = kind.expiresAt, end <= now() else { return locks }
+        return locks.union(.expired)
+    }
 
     package init(
         keyID: UInt64,
         createdAt: WallTime,
         isAdministrator: Bool,
+        kind: AccountKind = .other,
         isDeactivated: Bool,
         encryptedCredentials: [UInt8],
         passwordVersion: UInt64 = 0
@@ -37,6 +45,7 @@ package struct AccountRow: Row {
         self.keyID = keyID
         self.createdAt = createdAt
         self.isAdministrator = isAdministrator
+        self.kind = kind
         self.isDeactivated = isDeactivated
         self.encryptedCredentials = encryptedCredentials
         self.passwordVersion = passwordVersion
@@ -46,7 +55,7 @@ package struct AccountRow: Row {
     package func encode(into writer: inout ByteWriter) {
         writer.varint(keyID)
         writer.varint(createdAt)
-        writer.bool(isAdministrator)
+        writer.u8(isAdministrator ? 1 : 0, with: kind)
         writer.bool(isDeactivated)
         writer.blob(encryptedCredentials)
         writer.varint(passwordVersion)
@@ -56,7 +65,7 @@ package struct AccountRow: Row {
     package init(from reader: inout ByteReader) throws(DecodeError) {
         keyID = try reader.varint()
         createdAt = try reader.wallTime()
-        isAdministrator = try reader.bool()
+        (isAdministrator, kind) = try reader.boolWithKind()
         isDeactivated = try reader.bool()
         encryptedCredentials = Array(try reader.blob())
         passwordVersion = try reader.varint()

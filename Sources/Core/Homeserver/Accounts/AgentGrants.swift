@@ -140,7 +140,8 @@ package struct AddAgentGrant: UserCommand {
 
     package func decide(in decider: inout Decider, _ context: DecisionContext) throws -> Decision {
         try decider.withKey(userID) { decider, key in
-            guard let account = try decider.rows.account(userID), account.locks.isEmpty,
+            guard let account = try decider.rows.account(userID),
+                account.locks(at: context.now).isEmpty,
                 account.passwordVersion == validity.passwordVersion
             else {
                 return .rejected(.forbidden("The account was locked or logged out. Log in again."))

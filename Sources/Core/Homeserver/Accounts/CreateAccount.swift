@@ -8,23 +8,32 @@ package struct CreateAccount: UserCommand {
     /// An encoded Argon2id hash. The leader encrypts it.
     package var passwordHash: String
     package var isAdministrator: Bool
+    package var kind: AccountKind
     /// The device to log in immediately, or nil if the client inhibited the login.
     package var device: AddDevice?
-    package init(userID: UserID, passwordHash: String, isAdministrator: Bool, device: AddDevice?) {
+    package init(
+        userID: UserID,
+        passwordHash: String,
+        isAdministrator: Bool,
+        kind: AccountKind = .other,
+        device: AddDevice?
+    ) {
         self.userID = userID
         self.passwordHash = passwordHash
         self.isAdministrator = isAdministrator
+        self.kind = kind
         self.device = device
     }
 
     package static var kind: UInt8 { 20 }
     package static var introduced: FeatureLevel { .first }
+    package var requiredLevel: FeatureLevel { kind.requiredLevel }
     package static var version: UInt8 { 2 }
 
     package func encode(into writer: inout ByteWriter) {
         writer.string(userID)
         writer.string(passwordHash)
-        writer.bool(isAdministrator)
+        writer.u8(isAdministrator ? 1 : 0, with: kind)
         writer.bool(device != nil)
         device?.encode(into: &writer)
     }
@@ -32,7 +41,7 @@ package struct CreateAccount: UserCommand {
     package init(from reader: inout ByteReader) throws(DecodeError) {
         userID = try reader.string()
         passwordHash = try reader.string()
-        isAdministrator = try reader.bool()
+        (isAdministrator, kind) = try reader.boolWithKind()
         device = try reader.bool() ? try AddDevice(from: &reader) : nil
     }
 
@@ -47,6 +56,7 @@ package struct CreateAccount: UserCommand {
             userID,
             passwordHash: passwordHash,
             isAdministrator: isAdministrator,
+            kind: kind,
             context
         ) { decider, key in
             guard let device else { return [] }

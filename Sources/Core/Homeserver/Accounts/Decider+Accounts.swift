@@ -40,6 +40,7 @@ extension Decider {
         _ userID: UserID,
         passwordHash: String = "",
         isAdministrator: Bool = false,
+        kind: AccountKind = .other,
         displayName: String? = nil,
         _ context: DecisionContext,
         with additionalFacts: (inout Self, UserKey) throws -> [Fact]
@@ -56,6 +57,7 @@ extension Decider {
             keyID: keyID,
             createdAt: context.now,
             isAdministrator: isAdministrator,
+            kind: kind,
             encryptedCredentials: encrypt(Array(passwordHash.utf8), .credentials(userID), key)
         )
         let profile = ProfileSet(

@@ -42,6 +42,7 @@ package struct Command: Hashable, Sendable {
         case setBaseline(SetBaseline)
         // Accounts
         case createAccount(CreateAccount)
+        case setAccountKind(SetAccountKind)
         case changePassword(ChangePassword)
         case revokeCredentials(RevokeCredentials)
         case deactivateAccount(DeactivateAccount)
@@ -186,6 +187,7 @@ extension Command.Action {
         case .expireDetections(let command): command
         case .setBaseline(let command): command
         case .createAccount(let command): command
+        case .setAccountKind(let command): command
         case .changePassword(let command): command
         case .revokeCredentials(let command): command
         case .deactivateAccount(let command): command
@@ -319,6 +321,7 @@ extension Command.Action {
         case DismissDetection.kind: self = .dismissDetection(try .read(version, from: &reader))
         case ExpireDetections.kind: self = .expireDetections(try .read(version, from: &reader))
         case SetBaseline.kind: self = .setBaseline(try .read(version, from: &reader))
+        case SetAccountKind.kind: self = .setAccountKind(try .read(version, from: &reader))
         case CreateAccount.kind: self = .createAccount(try .read(version, from: &reader))
         case ChangePassword.kind: self = .changePassword(try .read(version, from: &reader))
         case RevokeCredentials.kind:

@@ -43,6 +43,7 @@ package enum Fact: Sendable, Hashable {
     case codesSpent(CodesSpent)
     case factorsSet(FactorsSet)
     case accountLocked(AccountLocked)
+    case accountKindSet(AccountKindSet)
     case roleSet(RoleSet)
     case approvalSet(ApprovalSet)
     case groupChanged(GroupChanged)
@@ -174,6 +175,7 @@ package enum Fact: Sendable, Hashable {
         case .codesSpent(let fact): fact
         case .factorsSet(let fact): fact
         case .accountLocked(let fact): fact
+        case .accountKindSet(let fact): fact
         case .roleSet(let fact): fact
         case .approvalSet(let fact): fact
         case .groupChanged(let fact): fact
@@ -317,6 +319,7 @@ package enum Fact: Sendable, Hashable {
         case ProposalDecided.kind: self = .proposalDecided(try read(version, &reader))
         case CodesSpent.kind: self = .codesSpent(try read(version, &reader))
         case FactorsSet.kind: self = .factorsSet(try read(version, &reader))
+        case AccountKindSet.kind: self = .accountKindSet(try read(version, &reader))
         case AccountLocked.kind: self = .accountLocked(try read(version, &reader))
         case RoleSet.kind: self = .roleSet(try read(version, &reader))
         case ServiceTokenSet.kind: self = .serviceTokenSet(try read(version, &reader))

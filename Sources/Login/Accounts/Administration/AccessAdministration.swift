@@ -19,6 +19,7 @@ extension AccountAdministration {
     package func invite(
         _ name: String,
         role: Role = .user,
+        kind: AccountKind? = nil,
         by creator: UserID? = nil,
         serviceToken: String? = nil
     ) async throws -> String {
@@ -34,12 +35,13 @@ extension AccountAdministration {
         }
         if role.invitationLevel > .first { try checkFinalized("An invitation with this role") }
         let lifetime = UInt64(Self.invitationDays) * 24 * Self.hour
-        let row = InvitationRow(
+        var row = InvitationRow(
             serial: gateway.node.random(7).reduce(0) { $0 << 8 | UInt64($1) },
             role: role,
             creator: creator,
             expiresAt: gateway.time.adding(milliseconds: lifetime)
         )
+        row.kind = try await initialKind(kind, role: role)
         let text = try await link(
             AccountLink(
                 kind: .invitation,

@@ -25,11 +25,13 @@ package struct AccountAdministration: Sendable {
     /// Creates an account and returns its user ID.
     ///
     /// - Parameter name: A localpart or a full user ID on this server.
+    /// - Parameter kind: A validated kind, or nil for the default.
     package func create(
         _ name: String,
         password: String,
         displayName: String? = nil,
-        isAdministrator: Bool = false
+        isAdministrator: Bool = false,
+        kind: AccountKind? = nil
     ) async throws -> UserID {
         _ = try userID(name)
         try gateway.settings.checkNewPassword(password)
@@ -37,7 +39,8 @@ package struct AccountAdministration: Sendable {
             name,
             passwordHash: accounts.passwords.hash(password, from: "the operator"),
             displayName: displayName,
-            isAdministrator: isAdministrator
+            isAdministrator: isAdministrator,
+            kind: kind
         )
     }
 
@@ -46,10 +49,12 @@ package struct AccountAdministration: Sendable {
         _ name: String,
         passwordHash hash: String,
         displayName: String? = nil,
-        isAdministrator: Bool = false
+        isAdministrator: Bool = false,
+        kind: AccountKind? = nil
     ) async throws -> UserID {
         let user = try userID(name)
         try gateway.settings.checkProfile(displayName: displayName)
+        let initial = if let kind { kind } else { try await initialKind(nil, role: .user) }
         let partition = gateway.node.map.partition(of: user)
         try await roles.provisioning(user, by: .manageUsers, isNew: true) {
             _ = try await gateway.perform(
@@ -58,6 +63,7 @@ package struct AccountAdministration: Sendable {
                         userID: user,
                         passwordHash: hash,
                         isAdministrator: isAdministrator,
+                        kind: initial,
                         device: nil
                     )
                 ),

@@ -40,7 +40,7 @@ package struct AccountLink: Sendable, Hashable {
         var writer = ByteWriter(reserving: 128)
         writer.u8(kind.rawValue)
         writer.string(userID)
-        (invitedRole ?? .user).encode(intoInvitation: &writer)
+        writer.u8((invitedRole ?? .user).invitationNumber)
         writer.varint(passwordVersion)
         if let creator {
             writer.string(creator)
@@ -57,7 +57,7 @@ package struct AccountLink: Sendable, Hashable {
         var reader = ByteReader(token.content)
         guard let number = try? reader.u8(), let kind = Kind(rawValue: number),
             let userID: UserID = try? reader.string(),
-            let role = try? Role(fromInvitation: &reader),
+            let role = try? Role(invitationNumber: reader.u8()),
             let version = try? reader.varint()
         else { return nil }
         return Self(

@@ -25,9 +25,6 @@ package struct GroupAdministration: Sendable {
 
     package init(_ gateway: Gateway) { self.gateway = gateway }
 
-    /// Whether visitors can create accounts, and thereby become members of all staff.
-    package var isRegistrationOpen: Bool { gateway.settings.registration == .open }
-
     /// Returns the names of a user's groups, including the built-in one.
     package func groupNames(of user: UserID) async throws -> [String] {
         try await gateway.reading.latestGroups().groups(of: user).map(\.name)

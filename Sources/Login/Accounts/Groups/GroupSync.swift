@@ -153,7 +153,7 @@ extension GroupAdministration {
     /// Returns the current difference between the groups and their rooms.
     package func membershipPlan() throws -> MembershipPlan {
         let planner = try gateway.waiting {
-            try await gateway.reading.membershipPlanner(isRegistrationOpen: isRegistrationOpen)
+            try await gateway.reading.membershipPlanner()
         }
         return try planner()
     }

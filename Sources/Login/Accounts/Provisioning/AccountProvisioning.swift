@@ -15,6 +15,8 @@ package struct AccountDetails: Sendable, Hashable {
     package var email: String?
     /// The identity for single sign-on. It replaces the account's other identities at its provider.
     package var identity: ExternalIdentity?
+    /// The kind, which is staff by default for a new account.
+    package var kind: AccountKind?
 
     package init(
         name: String,
@@ -40,9 +42,10 @@ package struct AccountChange: Sendable {
     package fileprivate(set) var identity: ExternalIdentity?
     fileprivate var changesEmail = false
     fileprivate var displayName: String?
+    fileprivate var kind: AccountKind?
 
     /// Whether the account already has the details.
-    package var isEmpty: Bool { !isNew && !changesSignIn && displayName == nil }
+    package var isEmpty: Bool { !isNew && !changesSignIn && displayName == nil && kind == nil }
     fileprivate var changesSignIn: Bool { changesEmail || identity != nil }
 }
 
@@ -96,9 +99,13 @@ package struct AccountProvisioning: Sendable {
                 change.identity = identity
             }
         }
+        if details.kind != account?.kind { change.kind = details.kind }
         guard !change.isEmpty else { return change }
         let holder = try await RoleDirectory(gateway).holder(user)
         try await roles.require(.manageUsers, on: holder)
+        if let kind = change.kind {
+            try administration.checkKind(kind, replacing: account?.kind, role: holder.role)
+        }
         if let account, change.changesSignIn {
             let isInUse = try holder.role.isPrivileged || !account.awaitsFirstSignIn
             // An account can have private rooms before its first sign-in. An identity opens them,
@@ -130,7 +137,12 @@ package struct AccountProvisioning: Sendable {
     private func perform(_ change: AccountChange) async throws {
         let user = change.userID
         if change.isNew {
-            _ = try await administration.create(user.raw, passwordHash: "")
+            _ = try await administration.create(user.raw, passwordHash: "", kind: change.kind)
+        } else if let kind = change.kind {
+            _ = try await gateway.perform(
+                .setAccountKind(SetAccountKind(AccountKindSet(userID: user, kind: kind))),
+                in: gateway.node.map.partition(of: user)
+            )
         }
         // The creation has already recorded the actor as a provisioner.
         let actor = change.isNew ? AccountAdministration(accounts) : administration

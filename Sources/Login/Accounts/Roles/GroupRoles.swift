@@ -64,6 +64,9 @@ package struct GroupRoles: Sendable {
             let isFree = holder.role == .user && (row.role == nil || !row.provider.isEmpty)
             guard isFree || row.provider == provider else { return }
             var role = name.flatMap { Role(name: $0) } ?? .user
+            if role.isPrivileged, try await commands.account(user)?.kind.isExternal == true {
+                role = .user
+            }
             // A provisioner who set the account's password or linked it would otherwise gain the
             // higher role too.
             if !holder.role.includes(role), !provisioners(of: row, include: role) { role = .user }

@@ -1,3 +1,4 @@
+import Queries
 package import GatewayCore
 package import Homeserver
 package import MatrixModel
@@ -92,6 +93,11 @@ package struct RoleAdministration: Sendable {
     ///   so nil requires the permission to assign `owner`.
     package func assign(_ role: Role?, to name: String) async throws -> RoleHolder {
         let before = try await holder(named: name)
+        if role?.isPrivileged == true,
+            try await gateway.account(before.userID)?.kind.isExternal == true
+        {
+            throw MatrixError.externalAdministrator
+        }
         if before.role != role { try await recordRemovalOfApprovers(byChanging: before.userID) }
         try await gateway.retryingOnConflict {
             let subject = try await holder(named: name)

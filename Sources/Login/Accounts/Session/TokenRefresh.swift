@@ -28,7 +28,8 @@ extension AccountService {
             <= gateway.time
         let counted = isDue ? "\(owner.userID) \(owner.deviceID)" : owner.userID.raw
         try gateway.limit(.loginPerAccount, ByteString("renewals of \(counted)"))
-        guard !gateway.isExpired(owner) else { throw MatrixError.sessionExpired }
+        guard !gateway.isExpired(owner), owner.kind.expiresAt ?? .distantFuture > gateway.time
+        else { throw MatrixError.sessionExpired }
         let exchange = RefreshExchange(generation: token.generation, parent: token.parent)
         let reuse = classify(exchange, of: owner)
         let event = reuse.map {

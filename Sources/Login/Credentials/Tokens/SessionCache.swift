@@ -17,6 +17,8 @@ package struct Session: Sendable, Hashable {
     package let isLocked: Bool
     /// Whether the account is suspended. The device may read but not send.
     package let isSuspended: Bool
+    /// Whether the account finds only its own rooms and their members.
+    package let isExternal: Bool
 
     package init(
         userID: UserID,
@@ -25,7 +27,8 @@ package struct Session: Sendable, Hashable {
         partition: PartitionID,
         recheckAt: WallTime = .distantFuture,
         isLocked: Bool = false,
-        isSuspended: Bool = false
+        isSuspended: Bool = false,
+        isExternal: Bool = false
     ) {
         self.userID = userID
         self.deviceID = deviceID
@@ -34,6 +37,7 @@ package struct Session: Sendable, Hashable {
         self.recheckAt = recheckAt
         self.isLocked = isLocked
         self.isSuspended = isSuspended
+        self.isExternal = isExternal
     }
 }
 

@@ -45,10 +45,7 @@ extension AdminCommands {
             response.users = rest.prefix(paging.limit).map(\.raw)
             if rest.count > paging.limit { response.next = response.users.last }
             for link in try view.links(of: group) {
-                let state = try view.state(
-                    of: link,
-                    isRegistrationOpen: groupAdministration.isRegistrationOpen
-                )
+                let state = try view.state(of: link)
                 var summary = GroupLinkSummary(
                     roomID: link.roomID,
                     powerLevel: Int64(link.row.powerLevel),
@@ -182,12 +179,6 @@ extension AdminCommands {
             throw AdminFailure.badArgument("The room has been upgraded. Link its replacement.")
         }
         let isPrivate = try room.joinRules().rule != .public
-        if isPrivate, group.source == .builtIn, groupAdministration.isRegistrationOpen {
-            throw AdminFailure.badArgument(
-                "Cannot link all-staff to a private room while visitors can register. Change "
-                    + "`server.registration`, or link another group."
-            )
-        }
         return (
             group, room,
             GroupLinkRow(

@@ -15,23 +15,29 @@ extension AdminCommands {
         _ request: UserEditRequest,
         by caller: AdminCaller
     ) throws(AdminFailure) -> UserEditResponse {
-        guard request.displayName != nil || request.email != nil else {
-            throw .badArgument("Specify a display name, an email address or both.")
+        let kind = try AccountKind.parse(request.kind, expires: request.expires)
+        guard request.displayName != nil || request.email != nil || kind != nil else {
+            throw .badArgument(
+                "Specify a display name, an email address, a kind or an expiry date."
+            )
         }
-        let details = AccountDetails(
+        var details = AccountDetails(
             name: request.name,
             displayName: request.displayName,
             email: request.email
         )
-        return try waiting { [roles = roles(caller)] in
+        details.kind = kind
+        return try waiting { [details, roles = roles(caller)] in
             _ = try await AccountAdministration(as: roles).find(details.name)
             try await AccountProvisioning(as: roles).apply(details, mayRecover: true)
             let account = try await AccountAdministration(as: roles).find(details.name)
-            return try UserEditResponse(
+            var response = try UserEditResponse(
                 userID: account.userID,
                 displayName: account.profile().displayName,
                 email: account.email()
             )
+            (response.kind, response.expiresAt) = account.kind.fields
+            return response
         }
     }
 

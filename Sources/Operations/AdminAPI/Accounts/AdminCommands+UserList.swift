@@ -67,6 +67,7 @@ extension AdminCommands {
     private func matches(_ account: AccountView, _ request: UserListRequest) throws -> Bool {
         if let role = request.role, gateway.role(of: account.userID).name != role { return false }
         if let status = request.status, try account.status() != status { return false }
+        if let kind = request.kind, account.kind.fields.kind != kind { return false }
         if request.exposed == true, try !LoginRules(gateway).isExposed(account) { return false }
         guard request.withoutMFA else { return true }
         return try !account.isDeactivated && !account.isServerNoticesUser
@@ -122,7 +123,7 @@ extension AdminCommands {
             createdAt: Int64(account.createdAt.milliseconds),
             role: gateway.role(of: account.userID).name,
             deactivated: account.isDeactivated,
-            locked: !account.locks.isEmpty,
+            locked: !account.locks.subtracting(.expired).isEmpty,
             suspended: account.isSuspended,
             mfaEnabled: factors.requiresSecondFactor,
             note: account.isServerNoticesUser
@@ -130,6 +131,7 @@ extension AdminCommands {
         )
         summary.displayName = try account.profile().displayName
         summary.email = try account.email()
+        (summary.kind, summary.expiresAt) = account.kind.fields
         summary.status = try account.status()
         return summary
     }
@@ -139,7 +141,7 @@ extension AccountView {
     fileprivate func status() throws -> UserStatus {
         if isDeactivated { return .deactivated }
         if isServerNoticesUser || isIntegration { return .system }
-        if !locks.isEmpty { return .locked }
+        if !locks.isEmpty { return locks == .expired ? .expired : .locked }
         if isSuspended { return .suspended }
         // An administrator who uses only the console or the CLI has no device, but a second factor.
         let isUsed = try isBridged || hasSignedIn || factors().requiresSecondFactor

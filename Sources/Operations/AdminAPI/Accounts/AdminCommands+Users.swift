@@ -64,12 +64,14 @@ extension AdminCommands {
         let password = try password(request.password, generate: request.generatePassword)
         let displayName = request.displayName == "" ? nil : request.displayName
         let role = try initialRole(request.role, isOwner: request.admin)
+        let kind = try AccountKind.parse(request.kind, expires: request.expires)
         let user = try waiting { [accounts = administration(by: caller)] in
             try await accounts.create(
                 name,
                 password: password,
                 displayName: displayName,
-                isAdministrator: role == .owner
+                isAdministrator: role == .owner,
+                kind: accounts.initialKind(kind, role: role)
             )
         }
         if role != .user, role != .owner {
@@ -179,10 +181,12 @@ extension AdminCommands {
     ) throws(AdminFailure) -> InvitationResponse {
         let name = request.name
         let role = try initialRole(request.role, isOwner: request.admin)
+        let kind = try AccountKind.parse(request.kind, expires: request.expires)
         let link = try waiting { [accounts = administration(by: caller)] in
             try await accounts.invite(
                 name,
                 role: role,
+                kind: kind,
                 by: caller.remoteUser,
                 serviceToken: caller.serviceToken?.id
             )
@@ -197,12 +201,14 @@ extension AdminCommands {
         let all = try waiting { [accounts] in try await accounts.invitations() }
         return InvitationListResponse(
             invitations: all.map {
-                InvitationSummary(
+                var summary = InvitationSummary(
                     userID: $0.userID,
                     role: $0.row.role.name,
                     createdBy: $0.row.creator?.raw,
                     expiresAt: Int64($0.row.expiresAt.milliseconds)
                 )
+                (summary.kind, summary.accountExpiresAt) = $0.row.kind.fields
+                return summary
             }
         )
     }

@@ -13,7 +13,9 @@ package struct UserFile: Sendable {
     }
 
     private static let rowsMax = 20_000
-    private static let columns = ["username", "display_name", "email", "groups", "sso_id"]
+    private static let columns = [
+        "username", "display_name", "email", "groups", "sso_id", "kind", "expires",
+    ]
 
     package private(set) var rows: [Row] = []
     private var problems: [(line: Int, text: String)] = []
@@ -71,6 +73,15 @@ package struct UserFile: Sendable {
             if provider == nil {
                 reject(line, "Select the identity provider of `sso_id` with `--provider`.")
             }
+        }
+        let kind = value("kind").flatMap { UserKind(rawValue: $0.lowercased()) }
+        if kind == nil, value("kind") != nil {
+            reject(line, "The kind must be staff, external or other.")
+        }
+        do throws(AdminFailure) {
+            details.kind = try AccountKind.parse(kind, expires: value("expires"))
+        } catch {
+            reject(line, error.message)
         }
         let groups = (value("groups") ?? "").split { $0 == ";" || $0 == "|" }
             .map { CSVReader.trimmed(String($0)) }.filter { !$0.isEmpty }

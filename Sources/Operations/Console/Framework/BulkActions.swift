@@ -12,7 +12,8 @@ struct BulkActions: Sendable {
         list: "users",
         parameters: ["name", "users"],
         actions: [
-            .addGroupMembers, .unlockUser, .unsuspendUser, .lockUser, .suspendUser, .endSessions,
+            .addGroupMembers, .changeKind, .unlockUser, .unsuspendUser, .lockUser, .suspendUser,
+            .endSessions,
             .deactivateUser,
         ]
     )

@@ -8,8 +8,8 @@ struct GroupCommands: ParsableCommand {
         abstract: "Manage groups of users, and link them to rooms and spaces.",
         discussion: """
             The server adds the members of a group to its linked rooms, and removes users who \
-            leave the group. The built-in group all-staff contains all accounts except bots and \
-            bridged users. After `warbler login`, linking an existing private room needs \
+            leave the group. The built-in group all-staff contains all accounts of the kind \
+            staff. After `warbler login`, linking an existing private room needs \
             two-person approval. See Specs/HowTo/ManageGroups.md.
             """,
         subcommands: [

@@ -4,6 +4,7 @@ import ArgumentParser
 import MatrixModel
 
 extension UserStatus: ExpressibleByArgument {}
+extension UserKind: ExpressibleByArgument {}
 extension UserOrder: ExpressibleByArgument {}
 extension RoomKind: ExpressibleByArgument {}
 extension RoomOrder: ExpressibleByArgument {}
@@ -52,6 +53,7 @@ struct UserList: ParsableCommand {
         )
     ) var search: String?
     @Option(help: "List only accounts in this state.") var status: UserStatus?
+    @Option(help: "List only accounts of this kind.") var kind: UserKind?
     @Option(help: "List only accounts with this role.") var role: String?
     @Option(help: "List only the members of this group.") var group: String?
     @Option(help: "The order of the accounts.") var sort: UserOrder = .id
@@ -61,12 +63,15 @@ struct UserList: ParsableCommand {
     func run() throws {
         var request = UserListRequest(withoutMFA: withoutMfa, exposed: exposed, search: search)
         (request.status, request.role, request.group) = (status, role, group)
+        request.kind = kind
         (request.sort, request.descending) = (sort, list.descending)
         request.inactiveDays = list.inactiveDays
         let users = try node.users(request)
         let hasStatus = users.allSatisfy { $0.status != nil }
         if !hasStatus {
-            try list.requireNoFilter(hasOtherFilter: status != nil || role != nil || group != nil)
+            try list.requireNoFilter(
+                hasOtherFilter: status != nil || role != nil || group != nil || kind != nil
+            )
         }
         guard !list.csv else { return Terminal.show(CSVWriter.text(of: users)) }
         // The status column replaces these three.

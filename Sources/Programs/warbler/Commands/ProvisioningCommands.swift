@@ -4,7 +4,7 @@ import ArgumentParser
 struct UserEdit: ParsableCommand {
     static let configuration = CommandConfiguration(
         commandName: "edit",
-        abstract: "Change the display name or the email address of an account.",
+        abstract: "Change the display name, email address, kind or expiry date of an account.",
         discussion: """
             The user can log in with the email address, which must be unique. Changing the \
             address needs the same approval as `warbler user recover`. To change the identifier \
@@ -17,10 +17,12 @@ struct UserEdit: ParsableCommand {
     var displayName: String?
     @Option(help: ArgumentHelp("The email address, or '' to remove it.", valueName: "address"))
     var email: String?
+    @OptionGroup var kind: KindOptions
     @OptionGroup var node: NodeOptions
 
     func run() throws {
-        let request = UserEditRequest(name: name, displayName: displayName, email: email)
+        var request = UserEditRequest(name: name, displayName: displayName, email: email)
+        (request.kind, request.expires) = (kind.kind, kind.expires)
         node.show(try node.call(\.userEdit, request))
     }
 }
@@ -30,8 +32,8 @@ struct UserImport: ParsableCommand {
         commandName: "import",
         abstract: "Create and update accounts and groups from a CSV file.",
         discussion: """
-            The first row names the columns: username, and optionally display_name, email, groups \
-            and sso_id. The column groups lists all local groups of a user, separated by \
+            The first row names the columns: username, and optionally display_name, email, groups, \
+            sso_id, kind and expires. The column groups lists all local groups of a user, separated by \
             semicolons. In the other columns, an empty value changes nothing. If any line is \
             invalid, the command lists all such lines and changes nothing. You can import the \
             same file again. New accounts have no password; see `warbler user sign-in-links`.

@@ -54,6 +54,29 @@ struct RoleOptions: ParsableArguments {
     @Flag(help: .private) var admin = false
 }
 
+/// The options that select the kind of an account.
+struct KindOptions: ParsableArguments {
+    @Option(
+        help: """
+            The kind of the account. Only staff belong to the group all-staff. A new account is \
+            staff by default, unless it is a bot.
+            """
+    ) var kind: UserKind?
+    @Option(
+        help: ArgumentHelp(
+            "Make the account external, and end its access at this time or at 00:00 UTC on this date.",
+            valueName: "date"
+        )
+    ) var expires: String?
+
+    /// Returns the arguments of a request.
+    func arguments(for node: NodeOptions) throws -> (UserKind?, String?) {
+        // Release 0.9.0 would ignore them and create an unrestricted account. It has no groups.
+        if kind != nil || expires != nil { _ = try node.call(\.groupList) }
+        return (kind, expires)
+    }
+}
+
 struct UserCreate: ParsableCommand {
     static let configuration = CommandConfiguration(
         commandName: "create",
@@ -69,11 +92,12 @@ struct UserCreate: ParsableCommand {
     @Option(help: ArgumentHelp("The name that other users see.", valueName: "text"))
     var displayName: String?
     @OptionGroup var initial: RoleOptions
+    @OptionGroup var kind: KindOptions
     @OptionGroup var password: PasswordOptions
     @OptionGroup var node: NodeOptions
 
     func run() throws {
-        let request = UserCreateRequest(
+        var request = UserCreateRequest(
             name: name,
             admin: initial.admin,
             role: initial.role,
@@ -81,6 +105,7 @@ struct UserCreate: ParsableCommand {
             password: try password.read(for: name),
             generatePassword: password.generatePassword
         )
+        (request.kind, request.expires) = try kind.arguments(for: node)
         let response = try node.call(\.userCreate, request)
         node.show(response)
         guard !node.json, case .completed(let account) = response, let link = account.phoneLink
@@ -223,10 +248,12 @@ struct UserInvite: ParsableCommand {
         help: "The user name (alice) or full user ID (@alice:example.org) of the new account."
     ) var name: String
     @OptionGroup var initial: RoleOptions
+    @OptionGroup var kind: KindOptions
     @OptionGroup var node: NodeOptions
 
     func run() throws {
-        let request = UserInviteRequest(name: name, admin: initial.admin, role: initial.role)
+        var request = UserInviteRequest(name: name, admin: initial.admin, role: initial.role)
+        (request.kind, request.expires) = try kind.arguments(for: node)
         let response = try node.call(\.userInvite, request)
         node.show(response)
         guard !node.json, case .completed(let invitation) = response else { return }

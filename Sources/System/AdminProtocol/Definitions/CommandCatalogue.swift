@@ -39,15 +39,15 @@ package struct CommandCatalogue: Sendable {
     package let userCreate = AdminCommand<UserCreateRequest, Approvable<AccountResponse>>(
         "user.create", .manageUsers, .atomicWrite(Text("Create user")),
         effect: .sensitive(.roleChange, when: { $0.assignsRole }), about: [.user("name")],
-        audited: ["admin", "role"], opens: .new)
+        audited: ["admin", "role", "kind", "expires"], opens: .new)
     package let userInvite = AdminCommand<UserInviteRequest, Approvable<InvitationResponse>>(
         "user.invite", .manageUsers, .atomicWrite(Text("Invite user")),
         effect: .sensitive(.roleChange, when: { $0.assignsRole }), about: [.user("name")],
-        audited: ["admin", "role"], opens: .new)
+        audited: ["admin", "role", "kind", "expires"], opens: .new)
     package let userEdit = AdminCommand<UserEditRequest, Approvable<UserEditResponse>>(
         "user.edit", .manageUsers, .atomicWrite(Text("Edit user")),
         effect: .sensitive(.passwordReset, when: { $0.has("email") }), about: [.user("name")],
-        concealed: ["display_name", "email"], opens: .existing)
+        audited: ["kind", "expires"], concealed: ["display_name", "email"], opens: .existing)
     package let userImport = AdminCommand<UserImportRequest, Approvable<UserImportResponse>>(
         "user.import", .manageUsers, .write(Text("Import users")),
         effect: .sensitive(.passwordReset, when: { $0.has("sign_in_changes") }),

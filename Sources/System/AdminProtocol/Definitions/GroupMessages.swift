@@ -103,7 +103,7 @@ package struct GroupLinkSummary: Codable, Sendable {
     @Nullable package var name: String?
     package let powerLevel: Int64
     package let adopt: Bool
-    /// `active`, `archived`, `paused`, `open-registration` or `unavailable`.
+    /// `active`, `archived`, `paused` or `unavailable`.
     package let state: String
 
     package init(roomID: RoomID, powerLevel: Int64, adopt: Bool, state: String) {

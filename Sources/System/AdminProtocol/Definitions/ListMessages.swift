@@ -5,11 +5,14 @@ package import MatrixModel
 package enum UserStatus: String, AdminChoice {
     case active
     case neverSignedIn = "never-signed-in"
-    case suspended, locked
+    case suspended, expired, locked
     /// The account of the server or of an integration.
     case system
     case deactivated
 }
+
+/// The relation of an account to the organisation. Only `staff` belongs to the built-in group.
+package enum UserKind: String, AdminChoice { case staff, external, other }
 
 /// The value by which `user.list` sorts accounts.
 package enum UserOrder: String, AdminChoice { case id, name, created, activity }
@@ -27,6 +30,7 @@ package struct UserListRequest: Codable, Sendable {
     /// Text that the user ID or the display name must contain, or a complete email address.
     package var search: String?
     package var status: UserStatus?
+    package var kind: UserKind?
     package var role: String?
     package var group: String?
     /// Selects the accounts that are older than this, and whose devices have been unused as long.

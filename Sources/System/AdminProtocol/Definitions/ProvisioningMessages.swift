@@ -8,6 +8,9 @@ package struct UserEditRequest: Codable, Sendable {
     package let name: String
     package let displayName: String?
     package let email: String?
+    package var kind: UserKind?
+    /// The date or time at which an external account expires. It implies the kind `external`.
+    package var expires: String?
     package init(name: String, displayName: String?, email: String?) {
         (self.name, self.displayName, self.email) = (name, displayName, email)
     }
@@ -18,6 +21,9 @@ package struct UserEditResponse: Codable, Sendable {
     package let userID: UserID
     package let displayName: String?
     package let email: String?
+    package var kind: UserKind?
+    /// The time at which an external account expires.
+    package var expiresAt: Int64?
     package init(userID: UserID, displayName: String?, email: String?) {
         (self.userID, self.displayName, self.email) = (userID, displayName, email)
     }

@@ -40,6 +40,9 @@ package struct UserCreateRequest: Codable, Sendable {
     /// The same as the role `owner`.
     package let admin: Bool
     package let role: String?
+    package var kind: UserKind?
+    /// The date or time at which an external account expires. It implies the kind `external`.
+    package var expires: String?
     package let displayName: String?
     package let password: String?
     package let generatePassword: Bool
@@ -69,6 +72,9 @@ package struct UserInviteRequest: Codable, Sendable {
     /// The same as the role `owner`.
     package let admin: Bool
     package let role: String?
+    package var kind: UserKind?
+    /// The date or time at which an external account expires. It implies the kind `external`.
+    package var expires: String?
     package init(name: String, admin: Bool = false, role: String? = nil) {
         (self.name, self.admin, self.role) = (name, admin, role)
     }

@@ -11,6 +11,9 @@ package struct UserSummary: Codable, Sendable {
     package var email: String?
     /// The state of the account. Release 0.9.0 omits it.
     package var status: UserStatus?
+    package var kind: UserKind?
+    /// The time at which an external account expires.
+    package var expiresAt: Int64?
     /// The names of the user's groups. `user.list` omits the built-in group.
     package var groups: [String] = []
     /// The last recorded use of the user's current devices, which can be one day out of date.
@@ -126,6 +129,9 @@ package struct UserSuspensionResponse: Codable, Sendable {
 package struct InvitationSummary: Codable, Sendable {
     package let userID: UserID
     package let role: String
+    package var kind: UserKind?
+    /// The time at which the external account will expire.
+    package var accountExpiresAt: Int64?
     @Nullable package var createdBy: String?
     package let expiresAt: Int64
     package init(userID: UserID, role: String, createdBy: String?, expiresAt: Int64) {

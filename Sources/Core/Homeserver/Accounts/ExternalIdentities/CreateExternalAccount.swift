@@ -36,7 +36,10 @@ package struct CreateExternalAccount: UserCommand {
         in decider: inout Decider,
         _ context: DecisionContext
     ) throws -> Decision {
-        try decider.createAccount(userID, displayName: displayName, context) { decider, key in
+        let kind: AccountKind = decider.featureLevel >= .integrations ? .staff : .other
+        return try decider.createAccount(userID, kind: kind, displayName: displayName, context) {
+            decider,
+            key in
             var factors = Factors()
             factors.identities = [identity]
             return [decider.store(factors, of: userID, key)]

@@ -9,6 +9,8 @@ package struct InvitationRow: Row {
     package var serial: UInt64
     /// The role that the account will have.
     package var role: Role
+    /// The kind that the account will have.
+    package var kind = AccountKind.other
     /// Nil for the local admin socket.
     package var creator: UserID?
     package var expiresAt: WallTime
@@ -22,14 +24,16 @@ package struct InvitationRow: Row {
 
     package func encode(into writer: inout ByteWriter) {
         writer.varint(serial)
-        role.encode(intoInvitation: &writer)
+        writer.u8(role.invitationNumber, with: kind)
         writer.stringOrEmpty(creator)
         writer.varint(expiresAt)
     }
 
     package init(from reader: inout ByteReader) throws(DecodeError) {
         serial = try reader.varint()
-        role = try Role(fromInvitation: &reader)
+        let account = try reader.u8WithKind(max: .max)
+        role = try Role(invitationNumber: account.value)
+        kind = account.kind
         creator = try reader.stringOrNil()
         expiresAt = try reader.wallTime()
     }
@@ -42,14 +46,11 @@ extension Role {
         self == .user || self == .owner ? .first : .integrations
     }
 
-    /// Writes the role's number, or 0 for `user`.
-    package func encode(intoInvitation writer: inout ByteWriter) {
-        writer.u8(self == .user ? 0 : rawValue)
-    }
+    /// The role's number, or 0 for `user`.
+    package var invitationNumber: UInt8 { self == .user ? 0 : rawValue }
 
-    /// Reads what `encode(intoInvitation:)` writes.
-    package init(fromInvitation reader: inout ByteReader) throws(DecodeError) {
-        let number = try reader.u8()
+    /// Creates the role that has an `invitationNumber`.
+    package init(invitationNumber number: UInt8) throws(DecodeError) {
         guard number != Role.user.rawValue, let role = number == 0 ? .user : Role(rawValue: number)
         else { throw .unknownKind(UInt64(number)) }
         self = role
@@ -76,7 +77,9 @@ extension StateReader {
 package struct InvitationSet: FactPayload {
     package static var kind: UInt8 { 176 }
     package static var introduced: FeatureLevel { .first }
-    package var requiredLevel: FeatureLevel { row?.role.invitationLevel ?? .first }
+    package var requiredLevel: FeatureLevel {
+        row.map { max($0.role.invitationLevel, $0.kind.requiredLevel) } ?? .first
+    }
     package var restoreRule: RestoreRule { .undo }
     package var userID: UserID
     /// Nil deletes the invitation.

@@ -127,7 +127,25 @@ extension ChangeFactors {
 extension CreateAccount {
     package func auditDetails(in decider: Decider) throws -> [AuditDetail] {
         let role: [AuditDetail] = isAdministrator ? [AuditDetail("role_assigned", "owner")] : []
-        return AuditDetail.change(from: "none", to: "active") + role
+        let external = kind.isExternal ? [AuditDetail("kind", kind.auditDescription)] : []
+        return AuditDetail.change(from: "none", to: "active") + role + external
+    }
+}
+
+extension AccountKind {
+    fileprivate var auditDescription: String {
+        switch self {
+        case .external(let end): "external until \(end.milliseconds)"
+        case .other: "other"
+        case .staff: "staff"
+        }
+    }
+}
+
+extension SetAccountKind {
+    package func auditDetails(in decider: Decider) throws -> [AuditDetail] {
+        let before = try decider.rows.account(change.userID)?.kind ?? .other
+        return AuditDetail.change(from: before.auditDescription, to: change.kind.auditDescription)
     }
 }
 

@@ -11,7 +11,8 @@ extension Fact {
             switch subject {
             case .password(let user), .factors(let user): return (.credentials, ByteString(user))
             case .delayedEvent(let user, _): return (.delayedEvent, ByteString(user))
-            case .device, .locks, .cliLogins, .openIDTokens, .refresh, .spentCodes, .loginToken,
+            case .device, .locks, .kind, .cliLogins, .openIDTokens, .refresh, .spentCodes,
+                .loginToken,
                 .pusher:
                 return nil
             }
@@ -38,6 +39,7 @@ extension Fact {
             case .lockUnlessErased(let fact):
                 return (fact.erased ? .erasure : .deactivation, ByteString(fact.userID))
             case .undoReactivation(let user): return (.reactivation, ByteString(user))
+            case .narrowKind(let fact): return (.role, ByteString(fact.userID))
             case .keepLocks(let fact): return (.lock, ByteString(fact.userID))
             case .signOut(let fact): return (.signOut, ByteString(fact.userID))
             case .keepPusherRemoval(let fact):

@@ -61,6 +61,7 @@ package enum RestoreRule: Sendable {
         case device(UserID, DeviceID)
         case factors(UserID)
         case locks(UserID)
+        case kind(UserID)
         case cliLogins(UserID)
         case openIDTokens(UserID)
         /// The refresh generation of the token with this MAC, in hexadecimal.
@@ -76,7 +77,7 @@ package enum RestoreRule: Sendable {
         var account: UserID? {
             switch self {
             case .password(let user), .device(let user, _),
-                .factors(let user), .locks(let user), .cliLogins(let user),
+                .factors(let user), .locks(let user), .kind(let user), .cliLogins(let user),
                 .openIDTokens(let user), .spentCodes(let user):
                 user
             case .refresh, .loginToken, .pusher, .delayedEvent: nil
@@ -94,6 +95,8 @@ package enum RestoreRule: Sendable {
         case keepPusherRemoval(PusherSet)
         /// The latest locks of a restored account are applied again.
         case keepLocks(AccountLocked)
+        /// The latest kind of a restored account is applied again if it gives less access.
+        case narrowKind(AccountKindSet)
         /// A later login is discarded. If it replaced a device's token, that token stays invalid.
         case revokeReplacedToken(DeviceAdded)
         /// The devices stay signed out.

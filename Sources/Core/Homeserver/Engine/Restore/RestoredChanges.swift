@@ -169,6 +169,7 @@ package struct RestoredChanges {
             }
         } else {
             try sessions[partition]?.recordLater(rowOf: table, &key, value)
+            require(sessions[partition]?.requiredLevel ?? .first)
         }
     }
 
@@ -311,7 +312,9 @@ package struct RestoredChanges {
                 change.hold == nil ? nil : change
         case .dropLaterHold(let grace):
             if grace.endsAt != nil { laterHolds[partition]?[grace.roomID] = nil }
-        case .sessions(let rule): sessions[partition]?.recordLater(rule, drawnBy: draw)
+        case .sessions(let rule):
+            sessions[partition]?.recordLater(rule, drawnBy: draw)
+            require(sessions[partition]?.requiredLevel ?? .first)
         case .keepQuarantine(let change):
             if change.isQuarantined {
                 laterQuarantines[partition, default: []].insert(ByteString(change.mediaID))

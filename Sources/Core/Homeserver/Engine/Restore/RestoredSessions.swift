@@ -28,6 +28,8 @@ struct RestoredSessions {
     private var keyOwners: [UserID: [DeviceID: OneTimeKeysVoided.Device]] = [:]
     /// The last revocation of each kind for each account, device and token.
     private var revocations: [RestoreRule.Subject: Fact] = [:]
+    /// The feature level that the kept kinds of accounts need.
+    private(set) var requiredLevel = FeatureLevel.first
 
     /// Processes a row of the Raft snapshot.
     mutating func recordRestored(
@@ -99,6 +101,7 @@ struct RestoredSessions {
     mutating func recordRestored(_ rule: RestoreRule.Sessions) {
         switch rule {
         case .keepLocks(let fact): accounts[fact.userID]?.restrictions = fact.locks
+        case .narrowKind(let fact): accounts[fact.userID]?.kind = fact.kind
         case .lockUnlessErased(let fact): accounts[fact.userID]?.isDeactivated = true
         case .undoReactivation(let user): accounts[user]?.isDeactivated = false
         case .keepPusherRemoval: break
@@ -127,6 +130,7 @@ struct RestoredSessions {
     mutating func recordLater(_ rule: RestoreRule.Sessions, drawnBy draw: (Int) -> [UInt8]) {
         switch rule {
         case .keepLocks(let fact): keepLatest(.accountLocked(fact), for: .locks(fact.userID))
+        case .narrowKind(let fact): narrow(to: fact)
         case .lockUnlessErased(let fact):
             let user = fact.userID
             guard concernsRestoredAccount(.accountDeactivated(fact), of: user) else { return }
@@ -147,6 +151,15 @@ struct RestoredSessions {
         case .endCLILogins(let user): endCLILogins(of: user)
         case .revokeOpenIDTokens(let user): revokeOpenIDTokens(of: user)
         }
+    }
+
+    private mutating func narrow(to latest: AccountKindSet) {
+        let (user, fact) = (latest.userID, Fact.accountKindSet(latest))
+        guard concernsRestoredAccount(fact, of: user), let restored = accounts[user] else { return }
+        revocations[.kind(user)] = nil
+        guard latest.kind < restored.kind else { return }
+        revocations[.kind(user)] = fact
+        requiredLevel = fact.requiredLevel
     }
 
     private mutating func lock(_ user: UserID) {
@@ -239,6 +252,7 @@ struct RestoredSessions {
             return
         }
         reusedNames.remove(user)
+        narrow(to: AccountKindSet(userID: user, kind: account.kind))
         guard !account.isDeactivated else {
             // A deactivation whose entry was read may have been discarded.
             guard deactivations[user] == nil else { return }

@@ -108,7 +108,9 @@ package struct FinishDelayedEvent: DelayedEventCommand {
 
     package func decide(in decider: inout Decider, _ context: DecisionContext) throws -> Decision {
         guard let row = try row(in: decider) else { return .rejected(.delayedEventNotFound) }
-        if sends, try !decider.maySendDelayedEvents(userID) { return .rejected(.senderRestricted) }
+        if sends, try !decider.maySendDelayedEvents(userID, at: context.now) {
+            return .rejected(.senderRestricted)
+        }
         return try finish(row, sends: sends, at: context.now, in: &decider)
     }
 }
@@ -136,7 +138,7 @@ package struct FireDelayedEvent: DelayedEventCommand {
         guard let row = try row(in: decider) else { return .rejected(.delayedEventNotFound) }
         return try finish(
             row,
-            sends: decider.maySendDelayedEvents(userID),
+            sends: decider.maySendDelayedEvents(userID, at: context.now),
             at: context.now,
             in: &decider
         )

@@ -40,7 +40,9 @@ package struct ScheduleDelayedEvent: UserCommand {
         guard delayMilliseconds <= DelayedEvent.delayMillisecondsMax else {
             return .rejected(.delayTooLong)
         }
-        guard try decider.maySendDelayedEvents(userID) else { return .rejected(.senderRestricted) }
+        guard try decider.maySendDelayedEvents(userID, at: context.now) else {
+            return .rejected(.senderRestricted)
+        }
         var event = event
         if decider.featureLevel >= .integrations { event.scheduledAt = context.now }
         let plaintext = event.plaintext
@@ -72,9 +74,9 @@ package struct ScheduleDelayedEvent: UserCommand {
 
 extension Decider {
     /// Returns whether an account exists and is not deactivated, locked or suspended.
-    func maySendDelayedEvents(_ userID: UserID) throws -> Bool {
+    func maySendDelayedEvents(_ userID: UserID, at now: WallTime) throws -> Bool {
         guard let account = try rows.account(userID) else { return false }
-        return !account.isDeactivated && account.locks.isEmpty && !account.isSuspended
+        return !account.isDeactivated && account.locks(at: now).isEmpty && !account.isSuspended
     }
 }
 

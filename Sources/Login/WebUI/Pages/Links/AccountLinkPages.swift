@@ -134,11 +134,15 @@ extension AccountCall {
         case .invitation:
             // The invitation may have been revoked while the password was being hashed.
             _ = try await self.link(text)
+            guard let invitation = try gateway.reading.localAccess().invitation(of: link.userID),
+                invitation.serial == link.passwordVersion
+            else { throw PageError.linkExpired }
             action = .createAccount(
                 CreateAccount(
                     userID: link.userID,
                     passwordHash: hash,
                     isAdministrator: link.invitedRole == .owner,
+                    kind: invitation.kind,
                     device: nil
                 )
             )

@@ -103,7 +103,7 @@ extension ConsoleContext {
     }
 
     fileprivate func note(about group: GroupSummary) -> String {
-        group.source == "local" ? "" : t("All accounts except bots and bridged users")
+        group.source == "local" ? "" : t("All staff accounts")
     }
 
     fileprivate func badge(ofLinkState state: String) -> HTML {
@@ -111,7 +111,7 @@ extension ConsoleContext {
         case "active": badge(t("Adds members"), .good)
         case "archived": badge(t("Room is archived"))
         case "paused": badge(t("Paused until linked again"), .warning)
-        case "open-registration": badge(t("Paused while registration is open"), .warning)
+
         default: badge(t("Room is unavailable"), .bad)
         }
     }

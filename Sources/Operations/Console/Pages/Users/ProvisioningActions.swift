@@ -39,6 +39,27 @@ extension ConsoleAction {
         }
     }
 
+    static let changeKind = ConsoleAction(
+        "users/kind",
+        Text("Change kind or expiry"),
+        command: \.userEdit,
+        back: toUser
+    ) { c in
+        let user = try c.requestedUser().summary
+        return ActionForm(
+            summary: c.t("Change the details of \(user.userID)."),
+            details: c.facts([(c.t("Kind"), c.kind(user.kind, until: user.expiresAt))]),
+            fields: [c.kindFields(selected: user.kind ?? .other)],
+            buttonLabel: "\(c.t("Save"))"
+        )
+    } perform: { c in
+        var request = UserEditRequest(name: try c.required("name"), displayName: nil, email: nil)
+        (request.kind, request.expires) = (c.requestedKind, c.startOfDay("expires"))
+        return try c.run(\.userEdit, request).result {
+            .done(c.t("\($0.userID) has been updated."))
+        }
+    }
+
     static let linkUser = ConsoleAction(
         "users/link",
         Text("Link identity"),

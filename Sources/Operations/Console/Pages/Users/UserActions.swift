@@ -31,11 +31,16 @@ extension ConsoleAction {
                     c.holder.role.manageableRoles.map { ($0.name, c.name(of: $0)) },
                     selected: "user"
                 ),
+                c.kindFields(selected: .staff),
             ]
         )
     } perform: { c in
         let name = try c.required("name")
-        return try c.run(\.userInvite, UserInviteRequest(name: name, role: c["role"])).result {
+        var request = UserInviteRequest(name: name, role: c["role"])
+        // The default also suits bots, and works before an upgrade is finalized.
+        if c.requestedKind != .staff { request.kind = c.requestedKind }
+        request.expires = c.startOfDay("expires")
+        return try c.run(\.userInvite, request).result {
             .secret(
                 c.t(
                     "Send this link to \(name). It works once and expires in \($0.validDays) days."
@@ -176,5 +181,45 @@ extension ConsoleContext {
             (userLabel, titled("\(user.userID.raw)", user.displayName ?? "")),
             (roleLabel, roleName(user.role)), (statusLabel, status(of: user)),
         ])
+    }
+}
+
+/// The display and the form fields of the kind of an account.
+extension ConsoleContext {
+    var requestedKind: UserKind? { self["kind"].flatMap { UserKind(rawValue: $0) } }
+
+    var kindOptions: [(String, String)] { UserKind.allCases.map { ($0.rawValue, title(of: $0)) } }
+
+    private func title(of kind: UserKind) -> String {
+        switch kind {
+        case .staff: t("Staff")
+        case .external: t("External")
+        case .other: t("Other")
+        }
+    }
+
+    func kind(_ kind: UserKind?, until end: Int64?) -> HTML {
+        let label = title(of: kind ?? .other)
+        guard let end else { return "\(label)" }
+        return "\(badge(label, .warning))\(hint(t("Until \(time(end))")))"
+    }
+
+    func kindFields(selected: UserKind) -> HTML {
+        let kind = selectField(
+            "kind",
+            t("Kind"),
+            kindOptions,
+            selected: selected.rawValue,
+            hint: t(
+                "Only staff belong to all-staff. An external account finds only its own rooms and their members."
+            )
+        )
+        let expiry = textField(
+            "expires",
+            t("Expiry date"),
+            hint: t("Only for external accounts. Access ends at the start of this day."),
+            type: "date"
+        )
+        return "\(kind)\(expiry)"
     }
 }

@@ -61,10 +61,11 @@ private struct UserDetails {
     var account: HTML {
         c.card(
             c.t("Account"),
-            actions: [button(.editUser), button(.assignRole)],
+            actions: [button(.editUser), button(.changeKind), button(.assignRole)],
             c.facts([
                 (c.statusLabel, c.status(of: user.summary)),
                 (c.roleLabel, c.roleName(user.summary.role)),
+                (c.t("Kind"), c.kind(user.summary.kind, until: user.summary.expiresAt)),
                 (c.t("Email address"), "\(user.summary.email ?? c.t("None"))"),
                 (c.t("Groups"), c.list(of: user.summary.groups.map(c.groupLink))),
                 (c.lastActivityLabel, c.lastActivity(user.summary.lastActiveAt)),

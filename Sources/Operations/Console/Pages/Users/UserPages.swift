@@ -19,12 +19,12 @@ extension ConsolePage {
             return [
                 BulkActions.users.cell(c.titled(c.userLink(id), details), id: id, label: id, c),
                 "<span class=\"long\">\(user.groups.joined(separator: ", "))</span>",
-                c.roleName(user.role),
+                c.roleName(user.role), c.kind(user.kind, until: user.expiresAt),
                 c.status(of: user), c.mfaBadge(user.mfaEnabled), c.lastActivity(user.lastActiveAt),
             ]
         }
         let headings = [
-            c.userLabel, c.t("Groups"), c.roleLabel, c.statusLabel, c.t("Two-factor"),
+            c.userLabel, c.t("Groups"), c.roleLabel, c.t("Kind"), c.statusLabel, c.t("Two-factor"),
             c.lastActivityLabel,
         ]
         let table =
@@ -51,6 +51,7 @@ extension ConsolePage {
         let rows = page.items.map { invitation -> [HTML] in
             [
                 c.titled("\(invitation.userID.raw)"), c.roleName(invitation.role),
+                c.kind(invitation.kind, until: invitation.accountExpiresAt),
                 c.titled("\(invitation.createdBy ?? c.commandLineLabel)"),
                 "\(c.time(invitation.expiresAt))",
                 c.button(
@@ -63,7 +64,7 @@ extension ConsolePage {
         }
         let table = c.table(
             [
-                c.userLabel, c.roleLabel, c.t("Invited by"),
+                c.userLabel, c.roleLabel, c.t("Kind"), c.t("Invited by"),
                 c.expiresLabel, "",
             ],
             rows,
@@ -127,6 +128,7 @@ extension ConsoleContext {
     fileprivate var userListRequest: UserListRequest {
         var request = UserListRequest(withoutMFA: self["mfa"] == "off", search: self["q"])
         request.status = self["status"].flatMap { UserStatus(rawValue: $0) }
+        request.kind = requestedKind
         request.inactiveDays = self["inactive"].flatMap { Int64($0) }
         (request.role, request.group) = (self["role"], self["group"])
         (request.sort, request.descending) = order(default: "id")
@@ -145,6 +147,7 @@ extension ConsoleContext {
             textField("q", t("Name or email"), type: "search"),
             textField("group", t("Group")),
             selectField("status", statusLabel, all + states),
+            selectField("kind", t("Kind"), all + kindOptions),
             selectField("role", roleLabel, all + Role.allCases.map { ($0.name, name(of: $0)) }),
             selectField("mfa", t("Two-factor"), all + [("off", t("Off", context: "user"))]),
             inactivityField, selectField("sort", t("Sort by"), orders),
@@ -161,6 +164,7 @@ extension ConsoleContext {
         case .active: (t("Active", context: "user"), .good)
         case .neverSignedIn: (t("Never signed in"), .information)
         case .suspended: (t("Suspended", context: "user"), .warning)
+        case .expired: (t("Expired"), .bad)
         case .locked: (t("Locked"), .bad)
         case .system: (t("System account"), .neutral)
         case .deactivated: (t("Deactivated"), .neutral)

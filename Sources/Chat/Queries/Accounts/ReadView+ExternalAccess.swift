@@ -1,0 +1,44 @@
+import Homeserver
+package import MatrixModel
+import MatrixRules
+import Projections
+
+/// The rooms and users that an external account can find.
+extension ReadView {
+    func isExternal(_ user: UserID) throws -> Bool {
+        try home(of: user).account(user)?.kind.isExternal == true
+    }
+
+    /// Returns whether a user has joined a room or is invited to it.
+    package func isJoinedOrInvited(_ user: UserID, in roomID: RoomID) throws -> Bool {
+        let membership = try room(roomID)?.membership(of: user)
+        return membership == .join || membership == .invite
+    }
+}
+
+extension ReadService {
+    /// Returns a user and the members of the rooms that the user has joined or is invited to. The
+    /// cost is linear in the number of those members.
+    package func contacts(
+        of user: UserID,
+        _ consistency: ReadConsistency
+    ) async throws -> Set<UserID> {
+        let current = [Membership.join.name, Membership.invite.name]
+        let rooms = try await latest([user], consistency).home(of: user).memberships(user)
+            .filter { current.contains($0.row.membership) }.map(\.roomID)
+        let view = try await latest(rooms, consistency)
+        var found: Set = [user]
+        // The account's partition records a removal later than the room does.
+        for room in rooms where try view.isJoinedOrInvited(user, in: room) {
+            found.formUnion(try view.room(room)?.currentMembers() ?? [])
+        }
+        return found
+    }
+
+    /// Returns whether the local replicas have an external account, or could have one in a
+    /// partition that is out of service. Deactivated accounts do not count.
+    package func mayHaveExternalAccounts() throws -> Bool {
+        try view().store.withheld.contains(where: map.isShared)
+            || caches.users.users(self).values.contains(where: \.isExternal)
+    }
+}

@@ -1,0 +1,100 @@
+package import MatrixModel
+package import Primitives
+
+/// The relation of an account to the organisation. A greater value gives more access.
+package enum AccountKind: Sendable, Hashable, Comparable {
+    /// A contractor or partner, who finds only their own rooms and the members of those rooms.
+    case external(until: WallTime)
+    /// A bot, a self-registered account, or an account from feature level 1.
+    case other
+    /// A member of the built-in group.
+    case staff
+
+    /// The time from which an external account is locked. It is nil for the other kinds.
+    package var expiresAt: WallTime? { if case .external(let end) = self { end } else { nil } }
+
+    /// Whether the account belongs to a contractor or partner.
+    package var isExternal: Bool { expiresAt != nil }
+
+    var requiredLevel: FeatureLevel { self == .other ? .first : .integrations }
+}
+
+extension ByteWriter {
+    /// Writes a value below 64 with a kind in the top bits. `other` has the encoding of release 0.9.0.
+    mutating func u8(_ value: UInt8, with kind: AccountKind) {
+        switch kind {
+        case .other: u8(value)
+        case .staff: u8(value | 0x40)
+        case .external(let end):
+            u8(value | 0x80)
+            varint(end)
+        }
+    }
+}
+
+extension ByteReader {
+    mutating func u8WithKind(max: UInt8) throws(DecodeError) -> (value: UInt8, kind: AccountKind) {
+        let byte = try u8()
+        let value = byte & 0x3F
+        guard value <= max, byte < 0xC0 else { throw .invalid("unknown role or kind of account") }
+        if byte >= 0x80 { return (value, .external(until: try wallTime())) }
+        return (value, byte >= 0x40 ? .staff : .other)
+    }
+
+    mutating func boolWithKind() throws(DecodeError) -> (Bool, AccountKind) {
+        let (value, kind) = try u8WithKind(max: 1)
+        return (value == 1, kind)
+    }
+}
+
+/// A fact that changes the kind of an account, or its expiry time.
+package struct AccountKindSet: FactPayload {
+    package static var kind: UInt8 { 194 }
+    package static var introduced: FeatureLevel { .integrations }
+    package var restoreRule: RestoreRule { .sessions(.narrowKind(self)) }
+    package var userID: UserID
+    package var kind: AccountKind
+
+    package init(userID: UserID, kind: AccountKind) { (self.userID, self.kind) = (userID, kind) }
+
+    package func encode(into writer: inout ByteWriter) {
+        writer.string(userID)
+        writer.u8(0, with: kind)
+    }
+
+    package init(from reader: inout ByteReader) throws(DecodeError) {
+        userID = try reader.string()
+        kind = try reader.u8WithKind(max: 0).kind
+    }
+
+    package func apply(into rows: inout Projector, at position: FactPosition) throws {
+        try rows.change(rows.keys.account(userID)) { $0.kind = kind }
+        // Cached sessions, the user directory and the membership job all depend on the kind.
+        rows.notify(.locked(userID: userID))
+        rows.notify(.profile(userID: userID))
+        rows.notify(.groups)
+    }
+}
+
+/// A command that changes the kind of an account, or its expiry time.
+package struct SetAccountKind: CommandPayload {
+    package var change: AccountKindSet
+    package init(_ change: AccountKindSet) { self.change = change }
+
+    package static var kind: UInt8 { 194 }
+    package static var introduced: FeatureLevel { .integrations }
+    package func encode(into writer: inout ByteWriter) { change.encode(into: &writer) }
+    package init(from reader: inout ByteReader) throws(DecodeError) {
+        change = try AccountKindSet(from: &reader)
+    }
+
+    package var scopes: [ByteString] { [ByteString(change.userID)] }
+    package var isAllowedOnLowDisk: Bool { true }
+
+    package func decide(in decider: inout Decider, _ context: DecisionContext) throws -> Decision {
+        guard try decider.rows.account(change.userID)?.isDeactivated == false else {
+            return .rejected(.notFound("User not found"))
+        }
+        return .append([.accountKindSet(change)], .done)
+    }
+}
