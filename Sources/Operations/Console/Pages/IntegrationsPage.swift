@@ -15,7 +15,9 @@ extension ConsolePage {
         let header = c.header(
             c.t("Integrations"),
             c.t("Webhooks and assistants do not work in end-to-end encrypted rooms."),
-            actions: [c.button(list.agentsStopped ? .resumeAgents : .stopAgents)]
+            actions: [
+                c.button(.addWebhook), c.button(list.agentsStopped ? .resumeAgents : .stopAgents),
+            ]
         )
         let stop: HTML = list.agentsStopped ? c.notice(.warning, c.agentsAreStopped) : ""
         let cards: HTML =
@@ -200,5 +202,46 @@ extension ConsoleContext {
             parts.append(notice(.warning, text))
         }
         return HTML(joining: parts.map { part -> HTML in "<div>\(part)</div>" })
+    }
+}
+
+extension ConsoleAction {
+    static let addWebhook = ConsoleAction(
+        "integrations/add-webhook",
+        Text("Add webhook"),
+        command: \.webhookAdd,
+        back: { $0.url("integrations") }
+    ) { c in
+        ActionForm(
+            summary: c.t("Webhooks and assistants do not work in end-to-end encrypted rooms."),
+            fields: [
+                c.textField("name", c.t("Name"), placeholder: "monitoring", isRequired: true),
+                c.textField(
+                    "room",
+                    c.roomLabel,
+                    placeholder: "#alerts:\(c.serverName)",
+                    isRequired: true
+                ),
+                c.textField(
+                    "url",
+                    c.t("URL that receives the room’s messages"),
+                    hint: c.t("Leave this empty for a webhook that posts to the room.")
+                ),
+            ]
+        )
+    } perform: { c in
+        let request = try WebhookAddRequest(
+            name: c.required("name"),
+            rooms: [c.required("room")],
+            url: c["url"]
+        )
+        let hook = try c.run(\.webhookAdd, request)
+        return .secret(
+            hook.needsInvitationTo?.isEmpty == false
+                ? c.t("The webhook works once a member has invited \(hook.account) to the room.")
+                : c.t("The webhook has been added."),
+            label: hook.secret == nil ? c.t("Webhook URL") : c.t("Signing secret"),
+            value: hook.secret ?? hook.url ?? ""
+        )
     }
 }

@@ -78,7 +78,11 @@ private struct SettingsPage {
             c.t("Origin"), c.t("Other nodes"),
         ]
         let rows = shown.map { setting -> [HTML] in
-            [c.code(setting.name), c.code(setting.value), origin(of: setting), others(setting)]
+            var name = c.code(setting.name)
+            if let text = ConfigurationSchema.settings[setting.name]?.documentation {
+                name = "<details><summary>\(name)</summary>\(c.message(text))</details>"
+            }
+            return [name, c.code(setting.value), origin(of: setting), others(setting)]
         }
         let none = c.empty(
             c.t("No matching settings"),

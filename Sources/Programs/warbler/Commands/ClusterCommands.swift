@@ -109,7 +109,8 @@ struct ClusterAdd: ParsableCommand {
         let expiry = Report.time(milliseconds: response.expiresAt)
         Terminal.show(
             """
-            Install the same Warbler version on the new machine, and run this command there:
+            Install the same Warbler version on the new machine. Copy this node's configuration
+            file (usually /etc/warbler/warbler.yaml) to it, and run this command there:
 
                 warbler setup --join \(response.token)
 

@@ -55,9 +55,6 @@ extension ConsolePage {
             let paused = c.t("Paused by a restore")
             facts.append((c.statusLabel, c.badge(paused, .warning)))
         }
-        let advice = c.t(
-            "An owner or administrator changes the policy on the command line. To see the options, run:"
-        )
         let effect =
             if policy.defaultLifetime != "forever" {
                 c.t("The server deletes older messages, except in rooms under a legal hold.")
@@ -71,7 +68,8 @@ extension ConsolePage {
         let card = c.card(
             c.t("Retention policy"),
             effect,
-            "\(c.facts(facts))<p>\(advice)</p>\(c.command("warbler retention set --help"))"
+            actions: [c.button(.changeRetention)],
+            c.facts(facts)
         )
         return "\(c.roomsHeader)\(card)"
     }
