@@ -146,7 +146,13 @@ package struct AccountProvisioning: Sendable {
         }
         // The creation has already recorded the actor as a provisioner.
         let actor = change.isNew ? AccountAdministration(accounts) : administration
-        if let name = change.displayName { try await accounts.setDisplayName(name, of: user) }
+        // The audit entry of a creation also covers the initial name and address.
+        let event = change.isNew ? nil : AuditScope.event
+        if let name = change.displayName {
+            try await AuditScope.recording(event) {
+                try await accounts.setDisplayName(name, of: user)
+            }
+        }
         if change.changesEmail {
             let account = try await actor.find(user.raw)
             if try account.email() != nil, try account.awaitsFirstSignIn {
@@ -157,7 +163,9 @@ package struct AccountProvisioning: Sendable {
                 )
             }
             try await actor.roles.provisioning(user, by: .manageUsers, isNew: false) {
-                try await EmailDirectory(accounts).set(change.email, of: account)
+                try await AuditScope.recording(event) {
+                    try await EmailDirectory(accounts).set(change.email, of: account)
+                }
             }
         }
         if let identity = change.identity {
@@ -229,7 +237,7 @@ package struct AccountProvisioning: Sendable {
         )
         let lifetime = UInt64(AccountAdministration.invitationDays) * millisecondsPerDay
         let text = try await administration.link(link, for: lifetime)
-        // Role rows are written one at a time, so an existing record is not renewed without need.
+        // An existing record is not renewed without need, which saves a write for each link.
         if holder.role.isPrivileged || roles.tokenRole != nil
             || !holder.row.provisioners.contains(where: { $0 == roles.actor })
         {

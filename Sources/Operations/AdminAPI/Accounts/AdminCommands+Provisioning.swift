@@ -4,6 +4,7 @@ import GatewayCore
 import Homeserver
 import MatrixModel
 import Primitives
+import Projections
 import Queries
 
 /// The commands that edit and import accounts, which delegate to `AccountProvisioning`.
@@ -68,7 +69,8 @@ extension AdminCommands {
         guard !request.dryRun else { return response }
         let provisioning = AccountProvisioning(as: roles(caller))
         do throws(AdminFailure) {
-            _ = try inBatches(pending, step: "importing", progress) { item in
+            _ = try inBatches(pending, name: \.row.details.name, step: "importing", progress) {
+                item in
                 let mayRecover = item.change.isRecovery && allowed.contains(item.change.userID)
                 return try await provisioning.apply(item.row.details, mayRecover: mayRecover)
             }
@@ -105,7 +107,7 @@ extension AdminCommands {
         let skipped = file.rows.map(\.details.name).filter(isClosed)
         let rows = file.rows.filter { !isClosed($0.details.name) }
         let provisioning = AccountProvisioning(as: roles(caller))
-        let results = try inBatches(rows, step: "checking", progress) {
+        let results = try inBatches(rows, name: \.details.name, step: "checking", progress) {
             row -> Result<AccountChange, AdminFailure> in
             do {
                 return .success(try await provisioning.plan(row.details))
@@ -175,7 +177,8 @@ extension AdminCommands {
         let (provisioning, token) = (
             AccountProvisioning(as: roles(caller)), caller.serviceToken?.id
         )
-        let links = try inBatches(candidates, step: "creating links", progress) {
+        let links = try inBatches(candidates, name: \.userID.raw, step: "creating links", progress)
+        {
             account -> SignInLink? in
             guard
                 let link = try await provisioning.signInLink(
@@ -204,26 +207,32 @@ extension AdminCommands {
     /// Runs `body` for all items with limited concurrency, and returns the results in order.
     private func inBatches<Item: Sendable, Value: Sendable>(
         _ items: [Item],
+        name: (Item) -> String,
         step: String,
         _ progress: (JSONValue) -> Void,
         _ body: @escaping @Sendable (Item) async throws -> Value
     ) throws(AdminFailure) -> [Value] {
-        var values: [Value] = []
-        for batch in items.batches(of: Self.batchSize) {
-            values += try waiting { () -> [Value] in
+        // The accounts of one partition share their read barriers and their rounds of replication.
+        let accounts = AccountAdministration(accountService)
+        let homes = items.map { item in
+            (try? accounts.userID(name(item))).map { gateway.node.map.partition(of: $0) }
+                ?? .control
+        }
+        var values: [(Int, Value)] = []
+        for batch in items.indices.sorted(by: { homes[$0] < homes[$1] }).batches(of: Self.batchSize)
+        {
+            values += try waiting { () -> [(Int, Value)] in
                 try await withThrowingTaskGroup(of: (Int, Value).self) { group in
-                    for (index, item) in batch.enumerated() {
-                        group.addTask { (index, try await body(item)) }
-                    }
+                    for index in batch { group.addTask { (index, try await body(items[index])) } }
                     var results: [(Int, Value)] = []
                     for try await result in group { results.append(result) }
-                    return results.sorted { $0.0 < $1.0 }.map { $0.1 }
+                    return results
                 }
             }
             progress([
                 "step": .string(step), "accounts": .string("\(values.count) of \(items.count)"),
             ])
         }
-        return values
+        return values.sorted { $0.0 < $1.0 }.map { $0.1 }
     }
 }

@@ -52,7 +52,9 @@ package struct SetRole: CommandPayload {
         }
     }
 
-    package var scopes: [ByteString] { ["roles"] }
+    package var scopes: [ByteString] {
+        Set([userID] + others.map(\.userID)).sorted().map { "role of \($0)" }
+    }
     package var isAllowedOnLowDisk: Bool { true }
     /// Account deactivation is urgent and may depend on this command.
     package static var isUrgent: Bool { true }
