@@ -137,8 +137,12 @@ def test_one_administrator_gains_no_access_to_a_private_room(context):
 
     event = anna.send(public, "1", "criticism")
     report = _report(node, mona, public, event)
-    assert_command_refused(RemoteUser(context, node, "mona").log_in(), "report", "redact", report, "--yes", message="yourself")
-    assert _content(anna, public, event)
+    moderator = RemoteUser(context, node, "mona").log_in()
+    request = moderator.json("report", "redact", report, "--yes")
+    assert event in request["action"] and _content(anna, public, event)
+    otto.cli("approval", "approve", request["id"], report)
+    moderator.cli("report", "redact", report, "--yes")
+    assert _content(anna, public, event) == {}
 
 
 @pytest.mark.timeout(180)
@@ -208,8 +212,7 @@ def test_creator_cannot_exempt_a_room_from_administration(context):
     node = context.node(settings=SETTINGS).start()
     anna, bert = _users(node, "anna", "bert")
     room = anna.create_room(name="Team", is_direct=True, invite=[bert.user])
-    for number in range(9):
-        anna.post(anna.room_path(room, "invite"), {"user_id": Client.register(node.port, f"user{number}").user})
+    anna.post(anna.room_path(room, "invite"), {"user_id": Client.register(node.port, "carl").user})
     levels = anna.state(room, "m.room.power_levels")
     absent = {f"@{number:0200}:x": 1 for number in range(150)}
     anna.set_state(room, "m.room.power_levels", levels | {"users": levels["users"] | absent, "padding": "x" * 32_000})
@@ -250,10 +253,14 @@ def test_console_forms_manage_a_room(context):
     owner.follow(HOSTILE_MARKUP)
     owner.act("Add to room", users="bert, carl")
     event = carl.send(room, "1", "insult")
-    _report(node, bert, room, event)
+    report = _report(node, bert, room, event)
     owner.open("rooms/reports")
     owner.check("reports")
-    owner.act("Delete reported message")
+    assert "Waiting for approval" in owner.act("Delete reported message")
+    node.cli("approval", "approve", cli_json(node, "approval", "list")["approvals"][0]["id"], report)
+    owner.open("rooms/reports")
+    owner.follow("Delete reported message")
+    owner.submit()
     assert _content(bert, room, event) == {}
 
     owner.open("users/show?name=anna")
