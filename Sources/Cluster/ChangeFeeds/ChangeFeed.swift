@@ -208,7 +208,7 @@ extension Change {
         switch self {
         case .keysDestroyed, .tokensRevoked, .deactivated, .locked, .media, .user(_, .memberships):
             true
-        case .policy, .policiesReplaced: true
+        case .policy, .policiesReplaced, .linkedRoom: true
         case .role, .initialOwner, .initialOwnersReplaced, .profile, .partitionReplaced, .groups:
             true
         case .ipRules, .pendingIPRuleChange, .accessReplaced, .integrations: true
@@ -365,7 +365,7 @@ extension ChangeFeed {
             case .policy, .policiesReplaced: break
             case .messagesDropped(let count): messagesDropped += count
             case .outbox, .keyBlock, .keysDestroyed, .media, .role, .initialOwner, .profile: break
-            case .groups: break
+            case .groups, .linkedRoom: break
             }
         }
 

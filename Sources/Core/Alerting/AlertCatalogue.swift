@@ -395,6 +395,22 @@ extension AlertKind {
                     )
                 ]
             )
+        case .removalsHeld:
+            AlertDefinition(
+                title: "Removals need confirmation",
+                severity: .warning, source: .removals, target: .cluster, holdMinutes: 0,
+                condition: "Unusually many locks or removals from rooms wait for confirmation.",
+                remedy: "Review `warbler group status`, and run `warbler group confirm`.",
+                rules: []
+            )
+        case .ldapSyncFailing:
+            AlertDefinition(
+                title: "LDAP sync failing",
+                severity: .warning, source: .node, target: .node, holdMinutes: 5,
+                condition: "The LDAP directory is unavailable, empty or incomplete.",
+                remedy: "Run `warbler ldap check` on the node, and correct the cause.",
+                rules: []
+            )
         case .certificateExpiring:
             AlertDefinition(
                 title: "Certificate expiring",

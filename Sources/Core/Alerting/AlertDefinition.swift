@@ -13,7 +13,7 @@ package struct AlertDefinition: Sendable {
         case cluster
         /// Each node checks itself, and sends the result as `LocalAlerts`.
         case node
-        case upgrade, backups, integrations, detections
+        case upgrade, backups, integrations, detections, removals
     }
 
     /// The type of object that an alert is about.

@@ -12,6 +12,10 @@ package struct ExternalUser: Sendable, Hashable {
     package let hasSecondFactor: Bool
     /// The local role that results from the user's groups at an OIDC provider.
     package var role: String?
+    /// The values of the OIDC groups claim, or nil if the groups are unknown or are not copied.
+    package var groups: [String]?
+    /// The unvalidated email address in LDAP.
+    package var email: String?
     /// The refresh token that an OIDC provider issued with this login.
     package var refreshToken: String?
 

@@ -27,11 +27,8 @@ package struct ProviderSyncPlan: Sendable, Equatable {
     package var skipped: [UserID] = []
     /// The reason why the provider could not be queried about some members.
     package var failure: String?
-
-    /// The number of users who may disappear at once without suspicion, in an organisation of any
-    /// size.
-    private static let safeCountMax = 5
-    private static let safeFractionDivisor = 10
+    /// The users and groups to import from LDAP.
+    package var listing: LDAPListing?
 
     /// Computes the plan.
     ///
@@ -45,11 +42,5 @@ package struct ProviderSyncPlan: Sendable, Equatable {
             default: break
             }
         }
-    }
-
-    /// Whether implausibly many users are missing, which suggests an LDAP fault or an accidental
-    /// change. No account is then locked until an administrator confirms the result.
-    package var isSuspicious: Bool {
-        missing.count > Self.safeCountMax && missing.count * Self.safeFractionDivisor > total
     }
 }

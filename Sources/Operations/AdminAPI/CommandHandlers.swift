@@ -112,6 +112,7 @@ package struct CommandHandlers: Sendable {
         add(\.groupLink) { .completed(try $0.server.linkGroup($1, by: $0.caller)) }
         add(\.groupUnlink) { try $0.server.unlinkGroup($1) }
         add(\.groupConfirm) { try $0.server.confirmRemovals($1) }
+        add(\.groupDiscard) { try $0.server.discardHeldLocks() }
         add(\.ldapCheck) { try $0.server.syncLDAP(isConfirmed: false) }
         add(\.ldapConfirm) { try $0.server.syncLDAP(isConfirmed: true) }
         add(\.reportList) { try $0.server.listReports() }

@@ -1,3 +1,4 @@
+import Accounts
 import ClusterService
 import HTTPService
 import Homeserver
@@ -11,7 +12,7 @@ import Primitives
 
 extension Service {
     /// Registers the alert conditions that each node checks in itself.
-    func watchLocalConditions(_ core: Core, _ frontend: HTTPFrontend) {
+    func watchLocalConditions(_ core: Core, _ frontend: HTTPFrontend, _ directory: ProviderSync?) {
         alerts.watch(.splitBrain) { core.view.splitBrain.alarm }
         alerts.watch(.partitionUnavailable) {
             listing("Partitions that are out of service", core.node.faults.map(\.partition))
@@ -33,6 +34,10 @@ extension Service {
             frontend.server.connectionLimiter.limitReached(withinMilliseconds: 60_000).map {
                 "Clients have reached the limit \($0.rawValue)."
             }
+        }
+        alerts.watch(.ldapSyncFailing) {
+            guard case .failed? = directory?.problem else { return nil }
+            return "Changes in the directory do not take effect."
         }
         watchDivergence(core.maintenance)
     }

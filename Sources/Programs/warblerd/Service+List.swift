@@ -277,7 +277,7 @@ extension Service {
         )
         commands.withLock { $0 = made }
         try made.replaceLostServerKeys(logger)
-        watchLocalConditions(core, frontend)
+        watchLocalConditions(core, frontend, directory)
         made.attach(to: alerts)
         return made
     }

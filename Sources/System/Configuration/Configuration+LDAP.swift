@@ -15,6 +15,9 @@ extension Configuration {
         package var displayNameAttribute = "cn"
         package var idAttribute = "entryUUID"
         package var roles: [String] = []
+        /// The filter that selects groups. Nil disables the import of groups and accounts.
+        package var groupFilter: String?
+        package var groupBase: String?
         package var title = "LDAP"
         package var syncIntervalSeconds = 240
     }
@@ -131,6 +134,20 @@ extension ConfigurationSchema {
                 """,
                 check: checkAttribute
             ),
+            .optionalText(
+                "ldap.group_filter",
+                \.ldap.groupFilter,
+                """
+                The LDAP search filter for groups, for example (objectClass=groupOfNames). If it
+                is set, the LDAP sync copies these groups with their members, and creates an
+                account for every user who matches `filter`. See Specs/HowTo/SyncGroups.md.
+                """
+            ),
+            .optionalText(
+                "ldap.group_base",
+                \.ldap.groupBase,
+                "The base DN of the subtree that is searched for groups. With null, `base` is used."
+            ),
             .texts(
                 "ldap.roles",
                 \.ldap.roles,
@@ -156,8 +173,7 @@ extension ConfigurationSchema {
                 """
                 The interval of the LDAP sync, which checks that linked users still match
                 `filter`. A user who is removed from LDAP keeps access until the next sync. If
-                more than five users and more than 10% of users are missing at once, the sync
-                locks no accounts until you run `warbler ldap confirm`.
+                unusually many users are missing, their locks wait for `warbler ldap confirm`.
                 """
             ),
         ]
@@ -229,6 +245,9 @@ extension Configuration.LDAP {
             if !filter.hasPrefix("(") || !filter.hasSuffix(")") {
                 problems.append(("roles", Configuration.GroupRole.problem(text, form: "(FILTER)")))
             }
+        }
+        if let groupFilter, !groupFilter.hasPrefix("(") || !groupFilter.hasSuffix(")") {
+            problems.append(("group_filter", "`ldap.group_filter` must be enclosed in parentheses"))
         }
         if base == nil {
             problems.append(

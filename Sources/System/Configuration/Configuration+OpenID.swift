@@ -14,6 +14,7 @@ extension Configuration {
         package var usernameClaim = "preferred_username"
         package var displayNameClaim = "name"
         package var groupsClaim = "groups"
+        package var syncsGroups = false
         /// The items of the form CLAIM=VALUE.
         package var requiredClaims: [String] = []
         package var mfaClaimValues: [String] = []
@@ -126,6 +127,14 @@ extension ConfigurationSchema {
                 "The claim that contains the user's display name."
             ),
             .text("groups_claim", \.groupsClaim, "The claim that lists the user's groups."),
+            .flag(
+                "sync_groups",
+                \.syncsGroups,
+                """
+                Creates a group for each value of `groups_claim`, and updates a user's groups at
+                each login. See Specs/HowTo/SyncGroups.md.
+                """
+            ),
             .texts(
                 "required_claims",
                 \.requiredClaims,

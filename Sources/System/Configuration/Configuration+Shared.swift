@@ -13,6 +13,7 @@ extension Configuration {
             "server.session_idle_timeout_seconds",
             "cluster.max_auth_staleness_seconds", "outbound.allowed_hosts",
             "ldap.base", "ldap.filter", "ldap.username_attribute", "ldap.id_attribute",
+            "ldap.group_filter", "ldap.group_base",
             "ldap.roles", "branding.name", "cluster.auto_finalize",
             "branding.support_contact", "server.well_known", "network.office_networks",
         ]

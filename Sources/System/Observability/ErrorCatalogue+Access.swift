@@ -38,8 +38,8 @@ extension ErrorCatalogue {
             "Many users have disappeared from LDAP at once",
             """
             Warbler normally locks the account of a user who no longer matches `ldap.filter`. \
-            More than five users, and more than 10% of all LDAP users, stopped matching at the \
-            same time. This suggests a configuration error, so no accounts were locked.
+            Unusually many users stopped matching within one hour. This suggests a configuration \
+            error, so their locks wait for confirmation.
             """,
             """
             Run `warbler ldap check` to list the missing users. Check `ldap.base`, `ldap.filter` \

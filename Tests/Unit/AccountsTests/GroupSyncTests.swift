@@ -12,6 +12,23 @@ import Testing
 
 @Suite("The membership job", .timeLimit(.minutes(5)))
 struct GroupSyncTests {
+    @Test("A partial plan covers only the named rooms")
+    func partialPlan() async throws {
+        try await TestServer.run { server in
+            let (alice, bob) = (try await server.user("alice"), try await server.user("bob"))
+            let user = UserID(trusted: bob.id)
+            let roomID = RoomID(trusted: try await alice.createRoom(#"{"name":"Sales"}"#))
+            let other = RoomID(trusted: try await alice.createRoom(#"{"name":"Leads"}"#))
+            let groups = GroupAdministration(server.gateway)
+            let group = try await groups.create(named: "Sales", source: .ldap)
+            let link = GroupLinkRow(powerLevel: 0, adopts: false, opensPrivateRoom: true)
+            try await groups.change([.link(group.id, roomID, link), .link(group.id, other, link)])
+            try await groups.changeMembers(of: group, adding: [user], removing: [])
+            let planner = try await server.gateway.reading.membershipPlanner(only: [roomID])
+            #expect(try Array(planner().grants.keys) == [roomID])
+        }
+    }
+
     @Test(
         "Only the leader adds members, and it removes only those members",
         arguments: [true, false]

@@ -19,7 +19,7 @@ struct DeactivationTests {
         .accountData, .accountDataCounts, .accountDataLog, .filter, .mediaOfUser, .mediaCounts,
         .deferredPurge,
         // These rows grant nothing to a deactivated account.
-        .role, .invitation, .openIDTokens, .groupMember,
+        .role, .invitation, .openIDTokens, .groupMember, .removal,
     ]
 
     @Test("Deactivation deletes a user's rows from every table that is not listed as retained")

@@ -17,7 +17,7 @@ enum GoldenGroups {
     }
 
     static let facts = [
-        GoldenFact(fact: .groupChanged(group), hex: "650100" + "0167016e01"),
+        GoldenFact(fact: .groupChanged(group), hex: "650100" + "0167016e0100"),
         GoldenFact(fact: .groupChanged(member), hex: "650101" + "01670440613a7401"),
         GoldenFact(fact: .groupChanged(link()), hex: "650102" + "01670421723a7401320001"),
         GoldenFact(fact: .groupChanged(.deletion(id)), hex: "650103" + "0167"),
@@ -25,7 +25,11 @@ enum GoldenGroups {
             fact: .linkedMemberSet(
                 LinkedMemberSet(roomID: "!r:t", revision: 2, userID: "@a:t", row: record)
             ),
-            hex: "66010421723a7402" + "0440613a740132ff00000100"
+            hex: "66010421723a7402" + "0440613a740132ff000001"
+        ),
+        GoldenFact(
+            fact: .removalsSet(RemovalsSet(Removals(.byLDAP, .held, ["@a:t"]), at: .zero)),
+            hex: "bb01" + "0102010440613a7400"
         ),
     ]
 
@@ -35,12 +39,16 @@ enum GoldenGroups {
     )
 
     static let commands = [
+        GoldenCommand(
+            action: ScreenRemovals.commands(Removals(.bySCIM, .allowed, ["@a:t"]), among: 300)[0],
+            hex: "bb01" + "0201010440613a74ac02"
+        ),
         GoldenCommand(action: .changeGroups(ChangeGroups([.deletion(id)])), hex: "650101030167"),
         GoldenCommand(
             action: .syncLinkedMembers(
                 SyncLinkedMembers(roomID: "!r:t", revision: 2, steps: [step])
             ),
-            hex: "66010421723a740201" + "0440613a740900000132ff00000100"
+            hex: "66010421723a740201" + "0440613a740900000132ff000001"
         ),
     ]
 }

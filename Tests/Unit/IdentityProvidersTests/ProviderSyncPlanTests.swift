@@ -4,7 +4,7 @@ import Primitives
 import TestLiterals
 import Testing
 
-/// Tests the users that an LDAP sync locks and unlocks, and the detection of suspicious syncs.
+/// Tests the users that an LDAP sync locks and unlocks.
 @Suite("LDAP sync planning")
 struct ProviderSyncPlanTests {
     /// Returns `count` users numbered from 0, of whom the first `locked` are already locked.
@@ -26,19 +26,7 @@ struct ProviderSyncPlanTests {
         let plan = makePlan(members(10, locked: 3), without: 2..<5)
         #expect(plan.missing == ["@3:a", "@4:a"])
         #expect(plan.returned == ["@0:a", "@1:a"])
-        #expect(!plan.isSuspicious)
         #expect(makePlan(members(10), without: 0..<0).missing.isEmpty)
-    }
-
-    @Test(
-        "A sync is suspicious if more than five users and more than a tenth of all users are missing",
-        arguments: [
-            (4, 4, false), (5, 5, false), (6, 6, true), (59, 6, true), (60, 6, false),
-            (1_000, 100, false), (1_000, 101, true), (1_000, 1_000, true),
-        ]
-    )
-    func removalThreshold(all: Int, gone: Int, isSuspicious: Bool) {
-        #expect(makePlan(members(all), without: 0..<gone).isSuspicious == isSuspicious)
     }
 
     @Test("Users who are already locked do not count towards the total")
@@ -46,6 +34,5 @@ struct ProviderSyncPlanTests {
         let plan = makePlan(members(100, locked: 50), without: 0..<56)
         #expect(plan.missing.count == 6)
         #expect(plan.total == 50)
-        #expect(plan.isSuspicious)
     }
 }

@@ -56,6 +56,22 @@ struct TokenClaimsTests {
         #expect(try unverified.user(at: provider, supplementedBy: profile).name == nil)
     }
 
+    @Test("The groups are unknown if their claim is missing, malformed, too long or incomplete")
+    func groups() throws {
+        let provider = Self.provider { $0.syncsGroups = true }
+        func found(_ changes: [String: JSONValue?]) throws -> [String]? {
+            try Self.claims(changes).user(at: provider, supplementedBy: nil).groups
+        }
+        #expect(try found(["groups": .array(["a", "b"])]) == ["a", "b"])
+        #expect(try found(["groups": "a"]) == ["a"])
+        #expect(try found(["groups": .array([])]) == [])
+        #expect(try found([:]) == nil)
+        #expect(try found(["groups": .array(["a", true])]) == nil)
+        #expect(try found(["groups": .array(Array(repeating: "a", count: 1_001))]) == nil)
+        let overage: JSONValue = ["groups": "src1"]
+        #expect(try found(["groups": .array([]), "_claim_names": overage]) == nil)
+    }
+
     @Test("A login needs one accepted value of every required claim")
     func requiredClaims() throws {
         let provider = Self.provider { $0.requiredClaims = ["hd": ["a", "b"], "staff": ["true"]] }

@@ -2,8 +2,8 @@ import ChangeFeeds
 package import Homeserver
 package import MatrixModel
 import MatrixRules
-import Primitives
-import Projections
+package import Primitives
+package import Projections
 
 /// A link between a group and a room.
 package struct GroupLink: Sendable {
@@ -32,10 +32,17 @@ package struct GroupView: Sendable {
     /// The underlying view.
     package let view: ReadView
 
-    private var control: StateReader { view.reader(.control) }
+    /// The rows of the control partition.
+    package var control: StateReader { view.reader(.control) }
 
     /// Returns the built-in group, and then the other groups sorted by name.
     package func groups() throws -> [UserGroupRow] { try control.userGroups() }
+
+    /// Returns the groups of a source by their external IDs.
+    package func groups(from source: UserGroupRow.Source) throws -> [ByteString: UserGroupRow] {
+        let own = try groups().filter { $0.source == source }
+        return Dictionary(own.map { (ByteString($0.externalID), $0) }) { first, _ in first }
+    }
 
     /// Returns a group, or throws `M_NOT_FOUND`.
     package func group(named name: String) throws -> UserGroupRow {
@@ -77,9 +84,16 @@ package struct GroupView: Sendable {
         return found
     }
 
-    /// Returns the number of users whose removal is recorded as held, without computing a plan.
-    package func heldUserCount() throws -> Int {
-        Set(try view.served.flatMap { try view.reader($0).usersWithHeldRemovals() }).count
+    /// Returns the number of accounts that are neither locked nor deactivated, up to about `limit`.
+    package func activeUserCount(upTo limit: Int) throws -> Int {
+        var count = 0
+        for partition in view.served {
+            try view.reader(partition).accounts { _, account in
+                if !account.isDeactivated, account.locks.isEmpty, !account.isBridged { count += 1 }
+                return count < limit
+            }
+        }
+        return count
     }
 
     /// Returns the number of a group's links.
@@ -147,6 +161,14 @@ extension ReadService {
         return GroupView(view: try await latest(in: Set(shared + [.control]), .linearizable))
     }
 
+    /// Returns a view in which only the control partition is current.
+    package func latestStoredGroups() async throws -> GroupView {
+        GroupView(view: try await latest(in: PartitionID.control))
+    }
+
+    /// Returns a view of the local replicas, which may be out of date.
+    package func localGroups() -> GroupView { GroupView(view: view()) }
+
     /// Returns the stored groups of a user. It depends only on the control partition.
     package func storedGroups(of user: UserID) async throws -> [UserGroupRow] {
         let rows = try await latest(in: PartitionID.control).reader(.control)
@@ -154,13 +176,11 @@ extension ReadService {
     }
 
     /// Calls `body` when a new `MembershipPlan` may have steps. It must not block.
-    ///
-    /// - Parameter body: Receives a user if the change matters only for an account that is new.
-    package func whenGroupsChange(_ body: @escaping @Sendable (UserID?) -> Void) {
+    package func whenGroupsChange(_ body: @escaping @Sendable (Change) -> Void) {
         feed.observe { change in
             switch change {
-            case .groups, .deactivated, .role, .partitionReplaced: body(nil)
-            case .profile(let user): body(user)
+            case .groups, .deactivated, .role, .partitionReplaced, .profile, .linkedRoom:
+                body(change)
             default: break
             }
         }

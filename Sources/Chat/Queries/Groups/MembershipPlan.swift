@@ -9,11 +9,6 @@ package struct MembershipPlan: Sendable {
     /// The intended records of some users, by room. A nil record takes the user's access back.
     package typealias Steps = [RoomID: [(user: UserID, row: LinkedMemberRow?)]]
 
-    /// The number of users who can always lose rooms without a confirmation.
-    private static let routineUsersMax = 10
-    /// The number of users above which a removal always needs a confirmation.
-    private static let unconfirmedUsersMax = 100
-
     /// The revisions on which the plan is based. A missing revision is zero.
     package var revisions: [RoomID: UInt64] = [:]
     /// The accounts that are not deactivated.
@@ -21,24 +16,23 @@ package struct MembershipPlan: Sendable {
     /// The joins, adoptions and changes of power levels.
     package private(set) var grants: Steps = [:]
     package private(set) var removals: Steps = [:]
-    /// The removals that wait for a confirmation.
-    package private(set) var held: Steps = [:]
-    /// The part of `held` that the rooms have yet to record.
-    package private(set) var newlyHeld: Steps = [:]
-
-    /// The users whose removal waits for a confirmation.
-    package var heldUsers: Set<UserID> { Self.users(in: held) }
-
-    private static func users(in steps: Steps) -> Set<UserID> {
-        Set(steps.values.joined().map(\.user))
-    }
+    /// The users whose removal waits for a confirmation, or will wait once it is screened.
+    package private(set) var heldUsers: Set<UserID> = []
+    /// The commands for the control partition that screen new removals and delete obsolete
+    /// decisions. Submit them, and then plan again.
+    package private(set) var screening: [Command.Action] = []
+    /// Whether a partial plan found a removal, which must be screened together with all others.
+    package private(set) var needsFullPlan = false
+    /// The rooms that each user loses if the removal is allowed.
+    private var losses: [UserID: [RoomID]] = [:]
 
     /// Creates a plan without steps.
     package init() {}
 
     /// - Parameter rooms: A view that was created before the read barrier of `groups`. The groups
     ///   are then at least as new as those on which the rooms' revisions are based.
-    fileprivate init(rooms: ReadView, groups: GroupView) throws {
+    /// - Parameter only: The rooms to plan, or nil for all. A partial plan removes no member.
+    fileprivate init(rooms: ReadView, groups: GroupView, only: Set<RoomID>? = nil) throws {
         var links: [RoomID: [GroupLink]] = [:]
         for partition in rooms.served {
             for (room, revision) in try rooms.reader(partition).linkedRooms() {
@@ -48,18 +42,23 @@ package struct MembershipPlan: Sendable {
         }
         let active = Set(try groups.users { !$1.isDeactivated })
         activeUsers = active
-        var members: [UserGroupID: [UserID]] = [:]
+        var loaded: [UserGroupID: Set<UserID>] = [:]
+        func members(of group: UserGroupRow) throws -> Set<UserID> {
+            let users = try loaded[group.id] ?? active.intersection(groups.members(of: group))
+            loaded[group.id] = users
+            return users
+        }
         for group in try groups.groups() {
-            let own = try groups.links(of: group)
-            guard !own.isEmpty else { continue }
-            members[group.id] = try groups.members(of: group).filter { active.contains($0) }
-            for link in own {
+            for link in try groups.links(of: group) {
                 for room in link.rooms { links[room, default: []].append(link) }
             }
         }
-        let memberSets = members.mapValues { Set($0) }
+        var scope = only
+        // The change of a room may be its upgrade.
+        for room in only ?? [] { scope?.formUnion((links[room] ?? []).map(\.roomID)) }
         var managed: Set<UserID> = []
-        for (roomID, linked) in links where groups.isServed(roomID) {
+        for (roomID, linked) in links
+        where scope?.contains(roomID) != false && groups.isServed(roomID) {
             guard let room = try rooms.room(roomID) else { continue }
             let rows = rooms.home(of: roomID)
             let records = try rows.linkedMembers(of: roomID)
@@ -70,7 +69,7 @@ package struct MembershipPlan: Sendable {
                     && groups.state(of: link) == .active
                 let previous = adds ? link.rooms.dropLast().last : nil
                 let inherited = try previous.map { try rows.linkedMembers(of: $0) } ?? [:]
-                for user in members[link.group.id] ?? [] {
+                for user in try members(of: link.group) {
                     let old = records[user]
                     guard adds || old != nil else { continue }
                     var row =
@@ -91,8 +90,8 @@ package struct MembershipPlan: Sendable {
             let allowed = try room.joinRules().allowedRooms.filter { links[$0] != nil }
             for (user, row) in records where row.isJoined && wanted[user] == nil {
                 guard let source = row.source else { continue }
-                let isAdmitted = ([source] + allowed).flatMap { links[$0] ?? [] }.contains {
-                    memberSets[$0.group.id]?.contains(user) == true
+                let isAdmitted = try ([source] + allowed).flatMap { links[$0] ?? [] }.contains {
+                    try members(of: $0.group).contains(user)
                 }
                 if isAdmitted || !groups.isServed(source) { wanted[user] = row }
             }
@@ -109,33 +108,55 @@ package struct MembershipPlan: Sendable {
                 }
             }
         }
-        decideHold(managedCount: managed.count)
+        guard only == nil else {
+            needsFullPlan = try losses.keys.contains {
+                try groups.control.removalState(.rooms, of: $0) != .held
+            }
+            return
+        }
+        let isComplete = rooms.store.withheld.isEmpty && groups.view.store.withheld.isEmpty
+        try screenLosses(among: managed.count, groups, isComplete: isComplete)
     }
 
     private mutating func planRemoval(of user: UserID, _ row: LinkedMemberRow, from room: RoomID) {
-        if !row.isManaged || !row.isJoined || row.removal == .confirmed {
+        if !row.isManaged || !row.isJoined {
             removals[room, default: []].append((user, nil))
-        } else if row.removal == .held {
-            held[room, default: []].append((user, row))
         } else {
-            var marked = row
-            marked.removal = .held
-            newlyHeld[room, default: []].append((user, marked))
+            losses[user, default: []].append(room)
         }
     }
 
-    /// Holds the new removals if they are unusually many, and otherwise releases them.
-    private mutating func decideHold(managedCount: Int) {
-        let count = Self.users(in: newlyHeld).count
-        // If some removals are held, the new ones may be the rest of the same change.
-        let limit = held.isEmpty ? min(managedCount / 10, Self.unconfirmedUsersMax) : 0
-        guard count <= max(limit, Self.routineUsersMax) else {
-            return held.merge(newlyHeld) { $0 + $1 }
+    /// Turns the allowed and confirmed losses into removals, and requests decisions about new ones.
+    private mutating func screenLosses(
+        among population: Int,
+        _ groups: GroupView,
+        isComplete: Bool
+    ) throws {
+        let allowed = try groups.control.removals(.rooms, .allowed)
+        let confirmed = try groups.control.removals(.rooms, .confirmed)
+        let held = try groups.control.removals(.rooms, .held)
+        var new: [UserID] = []
+        for (user, rooms) in losses.sorted(by: { $0.key < $1.key }) {
+            // These locks have been screened, so one departure needs at most one confirmation.
+            let locks = try groups.view.home(of: user).account(user)?.locks ?? []
+            if allowed.contains(user) || confirmed.contains(user)
+                || !locks.isDisjoint(with: [.byLDAP, .bySCIM])
+            {
+                for room in rooms { removals[room, default: []].append((user, nil)) }
+            } else if held.contains(user) {
+                heldUsers.insert(user)
+            } else {
+                new.append(user)
+            }
         }
-        for (room, steps) in newlyHeld {
-            for step in steps { removals[room, default: []].append((step.user, nil)) }
+        if allowed.count + new.count > RemovalKind.rooms.limit(among: population) {
+            heldUsers.formUnion(new)
         }
-        newlyHeld = [:]
+        screening = ScreenRemovals.commands(Removals(.rooms, .allowed, new), among: population)
+        guard isComplete else { return }
+        // A confirmation must not cover a later change.
+        let obsolete = held.union(confirmed).subtracting(losses.keys).sorted()
+        screening += ScreenRemovals.commands(Removals(.rooms, nil, obsolete))
     }
 }
 
@@ -150,11 +171,13 @@ extension ReadService {
 
     /// Waits for the read barriers, and returns a function that computes the current plan. Its
     /// cost is linear in the number of memberships, so do not call it on a request thread.
-    package func membershipPlanner() async throws -> @Sendable () throws -> MembershipPlan {
+    package func membershipPlanner(
+        only: Set<RoomID>? = nil
+    ) async throws -> @Sendable () throws -> MembershipPlan {
         let rooms = try await latestOfAll(.confirmedIfReachable)
         let groups = try await latestGroups()
         return {
-            try MembershipPlan(rooms: rooms, groups: groups)
+            try MembershipPlan(rooms: rooms, groups: groups, only: only)
         }
     }
 }

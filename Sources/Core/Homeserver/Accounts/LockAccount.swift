@@ -10,6 +10,8 @@ package struct AccountLocks: OptionSet, Sendable, Hashable {
     package static let byAdministrator = AccountLocks(rawValue: 1)
     /// The user's LDAP directory no longer permits the user to log in.
     package static let byLDAP = AccountLocks(rawValue: 2)
+    /// The SCIM provider has disabled or deleted the user.
+    package static let bySCIM = AccountLocks(rawValue: 4)
     /// A suspension, which is set and stored like a lock but lets the user log in and read.
     /// `AccountRow.locks` never contains it.
     package static let suspension = AccountLocks(rawValue: 0x80)

@@ -47,8 +47,10 @@ package enum Change: Sendable, Hashable {
     case integrations
     /// An administrator has changed the delivery cursor of a bot account.
     case deliveryCursor(userID: UserID)
-    /// A group, a link or the state of a linked room changed.
+    /// A group, a link or a decision about a removal changed.
     case groups
+    /// A user left a linked room, or its rules or the records of its linked members changed.
+    case linkedRoom(RoomID)
     case keyBlock
     case keysDestroyed([UInt64])
     /// An uploaded file was stored, removed or quarantined.
@@ -67,7 +69,7 @@ extension Change {
             .accessReplaced, .policy, .policiesReplaced:
             true
         case .room, .redaction, .receipts, .deviceLists, .membership, .user, .messagesDropped,
-            .groups,
+            .groups, .linkedRoom,
             .tokensRevoked, .profile, .deactivated, .locked, .outbox, .delayedEvent, .integrations,
             .deliveryCursor, .keyBlock, .keysDestroyed, .media, .partitionReplaced:
             false

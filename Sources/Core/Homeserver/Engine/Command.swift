@@ -73,6 +73,7 @@ package struct Command: Hashable, Sendable {
         case setRole(SetRole)
         case advanceApproval(AdvanceApproval)
         case changeGroups(ChangeGroups)
+        case screenRemovals(ScreenRemovals)
         case syncLinkedMembers(SyncLinkedMembers)
         case setInvitation(SetInvitation)
         case setServiceToken(SetServiceToken)
@@ -218,6 +219,7 @@ extension Command.Action {
         case .setRole(let command): command
         case .advanceApproval(let command): command
         case .changeGroups(let command): command
+        case .screenRemovals(let command): command
         case .syncLinkedMembers(let command): command
         case .setInvitation(let command): command
         case .setServiceToken(let command): command
@@ -356,6 +358,7 @@ extension Command.Action {
         case SetRole.kind: self = .setRole(try .read(version, from: &reader))
         case SetServiceToken.kind: self = .setServiceToken(try .read(version, from: &reader))
         case ChangeGroups.kind: self = .changeGroups(try .read(version, from: &reader))
+        case ScreenRemovals.kind: self = .screenRemovals(try .read(version, from: &reader))
         case SyncLinkedMembers.kind: self = .syncLinkedMembers(try .read(version, from: &reader))
         case SetInvitation.kind: self = .setInvitation(try .read(version, from: &reader))
         case AdministerRoom.kind: self = .administerRoom(try .read(version, from: &reader))

@@ -47,6 +47,7 @@ package enum Fact: Sendable, Hashable {
     case roleSet(RoleSet)
     case approvalSet(ApprovalSet)
     case groupChanged(GroupChanged)
+    case removalsSet(RemovalsSet)
     case linkedMemberSet(LinkedMemberSet)
     case invitationSet(InvitationSet)
     case serviceTokenSet(ServiceTokenSet)
@@ -179,6 +180,7 @@ package enum Fact: Sendable, Hashable {
         case .roleSet(let fact): fact
         case .approvalSet(let fact): fact
         case .groupChanged(let fact): fact
+        case .removalsSet(let fact): fact
         case .linkedMemberSet(let fact): fact
         case .invitationSet(let fact): fact
         case .serviceTokenSet(let fact): fact
@@ -324,6 +326,7 @@ package enum Fact: Sendable, Hashable {
         case RoleSet.kind: self = .roleSet(try read(version, &reader))
         case ServiceTokenSet.kind: self = .serviceTokenSet(try read(version, &reader))
         case GroupChanged.kind: self = .groupChanged(try read(version, &reader))
+        case RemovalsSet.kind: self = .removalsSet(try read(version, &reader))
         case LinkedMemberSet.kind: self = .linkedMemberSet(try read(version, &reader))
         case InvitationSet.kind: self = .invitationSet(try read(version, &reader))
         case ApprovalSet.kind: self = .approvalSet(try read(version, &reader))

@@ -4,6 +4,7 @@ package import GatewayCore
 package import Homeserver
 package import MatrixModel
 import Primitives
+import Projections
 import Queries
 
 /// The changes that give some users exactly the wanted local groups.
@@ -17,6 +18,9 @@ package struct GroupAssignment: Sendable {
     package init() {}
 }
 
+/// The membership of a user in a group.
+typealias GroupMember = (user: UserID, group: UserGroupRow)
+
 /// Administrative operations on groups. `GroupSync` applies their results to the rooms.
 package struct GroupAdministration: Sendable {
     private static let auditEntriesPerCommand = 50
@@ -24,6 +28,11 @@ package struct GroupAdministration: Sendable {
     let gateway: Gateway
 
     package init(_ gateway: Gateway) { self.gateway = gateway }
+
+    /// Whether groups can be stored, which needs a finalized upgrade.
+    var isAvailable: Bool {
+        get throws { try gateway.reading.localIntegrations().featureLevel() >= .integrations }
+    }
 
     /// Returns the names of a user's groups, including the built-in one.
     package func groupNames(of user: UserID) async throws -> [String] {
@@ -62,7 +71,7 @@ package struct GroupAdministration: Sendable {
     }
 
     /// Returns the changes that give each listed user exactly the named local groups. The users and
-    /// the groups need not exist yet.
+    /// the groups need not exist yet. The names of other sources' groups are ignored.
     package func plan(assigning wanted: [UserID: [String]]) async throws -> GroupAssignment {
         var missing: [ByteString: (name: String, users: Set<UserID>)] = [:]
         for (user, names) in wanted.sorted(by: { $0.key < $1.key }) {
@@ -73,9 +82,10 @@ package struct GroupAdministration: Sendable {
         let view = try await gateway.reading.latestGroups()
         let groups = try view.groups()
         var plan = GroupAssignment()
-        for group in groups where group.source == .local {
+        for group in groups where group.source != .builtIn {
             let users =
                 missing.removeValue(forKey: UserGroupRow.key(ofName: group.name))?.users ?? []
+            guard group.source == .local else { continue }
             let members = try view.members(of: group)
             for user in users.subtracting(members).sorted() {
                 plan.added.append((user, group.name))
@@ -104,7 +114,50 @@ package struct GroupAdministration: Sendable {
         }
         try await change(created.map(GroupChanged.group))
         let view = try await gateway.reading.latestGroups()
-        for user in Set(plan.added.map(\.user)) {
+        var groups: [ByteString: UserGroupRow] = [:]
+        for group in try view.groups() where group.source == .local {
+            groups[ByteString(group.name)] = group
+        }
+        func resolve(_ member: (user: UserID, group: String)) throws -> GroupMember {
+            guard let group = groups[ByteString(member.group)] else {
+                throw MatrixError.noSuchGroup
+            }
+            return (member.user, group)
+        }
+        try checkAccounts(plan.added.map(\.user), in: view)
+        try await commit(adding: plan.added.map(resolve), removing: plan.removed.map(resolve))
+    }
+
+    /// Creates an empty group. Throws `M_USER_IN_USE` if a group of any source has the name.
+    @discardableResult
+    package func create(
+        named name: String,
+        source: UserGroupRow.Source,
+        externalID: String = ""
+    ) async throws -> UserGroupRow {
+        let id = UserGroupID(random: gateway.node.random(UserGroupID.randomCount))
+        let row = UserGroupRow(id: id, name: name, source: source, externalID: externalID)
+        try await change([.group(row)])
+        return row
+    }
+
+    /// Adds and removes members of a group. The caller must act for the group's source.
+    package func changeMembers(
+        of group: UserGroupRow,
+        adding: [UserID],
+        removing: [UserID]
+    ) async throws {
+        let view = try await gateway.reading.latestGroups()
+        let added = try Set(adding).sorted().filter { try !view.control.isMember($0, of: group.id) }
+        let removed = try Set(removing).sorted().filter {
+            try view.control.isMember($0, of: group.id)
+        }
+        try checkAccounts(added, in: view)
+        try await commit(adding: added.map { ($0, group) }, removing: removed.map { ($0, group) })
+    }
+
+    private func checkAccounts(_ users: [UserID], in view: GroupView) throws {
+        for user in Set(users) {
             guard let account = try view.view.account(user), !account.isDeactivated,
                 !account.isIntegration, !account.isBridged
             else {
@@ -114,15 +167,12 @@ package struct GroupAdministration: Sendable {
                 )
             }
         }
-        var ids: [ByteString: UserGroupID] = [:]
-        for group in try view.groups() { ids[ByteString(group.name)] = group.id }
+    }
+
+    func commit(adding: [GroupMember], removing: [GroupMember]) async throws {
         // Additions come first, so that a user who moves keeps the rooms that both groups share.
-        for (members, isMember) in [(plan.added, true), (plan.removed, false)] {
-            let changes = try members.map { member -> GroupChanged in
-                guard let id = ids[ByteString(member.group)] else { throw MatrixError.noSuchGroup }
-                return .member(id, member.user, isMember: isMember)
-            }
-            try await change(changes)
+        for (members, isMember) in [(adding, true), (removing, false)] {
+            try await change(members.map { .member($0.group.id, $0.user, isMember: isMember) })
             try await audit(members, as: isMember ? "group.join" : "group.leave")
         }
     }
@@ -133,11 +183,14 @@ package struct GroupAdministration: Sendable {
     }
 
     /// Writes one audit entry for each user, so that a search finds it and an erasure covers it.
-    private func audit(_ members: [(user: UserID, group: String)], as action: String) async throws {
+    private func audit(_ members: [GroupMember], as action: String) async throws {
         let events = Dictionary(grouping: members, by: \.user).map { user, own -> AuditEvent in
             var event = AuditScope.event ?? AuditEvent(action)
             (event.action, event.subject) = (action, ByteString(user))
-            event.personal = AuditDetail.split("groups", own.map(\.group).joined(separator: "; "))
+            event.personal = AuditDetail.split(
+                "groups",
+                own.map(\.group.name).joined(separator: "; ")
+            )
             return event
         }
         for batch in events.batches(of: Self.auditEntriesPerCommand) {
@@ -148,7 +201,7 @@ package struct GroupAdministration: Sendable {
 
 extension CommandClient {
     fileprivate func changeGroups(_ changes: [GroupChanged]) async throws {
-        for batch in changes.batches(of: ChangeGroups.changesMax) {
+        for batch in changes.evenBatches(ofAtMost: ChangeGroups.changesMax) {
             try await perform(.changeGroups(ChangeGroups(batch)), in: .control)
         }
     }

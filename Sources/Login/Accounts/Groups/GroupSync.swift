@@ -3,7 +3,7 @@ import Commands
 import GatewayCore
 import Homeserver
 package import Logging
-import MatrixModel
+package import MatrixModel
 import Observability
 package import Platform
 import Primitives
@@ -21,6 +21,8 @@ package final class GroupSync: @unchecked Sendable {
     private static let planMilliseconds: UInt64 = 3_000
     /// The time between plans without a reported change.
     private static let idleMilliseconds: UInt64 = 60_000
+    /// The pause after a partial plan, as a multiple of its duration. Any member can cause one.
+    private static let partialPlanPauseFactor: UInt64 = 10
 
     private let accounts: AccountService
     private let leadership: Leadership
@@ -31,6 +33,10 @@ package final class GroupSync: @unchecked Sendable {
     private var plan = MembershipPlan()
     private var batches: ArraySlice<MembershipBatch> = []
     private var nextPlan = MonotonicTime.zero
+    /// The rooms that users have left or changed. Only these rooms need a new plan.
+    private let changedRooms = Shared<Set<RoomID>>([])
+    private var nextPartialPlan = MonotonicTime.zero
+    private var wasHolding = false
     /// The rooms whose last batch failed. They come last, so that they cannot block other rooms.
     private var failedRooms: Set<RoomID> = []
 
@@ -38,9 +44,13 @@ package final class GroupSync: @unchecked Sendable {
         self.accounts = accounts
         self.leadership = leadership
         self.logger = logger
-        accounts.gateway.reading.whenGroupsChange { [hasChanges, plannedUsers] user in
-            if let user, plannedUsers.withLock({ $0.contains(user) }) { return }
-            hasChanges.withLock { $0 = true }
+        accounts.gateway.reading.whenGroupsChange {
+            [hasChanges, plannedUsers, changedRooms] change in
+            switch change {
+            case .profile(let user) where plannedUsers.withLock({ $0.contains(user) }): break
+            case .linkedRoom(let room): changedRooms.withLock { _ = $0.insert(room) }
+            default: hasChanges.withLock { $0 = true }
+            }
         }
     }
 
@@ -51,10 +61,10 @@ package final class GroupSync: @unchecked Sendable {
     }
 
     private func step(_ run: JobRun) throws {
-        // A new plan could mistake the last part of a hold for a small removal.
-        let isDue = MonotonicTime.now >= nextPlan && batches.first?.purpose != .held
-        if isDue || batches.isEmpty && hasChanges.withLock({ $0 }) {
+        if MonotonicTime.now >= nextPlan || batches.isEmpty && hasChanges.withLock({ $0 }) {
             try makePlan()
+        } else if batches.isEmpty, MonotonicTime.now >= nextPartialPlan {
+            try planChangedRooms()
         }
         guard let batch = batches.popFirst() else {
             if !failedRooms.isEmpty { run.failWithoutLogging() }
@@ -68,6 +78,7 @@ package final class GroupSync: @unchecked Sendable {
             failedRooms.remove(batch.roomID)
         } catch {
             batches.removeAll { $0.roomID == batch.roomID }
+            nextPlan = min(nextPlan, MonotonicTime.now.adding(milliseconds: Self.planMilliseconds))
             guard (error as? MatrixError) != .changedMeanwhile else { return }
             failedRooms.insert(batch.roomID)
             throw error
@@ -77,26 +88,56 @@ package final class GroupSync: @unchecked Sendable {
     private func makePlan() throws {
         plannedUsers.withLock { $0 = [] }
         hasChanges.withLock { $0 = false }
+        changedRooms.withLock { $0 = [] }
         // After an error, the next run plans again.
         (batches, nextPlan) = ([], .zero)
         let gateway = accounts.gateway
-        let wasHolding = !plan.newlyHeld.isEmpty
+        try gateway.waiting { try await RemovalGuard(gateway).sweep() }
         plan =
             try gateway.reading.hasLinkedRooms()
             ? GroupAdministration(gateway).membershipPlan() : MembershipPlan()
+        if !plan.screening.isEmpty {
+            try gateway.waiting { [plan] in try await RemovalGuard(gateway).submit(plan.screening) }
+            plan = try GroupAdministration(gateway).membershipPlan()
+        }
         plannedUsers.withLock { $0 = plan.activeUsers }
-        var all = MembershipBatch.split(plan.newlyHeld, .held)
-        all += MembershipBatch.split(plan.removals, .revoked)
-        all += MembershipBatch.split(plan.grants, .granted)
+        let all = plannedBatches
         failedRooms.formIntersection(all.map(\.roomID))
         batches += all.filter { !failedRooms.contains($0.roomID) }
         batches += all.filter { failedRooms.contains($0.roomID) }
         nextPlan = MonotonicTime.now.adding(
             milliseconds: all.isEmpty ? Self.idleMilliseconds : Self.planMilliseconds
         )
-        guard !plan.newlyHeld.isEmpty, !wasHolding else { return }
-        let status = LogValue("\(plan.heldUsers.count) users; run `warbler group confirm`")
-        logger.log(.warning, "removals from rooms are waiting for confirmation", [.status: status])
+        try reportHold()
+    }
+
+    private var plannedBatches: [MembershipBatch] {
+        MembershipBatch.split(plan.removals, .revoked)
+            + MembershipBatch.split(plan.grants, .granted)
+    }
+
+    private func planChangedRooms() throws {
+        let rooms = changedRooms.withLock { rooms in
+            defer { rooms = [] }
+            return rooms
+        }
+        guard !rooms.isEmpty else { return }
+        let (start, due) = (MonotonicTime.now, nextPlan)
+        // After an error, the next run plans all rooms.
+        nextPlan = .zero
+        plan = try GroupAdministration(accounts.gateway).membershipPlan(only: rooms)
+        (batches, nextPlan) = (plannedBatches[...], plan.needsFullPlan ? MonotonicTime.zero : due)
+        let pause = MonotonicTime.now.milliseconds(since: start) * Self.partialPlanPauseFactor
+        nextPartialPlan = start.adding(milliseconds: pause)
+    }
+
+    private func reportHold() throws {
+        let gateway = accounts.gateway
+        let count = try gateway.reading.localGroups().control.heldUserCount()
+        defer { wasHolding = count > 0 }
+        guard count > 0, !wasHolding else { return }
+        let status = LogValue("\(count) users; run `warbler group confirm`")
+        logger.log(.warning, "removals are waiting for confirmation", [.status: status])
         for owner in gateway.owners {
             accounts.notify(owner, .removalsHeld, about: "warbler group confirm")
         }
@@ -106,7 +147,7 @@ package final class GroupSync: @unchecked Sendable {
 /// The steps of a plan that one command commits.
 private struct MembershipBatch: Sendable {
     /// The name under which the audit entry counts the steps.
-    enum Purpose: String { case held, confirmed, revoked, granted }
+    enum Purpose: String { case revoked, granted }
 
     let roomID: RoomID
     let purpose: Purpose
@@ -125,7 +166,7 @@ private struct MembershipBatch: Sendable {
         let view = gateway.reading.localView()
         let resolved = try steps.map { user, row -> SyncLinkedMembers.Step in
             // Only a join needs the profile and the key.
-            let member = row?.removal == .notHeld ? try view.account(user)?.member() : nil
+            let member = row != nil ? try view.account(user)?.member() : nil
             return .init(
                 member: member ?? Member(userID: user, keyID: 0, displayName: nil, avatarURL: nil),
                 row: row
@@ -146,44 +187,12 @@ private struct MembershipBatch: Sendable {
     }
 }
 
-/// The operations on plans. They block, so do not call them on a request thread.
 extension GroupAdministration {
-    private static let conflictsMax = 20
-
-    /// Returns the current difference between the groups and their rooms.
-    package func membershipPlan() throws -> MembershipPlan {
+    /// Returns the current difference between the groups and their rooms. It blocks.
+    package func membershipPlan(only: Set<RoomID>? = nil) throws -> MembershipPlan {
         let planner = try gateway.waiting {
-            try await gateway.reading.membershipPlanner()
+            try await gateway.reading.membershipPlanner(only: only)
         }
         return try planner()
-    }
-
-    /// Lets the membership job carry out the held removals.
-    ///
-    /// - Parameter limit: The number of users that the administrator has reviewed.
-    package func confirmRemovals(ofAtMost limit: Int) throws {
-        for _ in 0..<Self.conflictsMax {
-            var plan = try membershipPlan()
-            guard plan.heldUsers.count <= limit else {
-                throw MatrixError.invalidParam(
-                    "\(plan.heldUsers.count) users are now waiting for removal. Review them again."
-                )
-            }
-            var confirmed = plan.held
-            for (room, steps) in plan.held {
-                for index in steps.indices { confirmed[room]?[index].row?.removal = .confirmed }
-            }
-            var conflicts: Set<RoomID> = []
-            for batch in MembershipBatch.split(confirmed, .confirmed)
-            where !conflicts.contains(batch.roomID) {
-                do {
-                    try batch.commit(&plan, gateway)
-                } catch let error as MatrixError where error == .changedMeanwhile {
-                    conflicts.insert(batch.roomID)
-                }
-            }
-            if conflicts.isEmpty { return }
-        }
-        throw MatrixError.unavailable("The rooms are still changing. Confirm the removals again.")
     }
 }

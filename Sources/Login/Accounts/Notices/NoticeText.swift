@@ -93,7 +93,7 @@ extension AccountNotice {
             )
         case .removalsHeld:
             Text(
-                "A change of groups would remove many users from rooms. To review the removals, run"
+                "A change would lock many users or remove them from rooms. To review the change, run"
             )
         case .integrationPaused:
             Text("An integration was paused because its deliveries kept failing")

@@ -97,6 +97,7 @@ extension AccountService {
         // that role.
         if try await account(of: identity)?.userID == user {
             try await GroupRoles(gateway).syncGroupRole(identity.provider, giving: nil, to: user)
+            try await OIDCGroups(gateway).assign([], at: identity.provider, to: user)
         }
         try await change(.unlink(identity))
         // The mapping row alone grants no access, and `recordIdentityMove` needs it.
@@ -104,7 +105,7 @@ extension AccountService {
         if try await owner(of: identity) == user { try await setMapping(identity, to: nil) }
     }
 
-    private func owner(of identity: ExternalIdentity) async throws -> UserID? {
+    func owner(of identity: ExternalIdentity) async throws -> UserID? {
         let name = oauth.externalNames.name(of: identity.subject, at: identity.provider)
         return try await gateway.reading.latest([ByteString(name)]).externalAccount(name)
     }

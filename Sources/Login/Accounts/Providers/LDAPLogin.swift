@@ -111,6 +111,7 @@ extension AccountCall {
             }
             guard try suffices(account) else { return nil }
             try await accounts.confirm(identity, of: account.userID, as: externalUser)
+            try await LDAPImport(accounts).copyEmail(of: externalUser, to: account)
             guard account.locks.contains(.byLDAP) else { return account }
             // The LDAP server has just accepted the user, so unlock the account without waiting for
             // the next LDAP sync.

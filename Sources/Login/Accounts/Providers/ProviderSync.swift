@@ -1,11 +1,14 @@
 package import Configuration
 import GatewayCore
+import Homeserver
 package import IdentityProviders
 package import Logging
 package import MatrixModel
 import Observability
 package import Platform
 import Primitives
+import Projections
+import Queries
 import Synchronization
 
 /// A service that locks the accounts of users whom LDAP or an OIDC provider no longer accepts, and
@@ -14,7 +17,7 @@ import Synchronization
 /// Every node queries LDAP so that it can report the status. Only the leader of the control
 /// partition queries OIDC providers and changes accounts.
 ///
-/// `@unchecked Sendable`: `lastLogged` is accessed only on the job's queue.
+/// `@unchecked Sendable`: the mutable state is accessed only on the job's queue.
 package final class ProviderSync: @unchecked Sendable {
     /// The kind of provider whose users an instance checks.
     package enum Kind: String, Sendable {
@@ -41,6 +44,7 @@ package final class ProviderSync: @unchecked Sendable {
     private let logger: Logger
     private let found = Mutex<Problem?>(nil)
     private var lastLogged: Problem?
+    private var notImportedCount = 0
 
     /// Creates the sync for the accounts of `service`. Returns nil if no provider of this kind is
     /// configured.
@@ -83,10 +87,10 @@ package final class ProviderSync: @unchecked Sendable {
         do {
             let plan = try service.gateway.waiting { [self] in try await queryProvider(run) }
             var problem = plan.skipped.isEmpty ? nil : Problem.skipped(plan.skipped)
-            if let failure = plan.failure { problem = .failed(failure) }
-            if needsConfirmation(plan) {
+            if try needsConfirmation(plan) {
                 problem = .suspicious(missing: plan.missing.count, of: plan.total)
             }
+            if let failure = plan.failure { problem = .failed(failure) }
             found.withLock { [problem] in $0 = problem }
             return plan
         } catch let failure as LDAPFailure {
@@ -103,13 +107,29 @@ package final class ProviderSync: @unchecked Sendable {
         let missing = try await directory.missing(among: members.flatMap(\.subjects))
         var plan = ProviderSyncPlan(of: members, missing: missing)
         plan.skipped = skipped
+        // Each missing user was looked up by identifier, so the locks do not depend on the listing.
+        do throws(LDAPFailure) { plan.listing = try await directory.listing() } catch {
+            plan.failure = "\(error)"
+        }
         return plan
     }
 
     /// Returns whether an administrator must confirm a plan. An OIDC plan needs no confirmation,
     /// because users remove a mistaken lock by signing in.
-    private func needsConfirmation(_ plan: ProviderSyncPlan) -> Bool {
-        kind == .ldap && plan.isSuspicious
+    private func needsConfirmation(_ plan: ProviderSyncPlan) throws -> Bool {
+        guard kind == .ldap else { return false }
+        let held = try service.gateway.reading.localGroups().control.removals(.byLDAP, .held)
+        return plan.missing.count > RemovalKind.byLDAP.limit(among: plan.total)
+            || !held.isDisjoint(with: plan.missing)
+    }
+
+    /// Withdraws the held locks of users who are back, and returns the accounts to lock now.
+    private func screen(_ plan: ProviderSyncPlan, isConfirmed: Bool) async throws -> [UserID] {
+        guard kind == .ldap, !isConfirmed else { return plan.missing }
+        let removals = RemovalGuard(service.gateway)
+        let withdrawn = try await removals.heldUsers(for: .byLDAP).subtracting(plan.missing)
+        try await removals.forget(withdrawn.sorted() + plan.returned, .byLDAP)
+        return try await removals.screen(plan.missing, .byLDAP, among: plan.total)
     }
 
     /// Locks and unlocks accounts according to `plan`. An account that cannot be changed does not
@@ -122,10 +142,10 @@ package final class ProviderSync: @unchecked Sendable {
         isConfirmed: Bool,
         during run: JobRun = JobRun()
     ) throws {
-        let locksMissing = isConfirmed || !needsConfirmation(plan)
-        let changes =
-            plan.returned.map { ($0, false) }
-            + (locksMissing ? plan.missing : []).map { ($0, true) }
+        let locked = try service.gateway.waiting { [self] in
+            try await screen(plan, isConfirmed: isConfirmed)
+        }
+        let changes = plan.returned.map { ($0, false) } + locked.map { ($0, true) }
         var changed = 0
         var failure: (any Error)?
         for (user, isLocked) in changes where !run.isCancelled {
@@ -145,11 +165,32 @@ package final class ProviderSync: @unchecked Sendable {
                 [.count: LogValue(changed)]
             )
         }
-        if kind == .ldap, locksMissing {
-            try service.gateway.waiting { [self] in try await accounts.syncLDAPGroups() }
+        try service.gateway.waiting { [self] in
+            guard kind == .ldap else {
+                return try await OIDCGroups(service.gateway).removeUnlinkedMembers()
+            }
+            if isConfirmed {
+                try await RemovalGuard(service.gateway).forget(locked, .byLDAP)
+                try await RemovalGuard(service.gateway).forgetAll(.allowed, .byLDAP)
+            }
+            if locked.count == plan.missing.count { try await accounts.syncLDAPGroups() }
         }
         if let failure { throw failure }
-        if isConfirmed { found.withLock { $0 = nil } }
+        if isConfirmed { found.withLock { $0 = plan.failure.map(Problem.failed) } }
+    }
+
+    private func importEntries(of listing: LDAPListing, during run: JobRun) throws {
+        let count = try service.gateway.waiting { [self] in
+            try await LDAPImport(service).apply(listing) { [self] in leads() && !run.isCancelled }
+            return try await LDAPImport(service).namesNotImported(from: listing).count
+        }
+        defer { notImportedCount = count }
+        guard count > notImportedCount else { return }
+        logger.log(
+            .warning,
+            "LDAP entries were not imported; run `warbler ldap check`",
+            [.count: LogValue(count)]
+        )
     }
 
     private func lock(_ user: UserID, _ isLocked: Bool) async throws {
@@ -164,6 +205,7 @@ package final class ProviderSync: @unchecked Sendable {
         do {
             let plan = try makePlan(during: run)
             if isLeader { try apply(on: plan, isConfirmed: false, during: run) }
+            if isLeader, let listing = plan.listing { try importEntries(of: listing, during: run) }
         } catch {
             if problem == nil { run.fail(with: error) }
             run.runAgain(after: .seconds(min(pauseSeconds, Self.retrySeconds)))
@@ -188,7 +230,7 @@ package final class ProviderSync: @unchecked Sendable {
         case (.failed(let reason), _):
             logger.log(
                 .error,
-                "LDAP query failed; LDAP logins and sync are unavailable",
+                "LDAP query failed; retrying",
                 [.code: LogValue(.ldapUnreachable), .reason: LogValue(reason)]
             )
         case (.suspicious(let missing, _), _):

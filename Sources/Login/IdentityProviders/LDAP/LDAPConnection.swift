@@ -9,6 +9,24 @@ struct LDAPEntry: Sendable {
     let dn: String
     /// The values of the requested attributes, by attribute name.
     let values: [ByteString: [[UInt8]]]
+
+    /// Returns the values of an attribute that are valid UTF-8.
+    func texts(_ attribute: String) -> [String] {
+        (values[ByteString(attribute)] ?? []).compactMap { String(validating: $0, as: UTF8.self) }
+    }
+
+    /// Returns the form in which DNs are compared, which ignores case, spacing and escaping.
+    static func key(ofDN dn: String) -> ByteString {
+        var normal: UnsafeMutablePointer<CChar>?
+        defer { ldap_memfree(normal) }
+        ldap_dn_normalize(
+            dn,
+            UInt32(LDAP_DN_FORMAT_LDAP),
+            &normal,
+            UInt32(LDAP_DN_FORMAT_LDAPV3 | LDAP_DN_PRETTY)
+        )
+        return ByteString((normal.map { String(cString: $0) } ?? dn).lowercased())
+    }
 }
 
 /// A blocking connection to an LDAP server, for use by one thread at a time.
@@ -27,6 +45,10 @@ final class LDAPConnection: @unchecked Sendable {
 
     /// The maximum response size, which exceeds that of any legitimate user entry.
     private static let responseBytesMax = 1 << 20
+    /// The maximum response size if groups are read, which suffices for 100,000 members.
+    private static let groupBytesMax = 16 << 20
+    private static let pageSize: Int32 = 200
+    private static let pagesMax = 2_500
 
     /// Connects and establishes TLS, unless the settings disable TLS.
     init(
@@ -42,7 +64,7 @@ final class LDAPConnection: @unchecked Sendable {
             descriptor,
             address.description,
             caFile,
-            Self.responseBytesMax,
+            settings.groupFilter == nil ? Self.responseBytesMax : Self.groupBytesMax,
             &handle
         )
         guard result == LDAP_SUCCESS, let handle else {
@@ -134,20 +156,89 @@ final class LDAPConnection: @unchecked Sendable {
         guard result == LDAP_SUCCESS || result == LDAP_SIZELIMIT_EXCEEDED && isSample else {
             throw failure(result)
         }
+        return entries(in: response, settings.attributes)
+    }
+
+    /// Returns all entries below `base` that match `filter`, or throws if the result is incomplete.
+    ///
+    /// - Parameter time: The timeout for each page.
+    func searchAll(
+        _ filter: String,
+        below base: String,
+        attributes: [String],
+        withinMilliseconds time: UInt64
+    ) throws(LDAPFailure) -> [LDAPEntry] {
+        var cookie = berval()
+        defer { ldap_memfree(cookie.bv_val) }
+        var found: [LDAPEntry] = []
+        for _ in 0..<Self.pagesMax {
+            var response: OpaquePointer?
+            defer { ldap_msgfree(response) }
+            var control: UnsafeMutablePointer<LDAPControl>?
+            defer { ldap_control_free(control) }
+            // The control is not critical: a server without paging returns all entries or an error.
+            try check(ldap_create_page_control(handle, Self.pageSize, &cookie, 0, &control))
+            var controls = [control, nil]
+            let scope = Int32(warbler_ldap_subtree)
+            let result = withCStrings(attributes) { names in
+                withTimeout(time) {
+                    ldap_search_ext_s(
+                        handle,
+                        base,
+                        scope,
+                        filter,
+                        names,
+                        0,
+                        &controls,
+                        nil,
+                        nil,
+                        0,
+                        &response
+                    )
+                }
+            }
+            try check(result)
+            found += entries(in: response, attributes)
+            let next = try nextCookie(in: response)
+            ldap_memfree(cookie.bv_val)
+            cookie = next
+            if cookie.bv_len == 0 { return found }
+        }
+        throw LDAPFailure(.other, "too many entries; use a more restrictive filter")
+    }
+
+    /// Returns the cookie for the next page (RFC 2696), which is empty after the last page. The
+    /// caller frees its bytes.
+    private func nextCookie(in response: OpaquePointer?) throws(LDAPFailure) -> berval {
+        var controls: UnsafeMutablePointer<UnsafeMutablePointer<LDAPControl>?>?
+        defer { ldap_controls_free(controls) }
+        try check(ldap_parse_result(handle, response, nil, nil, nil, nil, &controls, 0))
+        var (cookie, estimate) = (berval(), Int32(0))
+        if let page = ldap_control_find(LDAP_CONTROL_PAGEDRESULTS, controls, nil) {
+            try check(ldap_parse_pageresponse_control(handle, page, &estimate, &cookie))
+        }
+        return cookie
+    }
+
+    private func check(_ result: Int32) throws(LDAPFailure) {
+        guard result == LDAP_SUCCESS else { throw failure(result) }
+    }
+
+    private func entries(in response: OpaquePointer?, _ attributes: [String]) -> [LDAPEntry] {
         var entries: [LDAPEntry] = []
         var next = ldap_first_entry(handle, response)
         while let entry = next {
-            entries.append(read(entry))
+            entries.append(read(entry, attributes))
             next = ldap_next_entry(handle, entry)
         }
         return entries
     }
 
-    private func read(_ entry: OpaquePointer) -> LDAPEntry {
+    private func read(_ entry: OpaquePointer, _ attributes: [String]) -> LDAPEntry {
         let dn = ldap_get_dn(handle, entry)
         defer { ldap_memfree(dn) }
         var values: [ByteString: [[UInt8]]] = [:]
-        for name in settings.attributes {
+        for name in attributes {
             guard let found = ldap_get_values_len(handle, entry, name) else { continue }
             defer { ldap_value_free_len(found) }
             values[ByteString(name)] = (0..<Int(ldap_count_values_len(found))).compactMap {

@@ -130,9 +130,57 @@ package final class LDAPDirectory: Sendable {
         }
     }
 
-    /// Throws unless a search can find at least one user.
+    /// Returns all users and groups, or nil if no group filter is set. Throws if the result is
+    /// incomplete or empty.
+    package func listing() async throws(LDAPFailure) -> LDAPListing? {
+        guard let groupFilter = settings.groupFilter else { return nil }
+        return try await run { [self] () throws(LDAPFailure) -> LDAPListing? in
+            let users = try all(settings.filter, below: settings.base, ["memberOf"])
+            let groups: [LDAPListing.Item]
+            do throws(LDAPFailure) {
+                groups = try all(
+                    groupFilter,
+                    below: settings.groupBase,
+                    LDAPListing.groupAttributes
+                )
+            } catch {
+                guard error.cause == .noBase || error.cause == .badFilter else { throw error }
+                throw LDAPFailure(.noGroups, error.detail)
+            }
+            let listing = LDAPListing(users: users, groups: groups)
+            guard listing.groups.values.contains(where: { !$0.members.isEmpty }) else {
+                throw LDAPFailure(.noGroups)
+            }
+            return listing
+        }
+    }
+
+    private func all(
+        _ filter: String,
+        below base: String,
+        _ attributes: [String]
+    ) throws(LDAPFailure) -> [LDAPListing.Item] {
+        let names = Array(Set(settings.attributes + attributes))
+        let entries = try use(.search) { connection throws(LDAPFailure) in
+            try connection.searchAll(
+                filter,
+                below: base,
+                attributes: names,
+                withinMilliseconds: Self.longSearchMilliseconds
+            )
+        }
+        var items: [LDAPListing.Item] = []
+        for entry in entries {
+            guard let identity = user(entry) else { throw LDAPFailure(.noIdentifier) }
+            items.append((entry, identity))
+        }
+        return items
+    }
+
+    /// Throws unless a search can find at least one user, and the groups can be read.
     package func check() async throws(LDAPFailure) {
         try await run { [self] () throws(LDAPFailure) in try checkVisibility() }
+        _ = try await listing()
     }
 
     /// Throws unless at least one user is visible. A service account without read permission
@@ -167,19 +215,16 @@ package final class LDAPDirectory: Sendable {
     }
 
     private func user(_ entry: LDAPEntry) -> ExternalUser? {
-        func text(_ attribute: String) -> String? {
-            entry.values[ByteString(attribute)]?.first.flatMap {
-                String(validating: $0, as: UTF8.self)
-            }
-        }
         guard let id = entry.values[ByteString(settings.idAttribute)]?.first,
             let subject = LDAPIdentifier.text(of: id, in: settings.idAttribute)
         else { return nil }
-        return ExternalUser(
+        var user = ExternalUser(
             subject: subject,
-            name: text(settings.nameAttribute),
-            displayName: text(settings.displayNameAttribute)
+            name: entry.texts(settings.nameAttribute).first,
+            displayName: entry.texts(settings.displayNameAttribute).first
         )
+        user?.email = entry.texts("mail").first
+        return user
     }
 
     // MARK: Threads and connections

@@ -16,6 +16,8 @@ package struct LDAPFailure: Error, Sendable, Equatable, CustomStringConvertible 
         case noBase
         /// No entry matches the filter.
         case noEntries
+        /// No group with members is visible.
+        case noGroups
         /// An entry lacks the identifier attribute.
         case noIdentifier
         /// Several entries match one user.
@@ -63,6 +65,9 @@ package struct LDAPFailure: Error, Sendable, Equatable, CustomStringConvertible 
         case .noEntries:
             "no LDAP entry matches `ldap.filter`, or `ldap.bind_dn` has no permission to read "
                 + "the matching entries"
+        case .noGroups:
+            "no LDAP group with members was found; check `ldap.group_base`, `ldap.group_filter` "
+                + "and the permissions of `ldap.bind_dn`"
         case .noIdentifier:
             "an LDAP entry lacks the attribute in `ldap.id_attribute`, or `ldap.bind_dn` has no "
                 + "permission to read that attribute"

@@ -23,6 +23,9 @@ package struct LDAPSettings: Sendable, Equatable {
     /// The attribute that contains an identifier which never changes and is never reassigned.
     package var idAttribute: String
     package var roles: [GroupRoleMapping]
+    /// The filter that selects groups. Nil disables the import of groups and accounts.
+    package var groupFilter: String?
+    var groupBase: String
 
     /// The timeout for connecting and for each request.
     package var timeoutMilliseconds: UInt64 = 4_000
@@ -59,6 +62,8 @@ package struct LDAPSettings: Sendable, Equatable {
         displayNameAttribute = configuration.displayNameAttribute
         idAttribute = configuration.idAttribute
         title = configuration.title
+        groupFilter = configuration.groupFilter
+        groupBase = configuration.groupBase ?? base
         roles = configuration.roles.compactMap { GroupRoleMapping($0) }
     }
 
@@ -74,7 +79,7 @@ package struct LDAPSettings: Sendable, Equatable {
         )
     }
 
-    var attributes: [String] { [idAttribute, nameAttribute, displayNameAttribute] }
+    var attributes: [String] { [idAttribute, nameAttribute, displayNameAttribute, "mail"] }
 }
 
 /// The address of one LDAP server.

@@ -67,7 +67,7 @@ package final class OpenIDClient: Sendable {
         let known = try await metadata.value(notOlderThan: Self.aliveMilliseconds)
         var scope = "openid profile"
         if provider.needsEmailScope { scope += " email" }
-        if known.hasGroupsScope, !provider.roles.isEmpty { scope += " groups" }
+        if known.hasGroupsScope, provider.needsGroups { scope += " groups" }
         if known.hasOfflineScope, provider.revalidates { scope += " offline_access" }
         var fields: [(name: String, value: String)] = [
             ("response_type", "code"), ("client_id", provider.clientID),
@@ -108,7 +108,7 @@ package final class OpenIDClient: Sendable {
             try claims.checkLogin(login, at: provider, now: seconds)
         }
         let isNamed = claims.values[provider.usernameClaim]?.string != nil
-        let lacksGroups = !provider.roles.isEmpty && claims.values[provider.groupsClaim] == nil
+        let lacksGroups = provider.needsGroups && claims.values[provider.groupsClaim] == nil
         let userInfo =
             isNamed && !lacksGroups ? nil : await userInfo(of: claims, by: tokens, metadata)
         var user = try validating { () throws(JWTError) in

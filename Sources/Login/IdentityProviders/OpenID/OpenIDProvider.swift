@@ -32,6 +32,8 @@ package struct OpenIDProvider: Sendable, CustomStringConvertible, CustomReflecta
     package var usernameClaim = "preferred_username"
     package var displayNameClaim = "name"
     package var groupsClaim = "groups"
+    /// Whether each login copies the groups claim to the user's groups.
+    package var syncsGroups = false
     /// The claims that an ID token must have, with the accepted values of each.
     package var requiredClaims: [String: [String]] = [:]
 
@@ -51,6 +53,8 @@ package struct OpenIDProvider: Sendable, CustomStringConvertible, CustomReflecta
 
     package var description: String { "OpenIDProvider(\(id))" }
     package var customMirror: Mirror { Mirror(self, children: ["id": id]) }
+
+    var needsGroups: Bool { syncsGroups || !roles.isEmpty }
 
     /// Whether a configured claim needs the scope `email`.
     var needsEmailScope: Bool {
@@ -103,6 +107,7 @@ extension OpenIDProvider {
         usernameClaim = provider.usernameClaim
         displayNameClaim = provider.displayNameClaim
         groupsClaim = provider.groupsClaim
+        syncsGroups = provider.syncsGroups
         for item in provider.requiredClaims {
             let name = String(item.prefix { $0 != "=" })
             requiredClaims[name, default: []].append(String(item.dropFirst(name.count + 1)))

@@ -9,6 +9,7 @@ package struct TokenClaims: Sendable {
     /// The maximum age of a logout token. Providers send these tokens immediately.
     package static let logoutSeconds: Double = 600
     private static let logoutEvent = "http://schemas.openid.net/event/backchannel-logout"
+    private static let groupsMax = 1_000
 
     package let values: JSONValue
     package init(_ values: JSONValue) { self.values = values }
@@ -104,6 +105,13 @@ package struct TokenClaims: Sendable {
         guard var user else { throw .subject }
         let groups = values[provider.groupsClaim] ?? userInfo?[provider.groupsClaim]
         user.role = provider.roles.first { Self.matches(groups, $0.group) }?.role
+        // Entra ID refers to another service if a user has too many groups for a token.
+        let isPartial = values["_claim_names"]?[provider.groupsClaim] != nil
+        if provider.syncsGroups, !isPartial, let groups {
+            let items = groups.elements ?? [groups]
+            let names = items.compactMap(\.string)
+            if names.count == items.count, names.count <= Self.groupsMax { user.groups = names }
+        }
         return user
     }
 

@@ -7,6 +7,7 @@ import Homeserver
 import MatrixModel
 import MatrixRules
 import Primitives
+import Projections
 import Queries
 
 /// The commands for groups and their links to rooms.
@@ -29,7 +30,7 @@ extension AdminCommands {
         try withGroups { view in
             GroupListResponse(
                 groups: try view.groups().map { try view.summary(of: $0, view.members(of: $0)) },
-                heldRemovals: Int64(try view.heldUserCount())
+                heldRemovals: Int64(try view.control.heldUserCount())
             )
         }
     }
@@ -63,24 +64,24 @@ extension AdminCommands {
 
     func createGroup(_ request: GroupRequest) throws(AdminFailure) -> GroupChangeResponse {
         let id = UserGroupID(random: gateway.node.random(UserGroupID.randomCount))
-        return try storeGroup(id, named: request.group)
+        return try store(UserGroupRow(id: id, name: request.group))
     }
 
     func renameGroup(_ request: GroupRenameRequest) throws(AdminFailure) -> GroupChangeResponse {
-        try storeGroup(localGroup(request.group).id, named: request.to)
+        // An OIDC claim can contain IDs instead of names.
+        var group = try editableGroup(request.group, from: [.local, .oidc])
+        group.name = request.to
+        return try store(group)
     }
 
-    private func storeGroup(
-        _ id: UserGroupID,
-        named name: String
-    ) throws(AdminFailure) -> GroupChangeResponse {
-        if let problem = UserGroupRow.problem(withName: name) { throw .badArgument(problem) }
-        try changeGroups([.group(UserGroupRow(id: id, name: name))])
-        return GroupChangeResponse(group: name)
+    private func store(_ group: UserGroupRow) throws(AdminFailure) -> GroupChangeResponse {
+        if let problem = UserGroupRow.problem(withName: group.name) { throw .badArgument(problem) }
+        try changeGroups([.group(group)])
+        return GroupChangeResponse(group: group.name)
     }
 
     func deleteGroup(_ request: GroupRequest) throws(AdminFailure) -> GroupChangeResponse {
-        let group = try localGroup(request.group)
+        let group = try editableGroup(request.group, from: [.local, .ldap, .oidc, .scim])
         try changeGroups([.deletion(group.id)])
         return response(afterRemovalFrom: group)
     }
@@ -92,27 +93,26 @@ extension AdminCommands {
         guard (1...Self.groupUsersPerRequest).contains(request.users.count) else {
             throw .badArgument("Name 1 to \(Self.groupUsersPerRequest) users.")
         }
-        let group = try localGroup(request.group)
-        let assignment = try withGroups { view -> GroupAssignment in
-            let members = Set(try view.members(of: group))
-            var assignment = GroupAssignment()
-            for user in Set(
-                try request.users.map { try AccountAdministration(accountService).userID($0) }
-            ) {
+        let group = try editableGroup(request.group, from: [.local])
+        let users = try withGroups { view in
+            try request.users.map { name -> UserID in
+                let user = try AccountAdministration(accountService).userID(name)
                 // A mistyped name must not look like a successful removal.
-                guard try members.contains(user) || view.view.account(user) != nil else {
+                guard
+                    try view.control.isMember(user, of: group.id) || view.view.account(user) != nil
+                else {
                     throw MatrixError.notFound("User \(user) does not exist.")
                 }
-                guard members.contains(user) != areMembers else { continue }
-                if areMembers {
-                    assignment.added.append((user, group.name))
-                } else {
-                    assignment.removed.append((user, group.name))
-                }
+                return user
             }
-            return assignment
         }
-        try waiting { try await groupAdministration.apply(assignment) }
+        try waiting {
+            try await groupAdministration.changeMembers(
+                of: group,
+                adding: areMembers ? users : [],
+                removing: areMembers ? [] : users
+            )
+        }
         return areMembers
             ? GroupChangeResponse(group: group.name) : response(afterRemovalFrom: group)
     }
@@ -207,14 +207,16 @@ extension AdminCommands {
     }
 
     func groupStatus() throws(AdminFailure) -> GroupStatusResponse {
+        let locks = try waiting { try await RemovalGuard(gateway).heldLocks() }
         do {
             let plan = try groupAdministration.membershipPlan()
-            let counts = [plan.grants, plan.removals, plan.newlyHeld].map {
+            let counts = [plan.grants, plan.removals].map {
                 $0.values.joined().count
             }
             return GroupStatusResponse(
-                pendingChanges: Int64(counts.reduce(0, +)),
-                heldUsers: plan.heldUsers.sorted().map(\.raw)
+                pendingChanges: Int64(counts.reduce(plan.screening.count, +)),
+                heldUsers: plan.heldUsers.sorted().map(\.raw),
+                heldLocks: locks.sorted().map(\.raw)
             )
         } catch {
             throw failure(for: error)
@@ -223,16 +225,50 @@ extension AdminCommands {
 
     func confirmRemovals(_ request: GroupConfirmRequest) throws(AdminFailure) -> GroupStatusResponse
     {
-        do { try groupAdministration.confirmRemovals(ofAtMost: Int(request.count)) } catch {
-            throw failure(for: error)
+        let status = try groupStatus()
+        guard status.heldCount <= request.count else {
+            throw .badArgument(
+                "\(status.heldCount) removals and locks are now waiting. Review them again."
+            )
+        }
+        try waiting {
+            try await RemovalGuard(gateway).confirm(
+                rooms: Set(status.heldUsers.map { UserID(trusted: $0) }),
+                locks: Set(status.heldLocks.map { UserID(trusted: $0) })
+            )
         }
         return try groupStatus()
     }
 
-    private func localGroup(_ name: String) throws(AdminFailure) -> UserGroupRow {
+    func discardHeldLocks() throws(AdminFailure) -> GroupStatusResponse {
+        try waiting { try await RemovalGuard(gateway).forgetAll(.held, .bySCIM) }
+        return try groupStatus()
+    }
+
+    /// Returns the members of the groups that LDAP, OIDC and SCIM maintain, by the keys of their names.
+    func membersOfSourcedGroups() throws(AdminFailure) -> [ByteString: Set<UserID>] {
+        try withGroups { view in
+            var members: [ByteString: Set<UserID>] = [:]
+            for group in try view.groups() where group.source != .local && group.source != .builtIn
+            {
+                members[UserGroupRow.key(ofName: group.name)] = Set(try view.members(of: group))
+            }
+            return members
+        }
+    }
+
+    private func editableGroup(
+        _ name: String,
+        from sources: [UserGroupRow.Source]
+    ) throws(AdminFailure) -> UserGroupRow {
         let group = try withGroups { try $0.group(named: name) }
-        guard group.source == .local else {
+        guard group.source != .builtIn else {
             throw .badArgument("The server maintains \(group.name). You can change only its links.")
+        }
+        guard sources.contains(group.source) else {
+            throw .badArgument(
+                "\(group.name) comes from \(group.source.name.uppercased()). Change the group there."
+            )
         }
         return group
     }
@@ -252,7 +288,7 @@ extension GroupView {
     fileprivate func summary(of group: UserGroupRow, _ members: [UserID]) throws -> GroupSummary {
         GroupSummary(
             name: group.name,
-            source: group.source == .local ? "local" : "built-in",
+            source: group.source.name,
             members: Int64(members.count),
             rooms: Int64(try linkCount(of: group)),
             id: group.id.raw

@@ -20,13 +20,19 @@ extension AdminCommands {
         do {
             let plan = try providerSync.makePlan()
             if isConfirmed { try providerSync.apply(on: plan, isConfirmed: true) }
-            return LDAPResponse(
+            var response = LDAPResponse(
                 users: Int64(plan.total),
                 missing: plan.missing.map(\.raw),
                 reappeared: plan.returned.map(\.raw),
                 state: isConfirmed
                     ? "missing users were locked" : providerSync.problem?.text ?? "ok"
             )
+            if let listing = plan.listing {
+                response.notImported = try waiting {
+                    try await LDAPImport(accountService).namesNotImported(from: listing)
+                }
+            }
+            return response
         } catch let failure as LDAPFailure {
             throw AdminFailure(.ldapUnreachable, "\(failure)")
         } catch {

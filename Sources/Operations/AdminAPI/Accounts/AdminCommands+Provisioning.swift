@@ -79,6 +79,9 @@ extension AdminCommands {
             let advice = "\nThe import is incomplete. Import the same file again to complete it."
             throw AdminFailure(code: error.code, message: error.message + advice)
         }
+        if !assignment.removed.isEmpty, let held = try? groupStatus().heldUsers, !held.isEmpty {
+            response.heldRemovals = Int64(held.count)
+        }
         return response
     }
 
@@ -120,6 +123,7 @@ extension AdminCommands {
         }
         var planned: [(row: UserFile.Row, change: AccountChange)] = []
         var firstLines: [[String]: Int] = [:]
+        let sourced = try membersOfSourcedGroups()
         for (row, result) in zip(rows, results) {
             let change = try? result.get()
             let user = try? accounts.userID(row.details.name)
@@ -137,6 +141,10 @@ extension AdminCommands {
             if case .failure(let problem) = result { file.reject(row.line, problem.message) }
             guard let change else { continue }
             planned.append((row, change))
+            for name in row.groups ?? []
+            where sourced[UserGroupRow.key(ofName: name)]?.contains(change.userID) == false {
+                file.reject(row.line, "\(name) is not a local group. Add the user at its source.")
+            }
             guard change.isRecovery else { continue }
             // The approver of an import need not have the right to recover an administrator.
             if caller.remoteUser != nil, gateway.role(of: change.userID).isPrivileged {

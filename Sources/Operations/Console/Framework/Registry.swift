@@ -20,7 +20,7 @@ extension ConsoleAction {
         editUser, changeKind, linkUser, importUsers, signInLinks,
         closeReport, quarantineFile, releaseFile, placeHold, liftHold, changeRetention,
         createGroup, renameGroup, deleteGroup, addGroupMembers, removeGroupMember, linkGroup,
-        saveGroupLink, unlinkGroup, confirmRemovals,
+        saveGroupLink, unlinkGroup, confirmRemovals, discardLocks,
         redactReport, createRoom, appointAdministrator, addRoomMembers, removeRoomMember,
         archiveRoom, unarchiveRoom, releaseAlias,
         pauseIntegration, resumeIntegration, removeIntegration, stopAgents, resumeAgents,

@@ -154,7 +154,8 @@ extension ConsoleContext {
                 t("View integrations"),
                 url("integrations")
             )
-        case .connectionsRefused, .certificateExpiring, .auditDivergence, .test:
+        case .removalsHeld: return button(.confirmRemovals)
+        case .ldapSyncFailing, .connectionsRefused, .certificateExpiring, .auditDivergence, .test:
             return ""
         }
     }
@@ -174,6 +175,8 @@ extension ConsoleContext {
             case .diskFullPredicted: t("Disk will be full soon")
             case .diskSlow: t("Slow disk")
             case .connectionsRefused: t("Connections refused")
+            case .removalsHeld: t("Removals need confirmation")
+            case .ldapSyncFailing: t("LDAP sync failing")
             case .partitionUnavailable: t("Partition unavailable")
             case .replicaDiverged: t("Replica diverged")
             case .replicaRepaired: t("Replica repaired")

@@ -6,6 +6,7 @@ import MultiRaft
 import Partitions
 import Platform
 import Primitives
+import Projections
 import Queries
 import Synchronization
 
@@ -21,6 +22,8 @@ struct ClusterSnapshot: Sendable {
     let time: WallTime
     let takenAt = MonotonicTime.now
     let level: FeatureLevel
+    /// The number of users whose removal waits for a confirmation, or nil if it is unknown.
+    let heldUserCount: Int?
 
     init(_ view: ClusterView, _ health: Health) throws {
         let cluster = try view.health()
@@ -44,6 +47,7 @@ struct ClusterSnapshot: Sendable {
         // Unreadable silences must not suppress all alerts.
         silences = (try? view.node.storedView().reader(.control).alertSilences()) ?? AlertSilences()
         level = view.node.featureLevel
+        heldUserCount = try? view.node.storedView().reader(.control).heldUserCount()
         time = view.node.agreedMilliseconds(at: .now)
     }
 }
@@ -69,6 +73,12 @@ extension AlertService {
         {
             let detections = open.map { (id: "\($0.row.id)", kind: $0.row.kind.name) }
             observation.add(AlertObservation(detections: detections, firing: firing))
+        }
+        if let count = cluster.heldUserCount {
+            observation.add(AlertObservation(from: .removals))
+            if count > 0 {
+                observation.add(.removalsHeld, "", "Users who still have access: \(count).")
+            }
         }
         observation.restrict(to: cluster.level)
         return observation

@@ -16,7 +16,7 @@ struct GroupCommands: ParsableCommand {
             GroupListCommand.self, GroupShowCommand.self, GroupCreateCommand.self,
             GroupRenameCommand.self, GroupDeleteCommand.self, GroupAddCommand.self,
             GroupRemoveCommand.self, GroupLinkCommand.self, GroupUnlinkCommand.self,
-            GroupStatusCommand.self, GroupConfirmCommand.self,
+            GroupStatusCommand.self, GroupConfirmCommand.self, GroupDiscardCommand.self,
         ]
     )
 }
@@ -234,7 +234,7 @@ struct GroupStatusCommand: ParsableCommand {
 struct GroupConfirmCommand: ParsableCommand {
     static let configuration = CommandConfiguration(
         commandName: "confirm",
-        abstract: "Confirm an unusually large removal from rooms."
+        abstract: "Confirm unusually many removals from rooms or locks of accounts."
     )
 
     @Flag(help: "Do not ask for confirmation.")
@@ -243,16 +243,29 @@ struct GroupConfirmCommand: ParsableCommand {
     @OptionGroup var node: NodeOptions
 
     func run() throws {
-        let users = try node.call(\.groupStatus).heldUsers
-        if !yes, !users.isEmpty {
-            Terminal.note(users.joined(separator: "\n") + "\n")
+        let status = try node.call(\.groupStatus)
+        if !yes, status.heldCount > 0 {
+            for user in status.heldUsers { Terminal.note("remove \(user)\n") }
+            for user in status.heldLocks { Terminal.note("lock \(user)\n") }
             try Terminal.confirm(
-                "Remove \(counted(users.count, "user")) from the rooms of their former groups?",
+                "Remove \(counted(status.heldUsers.count, "user")) from the rooms of their former "
+                    + "groups, and lock \(counted(status.heldLocks.count, "account"))?",
                 cancelled: "Cancelled. No changes were made."
             )
         }
-        node.show(try node.call(\.groupConfirm, .init(count: Int64(users.count))))
+        node.show(try node.call(\.groupConfirm, .init(count: status.heldCount)))
     }
+}
+
+struct GroupDiscardCommand: ParsableCommand {
+    static let configuration = CommandConfiguration(
+        commandName: "discard",
+        abstract: "Discard the locks that SCIM requested and that wait for confirmation."
+    )
+
+    @OptionGroup var node: NodeOptions
+
+    func run() throws { node.show(try node.call(\.groupDiscard)) }
 }
 
 extension NodeOptions {
@@ -262,9 +275,9 @@ extension NodeOptions {
     }
 }
 
-private func warn(ofHeldRemovals count: Int64) {
+func warn(ofHeldRemovals count: Int64) {
     guard count > 0 else { return }
     Terminal.note(
-        "The removal of \(counted(Int(count), "user")) from rooms waits for `warbler group confirm`.\n"
+        "The removal of \(counted(Int(count), "user")) waits for `warbler group confirm`.\n"
     )
 }

@@ -67,6 +67,7 @@ struct UserImport: ParsableCommand {
         let response = try node.call(\.userImport, request)
         node.show(response)
         guard !node.json, case .completed(let result) = response else { return }
+        warn(ofHeldRemovals: result.heldRemovals ?? 0)
         if dryRun, result.signInChanges != nil, !allowSignInChanges {
             Terminal.note("To import this file, add --allow-sign-in-changes.\n")
         } else if !dryRun, result.created > 0 {

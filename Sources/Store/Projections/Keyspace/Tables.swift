@@ -93,6 +93,7 @@ package enum Table: UInt8, Sendable, CaseIterable {
     case userGroup = 0x58
     case groupMember = 0x59
     case groupLink = 0x5A
+    case removal = 0x47
     case invitation = 0xB8
     case serviceToken = 0xB4
     case ipRuleSet = 0xA8

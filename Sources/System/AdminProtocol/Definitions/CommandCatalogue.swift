@@ -123,6 +123,9 @@ package struct CommandCatalogue: Sendable {
     package let groupUnlink = AdminCommand<GroupUnlinkRequest, GroupChangeResponse>(
         "group.unlink", .manageRooms, .atomicWrite(Text("Unlink room")),
         effect: .nonDestructive, about: [.argument("room_id")], audited: ["group"])
+    package let groupDiscard = AdminCommand<NoArguments, GroupStatusResponse>(
+        "group.discard", .manageUsers, .atomicWrite(Text("Discard SCIM locks")),
+        effect: .nonDestructive)
     package let groupConfirm = AdminCommand<GroupConfirmRequest, GroupStatusResponse>(
         "group.confirm", .manageUsers, .atomicWrite(Text("Confirm removals")),
         effect: .nonDestructive, audited: ["count"])

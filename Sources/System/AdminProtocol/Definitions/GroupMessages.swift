@@ -65,13 +65,14 @@ package struct GroupUnlinkRequest: Codable, Sendable {
 
 /// The arguments of `group.confirm`.
 package struct GroupConfirmRequest: Codable, Sendable {
-    /// The number of users that `group.status` listed. The command fails if more are waiting.
+    /// The length of both lists in `group.status`. The command fails if more are waiting.
     package var count: Int64
 
     package init(count: Int64) { self.count = count }
 }
 
-/// A group with the numbers of its members and rooms. `source` is `local` or `built-in`.
+/// A group with the numbers of its members and rooms. `source` is `local`, `built-in`, `ldap`,
+/// `oidc` or `scim`.
 package struct GroupSummary: Codable, Sendable {
     package let name: String
     package let source: String
@@ -88,7 +89,7 @@ package struct GroupSummary: Codable, Sendable {
 /// The result of `group.list`.
 package struct GroupListResponse: Codable, Sendable {
     package let groups: [GroupSummary]
-    /// The number of users whose removal from rooms waits for `group.confirm`.
+    /// The number of users whose removal from rooms or lock waits for `group.confirm`.
     package let heldRemovals: Int64
 
     package init(groups: [GroupSummary], heldRemovals: Int64) {
@@ -148,14 +149,20 @@ package struct GroupPreviewResponse: Codable, Sendable {
     package init(roomID: RoomID) { self.roomID = roomID }
 }
 
-/// The result of `group.status` and `group.confirm`.
+/// The result of `group.status`, `group.confirm` and `group.discard`.
 package struct GroupStatusResponse: Codable, Sendable {
     /// The number of memberships that the membership job has yet to change.
     package let pendingChanges: Int64
     /// The users whose removal from rooms waits for `group.confirm`.
     package let heldUsers: [String]
+    /// The users whose lock by LDAP or SCIM waits for `group.confirm`.
+    package let heldLocks: [String]
 
-    package init(pendingChanges: Int64, heldUsers: [String]) {
+    /// The value of `count` that confirms both lists.
+    package var heldCount: Int64 { Int64(heldUsers.count + heldLocks.count) }
+
+    package init(pendingChanges: Int64, heldUsers: [String], heldLocks: [String]) {
         (self.pendingChanges, self.heldUsers) = (pendingChanges, heldUsers)
+        self.heldLocks = heldLocks
     }
 }

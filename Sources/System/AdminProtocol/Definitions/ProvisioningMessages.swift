@@ -69,6 +69,8 @@ package struct UserImportResponse: Codable, Sendable {
     package var groupsCreated: Int64 = 0
     package var groupMembersAdded: Int64 = 0
     package var groupMembersRemoved: Int64 = 0
+    /// The number of users whose removal from rooms waits for `group.confirm`, if there are any.
+    package var heldRemovals: Int64?
     /// The accounts in use whose address or sign-on identifier changes, or nil if there are none.
     package var signInChanges: [String]?
     package init(dryRun: Bool) { self.dryRun = dryRun }

@@ -28,6 +28,8 @@ package struct LDAPResponse: Codable, Sendable {
     package let missing: [String]
     package let reappeared: [String]
     package let state: String
+    /// The users and groups that are new, or whose names are invalid or taken.
+    package var notImported: [String]?
     package init(users: Int64, missing: [String], reappeared: [String], state: String) {
         (self.users, self.missing, self.reappeared) = (users, missing, reappeared)
         self.state = state

@@ -24,6 +24,8 @@ package enum AlertKind: String, Sendable, CaseIterable {
     case drillFailed = "drill_failed"
     case integrationFailing = "integration_failing"
     case connectionsRefused = "connections_refused"
+    case removalsHeld = "removals_held"
+    case ldapSyncFailing = "ldap_sync_failing"
     case certificateExpiring = "certificate_expiring"
     case auditDivergence = "audit_divergence"
     /// An open detection of the anomaly detection.
@@ -39,7 +41,8 @@ package enum AlertKind: String, Sendable, CaseIterable {
             .first
         case .nodeDegraded, .splitBrain, .diskFullPredicted, .diskSlow, .partitionUnavailable,
             .replicaDiverged, .replicaRepaired, .raftSnapshotFailed, .filesLost, .backupDamaged,
-            .integrationFailing, .connectionsRefused, .backupWindowShortened:
+            .integrationFailing, .connectionsRefused, .backupWindowShortened, .removalsHeld,
+            .ldapSyncFailing:
             .integrations
         }
     }

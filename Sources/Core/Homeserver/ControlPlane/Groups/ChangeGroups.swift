@@ -121,6 +121,9 @@ package struct ChangeGroups: CommandPayload {
                 if let problem = UserGroupRow.problem(withName: row.name) {
                     return .rejected(.invalidParam(problem))
                 }
+                guard row.externalID.utf8.count <= UserGroupRow.externalIDBytesMax else {
+                    return .rejected(.invalidParam("Use an external ID of at most 255 bytes."))
+                }
                 let holder = names.updateValue(row.id, forKey: UserGroupRow.key(ofName: row.name))
                 guard holder == nil || holder == row.id else {
                     let message = "A group named \(row.name) already exists. Choose another name."

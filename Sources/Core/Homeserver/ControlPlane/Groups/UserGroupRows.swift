@@ -11,6 +11,20 @@ package struct UserGroupRow: Row {
     package enum Source: UInt8, Sendable {
         case builtIn = 0
         case local = 1
+        case ldap = 2
+        case oidc = 3
+        case scim = 4
+
+        /// The name in the results of commands.
+        package var name: String {
+            switch self {
+            case .builtIn: "built-in"
+            case .local: "local"
+            case .ldap: "ldap"
+            case .oidc: "oidc"
+            case .scim: "scim"
+            }
+        }
     }
 
     /// The built-in group. Only its links are stored, and its members follow from the accounts.
@@ -20,19 +34,25 @@ package struct UserGroupRow: Row {
         source: .builtIn
     )
     private static let nameBytesMax = 100
+    /// The maximum length of `externalID`.
+    package static let externalIDBytesMax = 255
 
     package let id: UserGroupID
     package var name: String
     package let source: Source
+    /// The identifier of the group at its source. A source never finds its groups by name.
+    package var externalID: String
 
-    package init(id: UserGroupID, name: String, source: Source = .local) {
+    package init(id: UserGroupID, name: String, source: Source = .local, externalID: String = "") {
         (self.id, self.name, self.source) = (id, name, source)
+        self.externalID = externalID
     }
 
     package func encode(into writer: inout ByteWriter) {
         writer.string(id)
         writer.string(name)
         writer.u8(source.rawValue)
+        writer.string(externalID)
     }
 
     package init(from reader: inout ByteReader) throws(DecodeError) {
@@ -41,6 +61,7 @@ package struct UserGroupRow: Row {
         let number = try reader.u8()
         guard let source = Source(rawValue: number) else { throw .unknownKind(UInt64(number)) }
         self.source = source
+        externalID = try reader.string()
     }
 
     /// Returns the form in which names are compared, which ignores ASCII case.

@@ -62,7 +62,7 @@ struct RestoredSessions {
         // Handle a table above, or in `Fact.init(controlRowOf:_:_:)`, if a restore must revoke what
         // its rows grant, because the log no longer has the facts that wrote them.
         case .generations, .applied, .outboxRow, .outboxNext, .inboxSequence, .keyBlock,
-            .linkedMember, .linkedRoom,
+            .linkedMember, .linkedRoom, .removal,
             .commandResult, .outboxFloor, .group, .snapshot, .roomHead, .eventByID,
             .currentState, .stateHistory, .stateLog, .receiptLog, .receipt, .publicRoom, .relation,
             .report, .relationBy, .relationSummary, .threadOrder, .relationTargets, .pendingMember,

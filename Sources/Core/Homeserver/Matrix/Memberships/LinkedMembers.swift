@@ -4,11 +4,6 @@ package import Projections
 
 /// The record of what linked groups have given a user in a room. The room's partition stores it.
 package struct LinkedMemberRow: Row {
-    /// The states of a removal that needs an administrator's confirmation.
-    package enum Removal: UInt8, Sendable {
-        case notHeld, held, confirmed
-    }
-
     package var powerLevel: UInt8
     /// The level that the user has without groups, or the maximum if none has been recorded.
     package var ownLevel = UInt8.max
@@ -18,7 +13,6 @@ package struct LinkedMemberRow: Row {
     package var isManaged: Bool
     /// Whether the user is joined. Member events update it, so that no plan has to read them.
     package var isJoined = true
-    package var removal = Removal.notHeld
 
     package init(powerLevel: UInt8, isManaged: Bool) {
         (self.powerLevel, self.isManaged) = (powerLevel, isManaged)
@@ -33,7 +27,6 @@ package struct LinkedMemberRow: Row {
         writer.optional(source)
         writer.bool(isManaged)
         writer.bool(isJoined)
-        writer.u8(removal.rawValue)
     }
 
     package init(from reader: inout ByteReader) throws(DecodeError) {
@@ -42,9 +35,6 @@ package struct LinkedMemberRow: Row {
         source = try reader.optionalString()
         isManaged = try reader.bool()
         isJoined = try reader.bool()
-        let number = try reader.u8()
-        guard let removal = Removal(rawValue: number) else { throw .unknownKind(UInt64(number)) }
-        self.removal = removal
     }
 }
 
@@ -83,7 +73,7 @@ package struct LinkedMemberSet: FactPayload {
         let key = rows.keys.linkedMember(roomID, userID)
         if let row { rows.put(key, row) } else { rows.delete(key) }
         rows.put(rows.keys.linkedRoom(roomID), Counter(revision))
-        rows.notify(.groups)
+        rows.notify(.linkedRoom(roomID))
     }
 }
 
@@ -95,9 +85,9 @@ extension Projector {
         if let user = event.member {
             let isJoined = membershipValue(event) == "join"
             try change(keys.linkedMember(room, user)) { $0.isJoined = isJoined }
-            if !isJoined { notify(.groups) }
+            if !isJoined { notify(.linkedRoom(room)) }
         } else if SendEvent.policySlots.contains(StateSlot(event.type.raw)) {
-            notify(.groups)
+            notify(.linkedRoom(room))
         }
     }
 }
@@ -119,21 +109,6 @@ extension StateReader {
     /// Returns the rooms of this partition that have had linked members, with their revisions.
     package func linkedRooms() throws -> [(name: RoomID, row: Counter)] {
         try named(RowPrefix<Counter>(keys.key(.linkedRoom)), as: RoomID.self)
-    }
-
-    /// Returns the users whose removal from a room of this partition is recorded as held.
-    package func usersWithHeldRemovals() throws -> Set<UserID> {
-        var found: Set<UserID> = []
-        // The state of the removal is the last byte, which saves decoding every row.
-        try scan(RowPrefix<LinkedMemberRow>(keys.key(.linkedMember))) { key, value in
-            if value.last == LinkedMemberRow.Removal.held.rawValue, key.text() != nil,
-                let user = key.last(as: UserID.self)
-            {
-                found.insert(user)
-            }
-            return true
-        }
-        return found
     }
 
     /// Returns the records of a room's linked members.

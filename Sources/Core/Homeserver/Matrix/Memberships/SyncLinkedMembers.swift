@@ -55,7 +55,7 @@ package struct SyncLinkedMembers: CommandPayload {
     }
 
     package var scopes: [ByteString] { [LinkedMemberRow.scope(of: roomID)] }
-    package var isAllowedOnLowDisk: Bool { steps.allSatisfy { $0.row?.removal != .notHeld } }
+    package var isAllowedOnLowDisk: Bool { steps.allSatisfy { $0.row == nil } }
 
     package func decide(in decider: inout Decider, _ context: DecisionContext) throws -> Decision {
         let rows = decider.rows
@@ -76,7 +76,7 @@ package struct SyncLinkedMembers: CommandPayload {
             var (row, refusal): (LinkedMemberRow?, Refusal?) = (step.row, nil)
             if row == nil, old?.isManaged == true {
                 refusal = try events.remove(user, in: &decider)
-            } else if row?.isJoined == true, row?.removal == .notHeld,
+            } else if row?.isJoined == true,
                 try events.membership(of: user, in: decider) != .join
             {
                 refusal = try events.add(step.member, in: &decider)

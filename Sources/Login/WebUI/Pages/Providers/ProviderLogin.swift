@@ -158,6 +158,11 @@ extension AccountCall {
                 giving: identifiedUser.role,
                 to: account.userID
             )
+            try await OIDCGroups(gateway).assign(
+                identifiedUser.groups,
+                at: provider.id,
+                to: account.userID
+            )
             gateway.chargeLogin(request, to: account.userID)
             try await recordFirstFactor(of: account.userID, at: provider.id)
             var login = login

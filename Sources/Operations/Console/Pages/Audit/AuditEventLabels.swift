@@ -19,6 +19,7 @@ extension ConsoleContext {
         case "group.join": t("Join group")
         case "group.leave": t("Leave group")
         case "group.sync": t("Update room from groups")
+        case "ldap.sync", "oidc.sync": t("Update from identity provider")
         case "role.sync": t("Change role")
         case "integration.send": t("Messages of an integration")
         case "integration.create-bot": t("Create bot account")

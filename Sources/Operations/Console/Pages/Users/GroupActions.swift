@@ -203,17 +203,36 @@ extension ConsoleAction {
         isDestructive: true,
         back: toGroups
     ) { c in
-        let users = try c.run(\.groupStatus).heldUsers
+        let status = try c.run(\.groupStatus)
+        let users = c.facts([
+            (c.t("Will leave rooms"), c.userCount(status.heldUsers)),
+            (c.t("Will be locked"), c.userCount(status.heldLocks)),
+        ])
+        let discard: HTML = status.heldLocks.isEmpty ? "" : c.buttons([c.button(.discardLocks)])
         return ActionForm(
             summary: c.t(
-                "These users will leave the rooms of their former groups. To keep them, restore their groups or links instead."
+                "These users will lose access. If this is a mistake, undo the change at its source instead."
             ),
-            details: c.facts([(c.t("Users"), c.userCount(users))]),
-            fields: ["<input type=\"hidden\" name=\"count\" value=\"\(String(users.count))\">"]
+            details: "\(users)\(discard)",
+            fields: ["<input type=\"hidden\" name=\"count\" value=\"\(String(status.heldCount))\">"]
         )
     } perform: { c in
         try c.run(\.groupConfirm, GroupConfirmRequest(count: Int64(c["count"] ?? "") ?? 0))
         return .done(c.t("The change has been saved. The server now updates the rooms."))
+    }
+
+    static let discardLocks = ConsoleAction(
+        "users/discard-locks",
+        Text("Discard SCIM locks"),
+        command: \.groupDiscard,
+        back: toGroups
+    ) { c in
+        ActionForm(
+            summary: c.t("The accounts whose lock by SCIM needs confirmation will stay active.")
+        )
+    } perform: { c in
+        try c.run(\.groupDiscard)
+        return .done(c.t("The locks have been discarded."))
     }
 
     private static func toGroups(_ c: ConsoleContext) -> String { c.url("users/groups") }

@@ -37,14 +37,15 @@ extension ConsolePage {
         )
         let group = try c.run(\.groupShow, request)
         let (name, isLocal) = (group.summary.name, group.summary.source == "local")
-        let edits = [
-            c.button(.renameGroup, ["group": name]), c.button(.deleteGroup, ["group": name]),
-        ]
+        var edits = [c.button(.deleteGroup, ["group": name])]
+        if isLocal || group.summary.source == "oidc" {
+            edits.insert(c.button(.renameGroup, ["group": name]), at: 0)
+        }
         let header = c.header(
             name,
             c.note(about: group.summary),
             parent: (c.t("Groups"), c.url("users/groups")),
-            actions: isLocal ? edits : []
+            actions: group.summary.source == "built-in" ? [] : edits
         )
         let links = group.links.map { link -> [HTML] in
             let room = link.roomID.raw
@@ -97,13 +98,17 @@ extension ConsoleContext {
         let users = number(count)
         return notice(
             .warning,
-            t("Users whose removal from rooms needs confirmation: \(users)"),
+            t("Users whose removal or lock needs confirmation: \(users)"),
             buttons([button(.confirmRemovals)])
         )
     }
 
     fileprivate func note(about group: GroupSummary) -> String {
-        group.source == "local" ? "" : t("All staff accounts")
+        let source = group.source.uppercased()
+        guard group.source == "built-in" else {
+            return group.source == "local" ? "" : t("The members come from \(source)")
+        }
+        return t("All staff accounts")
     }
 
     fileprivate func badge(ofLinkState state: String) -> HTML {

@@ -147,7 +147,8 @@ extension ConsoleAction {
                 result.dryRun
                     ? c.t("The file is valid. Nothing has been changed yet.")
                     : c.t("The file has been imported."),
-                details: "\(c.facts(facts))\(c.buttons([next]))"
+                details:
+                    "\(c.heldRemovalsNotice(result.heldRemovals ?? 0))\(c.facts(facts))\(c.buttons([next]))"
             )
         }
     }
