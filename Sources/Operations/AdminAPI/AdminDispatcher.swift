@@ -17,7 +17,8 @@ import Primitives
 /// The dispatcher responds as soon as the node starts. Commands that need the partitions are
 /// refused until the partitions are ready.
 package struct AdminDispatcher: Sendable {
-    let configuration: Configuration
+    /// The configuration with which the node started.
+    package let configuration: Configuration
     /// Reads the configuration again in the same way as at startup.
     let reread: @Sendable () throws -> Configuration
     let health: Health

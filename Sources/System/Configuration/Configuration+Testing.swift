@@ -16,6 +16,8 @@ extension Configuration {
         package var clockCheckSeconds = 30
         package var diskTrendHourSeconds = 3_600
         package var alertHoldSeconds = 60
+        /// Shorter than the timeouts of common reverse proxies.
+        package var consoleWaitMilliseconds = 25_000
         package var autoFinalizeSeconds = 86_400
         package var balanceSeconds = SettingDefaults.balanceSeconds
         package var backupRetrySeconds = 10
@@ -94,6 +96,12 @@ extension ConfigurationSchema {
                 \.testing.alertHoldSeconds,
                 1...Configuration.Testing().alertHoldSeconds,
                 "The time from which the delays before an alert fires or resolves are derived."
+            ),
+            .integer(
+                "testing.console_wait_milliseconds",
+                \.testing.consoleWaitMilliseconds,
+                1...Configuration.Testing().consoleWaitMilliseconds,
+                "The time after which the console shows that an action is still running."
             ),
             .integer(
                 "testing.balance_seconds",

@@ -1,18 +1,17 @@
-import HTTPService
-import Platform
+package import HTTPService
+package import Platform
 import Synchronization
 
 /// A streaming HTTP response that sends the lines of one admin command as they are produced.
 ///
 /// The producer never waits for the client. If the client has not yet read a progress line, a newer
 /// line replaces it.
-final class AdminResponseStream: Sendable {
+package final class AdminResponseStream: Sendable {
     /// The interval at which an empty line shows proxies and the client that the command is still
     /// running.
     private static let keepAliveMilliseconds: UInt64 = 10_000
-    private static let headers = [
+    private static let lineHeaders = [
         HTTPHeader("Content-Type", "application/x-ndjson"), HTTPHeader("Cache-Control", "no-store"),
-        HTTPHeader("X-Accel-Buffering", "no"),
     ]
 
     private struct State {
@@ -25,8 +24,11 @@ final class AdminResponseStream: Sendable {
 
     private let state: Mutex<State>
     private let timers: TimerQueue
+    private let headers: [HTTPHeader]
 
-    init(to responder: Responder, _ timers: TimerQueue) {
+    /// Creates a stream. The default headers describe lines of JSON.
+    package init(to responder: Responder, _ timers: TimerQueue, headers: [HTTPHeader]? = nil) {
+        self.headers = (headers ?? Self.lineHeaders) + [HTTPHeader("X-Accel-Buffering", "no")]
         state = Mutex(State(responder: responder))
         self.timers = timers
         scheduleKeepAlive()
@@ -40,7 +42,8 @@ final class AdminResponseStream: Sendable {
         }
     }
 
-    func send(_ line: String, isLast: Bool = false) {
+    /// Sends a line, and ends the response after the last one.
+    package func send(_ line: String, isLast: Bool = false) {
         let bytes = Array((line + "\n").utf8)
         let responder = state.withLock { state -> Responder? in
             guard !state.isFinished else { return nil }
@@ -55,8 +58,8 @@ final class AdminResponseStream: Sendable {
         }
         var response =
             isLast
-            ? HTTPResponse(status: 200, headers: Self.headers, body: bytes)
-            : HTTPResponse(headers: Self.headers, source: source)
+            ? HTTPResponse(status: 200, headers: headers, body: bytes)
+            : HTTPResponse(headers: headers, source: source)
         // Disable compression, because the response can contain a password.
         response.allowsCompression = false
         responder.respond(response)

@@ -91,7 +91,7 @@ enum ActionResult {
     case done(String, details: HTML = "")
     /// The action produced a link or a password that is shown only once.
     case secret(String, label: String, value: String)
-    /// The action produced a table with secrets, which the browser saves as a CSV file.
+    /// The action produced a table with secrets, which the result page offers as a CSV file.
     case secretFile(name: String, rows: [[String]])
     /// The action waits for the approval of a second administrator.
     case pending(ApprovalResponse)

@@ -1,3 +1,4 @@
+import Configuration
 package import Accounts
 package import AdminAPI
 import AdminProtocol
@@ -20,9 +21,6 @@ package final class ConsoleServer: Sendable {
     private static let requestsMax = 64
     private static let requestsPerUserMax = 12
     private static let formBytesMax = 16 << 10
-    /// The time after which the browser learns that an action continues in the background. It is
-    /// shorter than the timeouts of common reverse proxies.
-    private static let actionWaitMilliseconds = 25_000
     static let templates = ["/console", "/console/{page...}"]
 
     private static let busy = MatrixError(
@@ -131,10 +129,12 @@ package final class ConsoleServer: Sendable {
             else { throw Self.busy }
             users.append(user)
         }
+        let result = ActionResponder(responder)
         if handler.context.form != nil {
-            // The responder ignores the later of the two responses.
-            responder.onDeadline(afterMilliseconds: Self.actionWaitMilliseconds) {
-                responder.respond(handler.stillRunning)
+            let wait = dispatcher.configuration.testing.consoleWaitMilliseconds
+            let (page, timers) = (handler.stillRunning, gateway.timers)
+            timers.schedule(afterMilliseconds: UInt64(wait)) { [weak result] in
+                result?.begin(with: page, timers)
             }
         }
         handler.call.base.runOnThread { [self] in
@@ -142,7 +142,7 @@ package final class ConsoleServer: Sendable {
             inFlight.withLock { users in
                 if let index = users.firstIndex(of: user) { users.remove(at: index) }
             }
-            responder.respond(response)
+            result.finish(with: response)
         }
     }
 

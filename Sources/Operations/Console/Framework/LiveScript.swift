@@ -6,6 +6,7 @@ enum LiveScript {
     static let text = """
         \(TimeZoneScript.text)
         const $ = id => document.getElementById(id), shell = document.querySelector('.shell');
+        $('waiting')?.remove();
         const isLive = shell && 'live' in shell.dataset;
         function patch(old, fresh, keepsSlow) {
           if (old.nodeName !== fresh.nodeName || old.id !== fresh.id) return old.replaceWith(fresh);

@@ -127,7 +127,15 @@ struct RequestHandler: Sendable {
             return resultPage(of: action, content: content)
         case .outcomes(let content):
             return resultPage(of: action, content: content)
-        case .secretFile(let name, let rows): return .csv(CSVWriter.text(rows), named: name)
+        case .secretFile(let name, let rows):
+            let file = Base64.padded(Array(CSVWriter.text(rows).utf8))
+            let total = c.t("Total: \(c.number(rows.count - 1))")
+            let content: HTML = """
+                \(c.notice(.good, c.t("Save the file now. It is available only on this page."), "<p>\(total)</p>"))\
+                <a class="button quiet" download="\(name)" href="data:text/csv;base64,\(file)">\
+                \(c.t("Save \(name)"))</a>
+                """
+            return resultPage(of: action, content: content)
         case .pending(let approval):
             return resultPage(of: action, content: waiting(for: approval), status: 202)
         }
@@ -165,15 +173,26 @@ struct RequestHandler: Sendable {
         return "\(c.notice(.warning, title, "<p>\(text)</p>"))\(c.facts(facts))"
     }
 
-    /// The response to an action that takes longer than the browser should wait.
+    /// The page that the browser shows until the result of a slow action arrives.
     var stillRunning: HTTPResponse {
-        guard let action else { return notFound }
-        let title = context.t("Still running")
-        let text = context.t(
-            "The operation continues on the server. You can leave this page and check the result later."
+        let (c, branding) = (context, call.policies.branding)
+        let title = action?.title[c.language] ?? ""
+        let text = c.t(
+            "Keep this page open to see the result. The operation continues even if you leave."
         )
-        let notice = context.notice(.information, title, "<p>\(text)</p>")
-        return resultPage(of: action, content: notice, status: 202)
+        let notice = c.notice(.information, c.t("Still running"), "<p>\(text)</p>")
+        return Page(
+            title: "\(title) · \(branding.name)",
+            language: c.language,
+            branding: branding,
+            layout: .custom(.console),
+            script: LiveScript.text,
+            allowsFetch: true,
+            content: """
+                <div class="standalone" id="waiting"><header>\(branding.html)</header>
+                <main><div class="dialog">\(c.header(title))\(notice)</div></main></div>
+                """
+        ).response
     }
 
     private func resultPage(
@@ -219,7 +238,7 @@ struct RequestHandler: Sendable {
 
 extension HTTPResponse {
     /// Returns a CSV file as a download.
-    static func csv(_ text: String, named name: String) -> HTTPResponse {
+    fileprivate static func csv(_ text: String, named name: String) -> HTTPResponse {
         let headers = [
             HTTPHeader("Content-Type", "text/csv; charset=utf-8"),
             HTTPHeader("Content-Disposition", "attachment; filename=\"\(name)\""),

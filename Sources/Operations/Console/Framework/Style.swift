@@ -51,6 +51,7 @@ private enum Style {
         clip-path:inset(50%);white-space:nowrap}
         .skip:focus{position:absolute;z-index:3;top:.5rem;left:.5rem;padding:.5rem 1rem;background:var(--card)}
         .standalone{padding:6vh 0 0}
+        #waiting:not(:last-child){display:none}
         .standalone header{text-align:center}
         .standalone .dialog,#outage .dialog{margin:auto}
         """
