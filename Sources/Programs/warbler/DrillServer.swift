@@ -89,8 +89,7 @@ final class DrillServer {
     private func configure(serverName: String, partitions: Int64?) throws {
         let port = try Rclone.freePort()
         var settings: [JSONValue.Member] = [
-            // The server has no login page, so a stored MFA policy would prevent its start.
-            .init("server", ["name": .string(serverName), "mfa_required_for": "auto"]),
+            .init("server", ["name": .string(serverName)]),
             .init("listen", [["address": "127.0.0.1", "port": .integer(Int64(port))]]),
             .init("data", ["directory": .string(directory + "/data")]),
             .init("keys", ["provider": "env", "variable": .string(Self.keyVariable)]),

@@ -215,15 +215,6 @@ final class Service: Sendable {
         let disk = DiskReserve(configuration)
         let (replicator, fileRestorer) = try makeReplicator(view, disk)
         let gateway = makeGateway(node, feed, pool)
-        let effective = gateway.policies.current.configuration
-        guard effective.server.secondFactorFor == .auto || effective.mfaWarning == nil else {
-            throw StartFailure(
-                .config,
-                "The stored policy `server.mfa_required_for` needs the login page. In the "
-                    + "configuration file, set `server.public_base_url` to an https:// URL, or set "
-                    + "`server.mfa_required_for` to auto to run without MFA."
-            )
-        }
         let accounts = AccountService(gateway)
         let client = ClientServices(accounts, media: replicator.library, previewer: previewer)
         let rotation = KeyRotation(configuration, files, node, logger)

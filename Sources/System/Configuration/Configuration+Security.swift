@@ -3,14 +3,17 @@
 extension Configuration {
     /// The MFA policy that the server enforces. The result is never `auto`.
     package var effectiveSecondFactorPolicy: MFAPolicy {
-        guard oauthDisabledReason == nil else { return .noUsers }
-        return server.secondFactorFor == .auto ? .administrators : server.secondFactorFor
+        guard server.secondFactorFor == .auto else { return server.secondFactorFor }
+        return oauthDisabledReason == nil ? .administrators : .noUsers
     }
 
-    /// A warning for the operator if the default or stored MFA policy cannot be enforced.
+    /// A warning for the operator if the default or stored MFA policy lacks the login page.
     package var mfaWarning: String? {
         guard server.secondFactorFor != .noUsers, oauthDisabledReason != nil else { return nil }
-        return "MFA is not enforced because the login page is disabled. "
+        let effect =
+            server.secondFactorFor == .auto
+            ? "MFA is not enforced" : "Users who need MFA cannot log in"
+        return "\(effect) because the login page is disabled. "
             + "Set `server.public_base_url` to an https:// URL."
     }
 

@@ -250,9 +250,13 @@ extension LoginRules {
     /// Returns whether the configuration requires a second factor for a user, who need not exist
     /// yet.
     package func needsSecondFactor(userID: UserID) -> Bool {
-        // Without the web pages, the user could not set up a second factor.
-        guard settings.oauth != nil else { return false }
-        return switch policies.current.secondFactorFor {
+        let current = policies.current
+        // Without the web pages, a user cannot present a second factor. A chosen policy still
+        // applies, because another node can store it at any time.
+        if settings.oauth == nil, current.configuration.server.secondFactorFor == .auto {
+            return false
+        }
+        return switch current.secondFactorFor {
         case .noUsers: false
         case .administrators: roles.role(of: userID).isPrivileged
         case .allUsers, .auto: true
