@@ -63,6 +63,12 @@ extension ReadView {
         return try alias(name)?.roomID
     }
 
+    /// Returns the name or the main alias of a room, or nil if it has none or is unavailable.
+    package func title(of roomID: RoomID) -> String? {
+        guard let room = try? metadata(of: roomID) else { return nil }
+        return try? room.name() ?? room.alias()
+    }
+
     /// Returns the metadata of a room, or nil if the room does not exist.
     package func metadata(of roomID: RoomID) throws -> RoomMetadata? {
         try rows(of: roomID).flatMap { try RoomMetadata($0, self) }

@@ -1,3 +1,4 @@
+import Accounts
 import Credentials
 import GatewayCore
 import HTTPService
@@ -14,10 +15,11 @@ extension Endpoint {
         by: .userOrService,
         counts: .request,
         rate: .report,
-        options: .whileSuspended
-    ) { call in
-        try await call.report(try call.roomID())
-    }
+        options: .whileSuspended,
+        work: .account { call in
+            try await call.report(try call.base.roomID())
+        }
+    )
 }
 
 /// `POST /_matrix/client/v3/rooms/{roomId}/report/{eventId}`
@@ -29,13 +31,14 @@ extension Endpoint {
         by: .userOrService,
         counts: .request,
         rate: .report,
-        options: .whileSuspended
-    ) { call in
-        guard let eventID = EventID(call.path("eventId")) else {
-            throw MatrixError.invalidParam("Invalid event ID")
+        options: .whileSuspended,
+        work: .account { call in
+            guard let eventID = EventID(call.base.path("eventId")) else {
+                throw MatrixError.invalidParam("Invalid event ID")
+            }
+            return try await call.report(try call.base.roomID(), eventID: eventID)
         }
-        return try await call.report(try call.roomID(), eventID: eventID)
-    }
+    )
 }
 
 /// `POST /_matrix/client/v3/users/{userId}/report`
@@ -47,31 +50,32 @@ extension Endpoint {
         by: .userOrService,
         counts: .request,
         rate: .report,
-        options: .whileSuspended
-    ) { call in
-        guard let userID = UserID(call.path("userId")) else {
-            throw MatrixError.invalidParam("Invalid user ID")
+        options: .whileSuspended,
+        work: .account { call in
+            guard let userID = UserID(call.base.path("userId")) else {
+                throw MatrixError.invalidParam("Invalid user ID")
+            }
+            return try await call.report(userID)
         }
-        return try await call.report(userID)
-    }
+    )
 }
 
 /// The length limit of a reason, which is a few sentences for a moderator to read.
 private let reasonBytesMax = 1_024
 
-extension Call {
-    /// Records a report.
+extension AccountCall {
+    /// Records a report and notifies the moderators.
     ///
     /// - Parameter id: The reported room or user.
     fileprivate func report(
         _ id: some MatrixIdentifier,
         eventID: EventID? = nil
     ) async throws -> Reply {
-        let reason = try body().text("reason") ?? ""
+        let reason = try base.body().text("reason") ?? ""
         guard reason.utf8.count <= reasonBytesMax else {
             throw MatrixError.invalidParam("reason must not be longer than \(reasonBytesMax) bytes")
         }
-        try await perform(
+        try await base.perform(
             .reportContent(
                 ReportContent(
                     roomID: ByteString(id),
@@ -81,8 +85,12 @@ extension Call {
                     reason: reason
                 )
             ),
-            in: partition(of: id)
+            in: base.partition(of: id)
         )
+        for moderator in gateway.privilegedUsers
+        where gateway.role(of: moderator).has(.moderateRooms) {
+            accounts.notify(moderator, .abuseReported, about: "warbler report list")
+        }
         return .empty
     }
 }

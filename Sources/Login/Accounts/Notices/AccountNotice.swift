@@ -24,6 +24,8 @@ package enum AccountNotice: String, Sendable {
     /// This notice goes to the users who can approve or cancel a request, and names the command
     /// that shows the request.
     case approvalRequested
+    /// This notice goes to moderators, and names the command that lists the reports.
+    case abuseReported
     /// This notice goes to owners, and names the command that confirms the removals.
     case removalsHeld
     /// This notice goes to the owner of an integration, and names the integration.
@@ -33,7 +35,7 @@ package enum AccountNotice: String, Sendable {
 
     var isAboutServer: Bool {
         self == .doneOnMachine || self == .approvalRequested || self == .integrationPaused
-            || self == .removalsHeld
+            || self == .removalsHeld || self == .abuseReported
     }
 
     var isByAdministrator: Bool { self == .passwordSet || self == .rescued }

@@ -31,6 +31,7 @@ struct NoticeText: Sendable {
         let time = HTTPDate.plainText(Int64(pending.time.milliseconds / 1_000))
         lines.append(language.t("Time: \(language.localizingDate(in: time)) (UTC)"))
         if let address = pending.address { lines.append(language.t("IP address: \(address)")) }
+        if pending.notice == .abuseReported { return lines.joined(separator: "\n") }
         let advice =
             if pending.notice.isAboutServer {
                 language.t("If you did not expect this, check the audit log.")
@@ -87,6 +88,8 @@ extension AccountNotice {
                 "One of your devices was signed out because an old sign-in token was reused and may have been stolen"
             )
         case .doneOnMachine: Text("An administrative command was run locally on a server node")
+        case .abuseReported:
+            Text("A user has reported abuse. To review the report, open the console or run")
         case .approvalRequested:
             Text(
                 "An erasure or another sensitive action is waiting for approval. To review the request, run"

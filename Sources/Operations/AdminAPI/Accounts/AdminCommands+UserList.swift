@@ -110,9 +110,8 @@ extension AdminCommands {
         let view = gateway.reading.localView()
         return ids.map { id in
             var joined = JoinedRoom(roomID: id)
-            guard let room = try? view.metadata(of: id) else { return joined }
-            joined.name = try? room.name() ?? room.alias()
-            joined.kind = try? room.state.kind()
+            joined.name = view.title(of: id)
+            joined.kind = try? view.room(id)?.kind()
             return joined
         }.sorted { ($0.name ?? "\u{10FFFF}") < ($1.name ?? "\u{10FFFF}") }
     }

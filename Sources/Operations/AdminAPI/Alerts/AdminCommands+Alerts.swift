@@ -143,10 +143,3 @@ extension BackupStatusResponse.Target {
         return parts.joined(separator: "; ")
     }
 }
-
-extension Role {
-    /// Returns whether the permission table grants an action to this role.
-    func has(_ action: AccessAction) -> Bool {
-        if case .roles(let roles) = action.grant { roles.contains(self) } else { false }
-    }
-}

@@ -53,10 +53,15 @@ extension AdminCommands {
         return Self.response(roomID, nil)
     }
 
-    func listHolds() throws(AdminFailure) -> LegalHoldListResponse {
+    func listHolds(as role: Role) throws(AdminFailure) -> LegalHoldListResponse {
         let view = try waiting { [gateway] in try await gateway.reading.legalHolds() }
-        let holds = view.holds.sorted { $0.row.placedAt < $1.row.placedAt }
-        return LegalHoldListResponse(holds: holds.map { Self.response($0.name, $0.row) })
+        let rooms = role.has(.moderateRooms) ? gateway.reading.localView() : nil
+        let holds = view.holds.sorted { $0.row.placedAt < $1.row.placedAt }.map { hold in
+            var response = Self.response(hold.name, hold.row)
+            response.roomName = rooms?.title(of: hold.name)
+            return response
+        }
+        return LegalHoldListResponse(holds: holds)
     }
 
     private static func response(_ roomID: RoomID, _ hold: LegalHoldRow?) -> LegalHoldResponse {

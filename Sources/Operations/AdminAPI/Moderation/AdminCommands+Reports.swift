@@ -23,7 +23,8 @@ extension AdminCommands {
     }
 
     func listReports() throws(AdminFailure) -> ReportListResponse {
-        let reports = try openReports().map { one -> AbuseReportSummary in
+        let (open, view) = (try openReports(), gateway.reading.localView())
+        let reports = open.map { one -> AbuseReportSummary in
             let report = one.report
             var summary = AbuseReportSummary(
                 id: name(one),
@@ -32,6 +33,7 @@ extension AdminCommands {
             )
             summary.userID = report.isOfUser ? report.roomID.raw : nil
             summary.roomID = report.isOfUser ? nil : report.roomID.raw
+            summary.roomName = summary.roomID.flatMap { view.title(of: RoomID(trusted: $0)) }
             summary.eventID = report.eventID?.raw
             summary.sender = one.sender?.raw
             summary.reason = one.reason

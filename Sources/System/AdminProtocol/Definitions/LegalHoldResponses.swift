@@ -3,6 +3,8 @@ package import MatrixModel
 /// A room and its legal hold, in the results of `hold.place`, `hold.lift` and `hold.list`.
 package struct LegalHoldResponse: Codable, Sendable {
     package let roomID: RoomID
+    /// The room's name or main alias in `hold.list`, if the caller may list rooms.
+    package var roomName: String?
     package let held: Bool
     package let placedAt: Int64?
     package init(roomID: RoomID, placedAt: Int64?) {

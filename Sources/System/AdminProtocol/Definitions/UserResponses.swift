@@ -212,6 +212,8 @@ package struct AbuseReportSummary: Codable, Sendable {
     package let reportedBy: String
     @Nullable package var userID: String?
     @Nullable package var roomID: String?
+    /// The room's name or main alias.
+    @Nullable package var roomName: String?
     @Nullable package var eventID: String?
     @Nullable package var sender: String?
     @Nullable package var reason: String?

@@ -200,3 +200,10 @@ extension Role {
         self == other || !other.isPrivileged || manageableRoles.contains(other)
     }
 }
+
+extension Role {
+    /// Returns whether the permission table grants an action to this role.
+    package func has(_ action: AccessAction) -> Bool {
+        if case .roles(let roles) = action.grant { roles.contains(self) } else { false }
+    }
+}

@@ -11,7 +11,6 @@ extension ConsolePage {
     ) { c in
         let reports = try c.run(\.reportList).reports.sorted { $0.reportedAt > $1.reportedAt }
         let page = c.page(of: reports)
-        let rooms = c.roomNames(page.items.compactMap(\.roomID))
         let items = page.items.map { report -> HTML in
             let review = c.button(
                 .closeReport,
@@ -22,7 +21,7 @@ extension ConsolePage {
                 report.eventID == nil ? "" : c.button(.redactReport, ["id": report.id])
             return """
                 <li><div><p><strong>\(c.title(of: report))</strong></p>\
-                \(c.facts(c.details(of: report, rooms, charactersMax: 200)))</div>\
+                \(c.facts(c.details(of: report, charactersMax: 200)))</div>\
                 \(c.buttons([review, redact]))</li>
                 """
         }
@@ -84,8 +83,7 @@ extension ConsoleContext {
                 t("This report is not open.")
             )
         }
-        let rooms = roomNames([report.roomID].compactMap { $0 })
-        var facts = details(of: report, rooms, charactersMax: .max)
+        var facts = details(of: report, charactersMax: .max)
         if let event = report.eventID {
             facts.append((t("Message ID"), code(event)))
         }
@@ -101,7 +99,6 @@ extension ConsoleContext {
 
     fileprivate func details(
         of report: AbuseReportSummary,
-        _ rooms: (String) -> HTML,
         charactersMax: Int
     ) -> [(String, HTML)] {
         var facts: [(String, HTML)] = []
@@ -109,7 +106,9 @@ extension ConsoleContext {
         if let sender = report.sender {
             facts.append((t("Sender"), userLink(sender)))
         }
-        if let room = report.roomID { facts.append((roomLabel, rooms(room))) }
+        if let room = report.roomID {
+            facts.append((roomLabel, roomCell(room, name: report.roomName)))
+        }
         let reporter = titled(userLink(report.reportedBy), time(report.reportedAt))
         let reason = reason(of: report, charactersMax: charactersMax)
         facts.append((t("Reported by"), reporter))

@@ -11,10 +11,10 @@ extension ConsolePage {
         isAllowed: { $0.can(\.holdList) }
     ) { c in
         let page = c.page(of: try c.run(\.holdList).holds)
-        let rooms = c.roomNames(page.items.map(\.roomID.raw))
         let rows = page.items.map { hold -> [HTML] in
             [
-                rooms(hold.roomID.raw), "\(hold.placedAt.map { c.time($0) } ?? "")",
+                c.roomCell(hold.roomID.raw, name: hold.roomName),
+                "\(hold.placedAt.map { c.time($0) } ?? "")",
                 c.button(.liftHold, ["room": hold.roomID.raw]),
             ]
         }
@@ -150,9 +150,11 @@ extension ConsoleContext {
             let room = try? run(\.roomShow, RoomShowRequest(roomID: id, limit: 1))
             rooms.append((id, room.map { title(of: $0.summary) }))
         }
-        return { [rooms] id in
-            let name = rooms.first { $0.id == id }?.name
-            return titled(roomLink(id, name: name), name == nil ? "" : id)
-        }
+        return { [rooms] id in roomCell(id, name: rooms.first { $0.id == id }?.name) }
+    }
+
+    /// Returns a link to a room, with its ID below the name.
+    func roomCell(_ id: String, name: String?) -> HTML {
+        titled(roomLink(id, name: name), name == nil ? "" : id)
     }
 }
