@@ -17,6 +17,11 @@ extension ReadView {
         return times
     }
 
+    /// Returns the result of `StateReader.usersWithLoginRows` for all partitions.
+    package func usersWithLoginRows() throws -> Set<UserID> {
+        Set(try served.flatMap { try reader($0).usersWithLoginRows() })
+    }
+
     /// Returns the display names of the users in the user directory, which caches them.
     package func displayNames() throws -> [UserID: String] {
         try service.caches.users.users(service).compactMapValues(\.profile.displayName)

@@ -44,6 +44,12 @@ extension AdminCommands {
                     return query.matches(SearchText(id, names[$0.userID]))
                 }
             }
+            if let status = request.status {
+                let known = try view.usersWithLoginRows()
+                found = try found.filter {
+                    try $0.status(hasLoginRows: known.contains($0.userID)) == status
+                }
+            }
             found = try found.filter { try matches($0, request) }
             let page = paging.page(of: found, descending: request.descending == true) { account in
                 let id = account.userID
@@ -66,7 +72,6 @@ extension AdminCommands {
 
     private func matches(_ account: AccountView, _ request: UserListRequest) throws -> Bool {
         if let role = request.role, gateway.role(of: account.userID).name != role { return false }
-        if let status = request.status, try account.status() != status { return false }
         if let kind = request.kind, account.kind.fields.kind != kind { return false }
         if request.exposed == true, try !LoginRules(gateway).isExposed(account) { return false }
         guard request.withoutMFA else { return true }
@@ -137,13 +142,15 @@ extension AdminCommands {
 }
 
 extension AccountView {
-    fileprivate func status() throws -> UserStatus {
+    /// - Parameter hasLoginRows: False if `usersWithLoginRows` omits the account.
+    fileprivate func status(hasLoginRows: Bool = true) throws -> UserStatus {
         if isDeactivated { return .deactivated }
         if isServerNoticesUser || isIntegration { return .system }
         if !locks.isEmpty { return locks == .expired ? .expired : .locked }
         if isSuspended { return .suspended }
+        if isBridged || !networks.isEmpty { return .active }
         // An administrator who uses only the console or the CLI has no device, but a second factor.
-        let isUsed = try isBridged || hasSignedIn || factors().requiresSecondFactor
+        let isUsed = try hasLoginRows && (hasSignedIn || factors().requiresSecondFactor)
         return isUsed ? .active : .neverSignedIn
     }
 }
