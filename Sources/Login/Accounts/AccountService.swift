@@ -1,3 +1,4 @@
+package import Media
 import Configuration
 package import Credentials
 import Encryption
@@ -18,11 +19,15 @@ package final class AccountService: Sendable {
     package let oauth: OAuthService
     package let deviceGrant: DeviceGrant
     package let networks: NetworkHasher
+    let sharedState: SharedRoomState
     let notices: Mutex<NoticeQueue<PendingNotice>>
 
     /// Starts the threads that hash passwords and call providers.
-    package init(_ gateway: Gateway) {
+    ///
+    /// - Parameter media: The uploaded files, or nil if the node stores none.
+    package init(_ gateway: Gateway, media: MediaLibrary? = nil) {
         self.gateway = gateway
+        sharedState = SharedRoomState(gateway: gateway, media: media)
         let (settings, node, reading) = (gateway.settings, gateway.node, gateway.reading)
         interactive = InteractiveSessions(key: node.rotatingKey)
         deviceGrant = DeviceGrant(

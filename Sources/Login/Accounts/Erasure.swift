@@ -28,13 +28,13 @@ struct Erasures: Sendable {
     /// replica and in every log and backup.
     ///
     /// - Throws: `ErasureDeferred` if a room that is under a legal hold needs the key.
-    func erase(_ account: AccountView) async throws {
+    func erase(_ account: AccountView, keeping shared: SharedRoomState) async throws {
         let noticeKeyIDs: [UInt64]
         do {
             noticeKeyIDs = try await notices.noticeKeys(of: account.userID)
             if !commands.reading.isErased(account) {
                 try await AuditScope.recording(nil) {
-                    try await commands.preserveSharedState(of: account.userID)
+                    try await shared.preserve(sentBy: account.userID)
                 }
             }
         } catch {
@@ -144,7 +144,7 @@ extension AccountCall {
                 try await Erasures(gateway).erasing(subject) {
                     try await close(erasing: true)
                     if let account = try await gateway.account(user) {
-                        try await Erasures(gateway).erase(account)
+                        try await Erasures(gateway).erase(account, keeping: accounts.sharedState)
                     }
                 }
             } catch is ErasureDeferred {

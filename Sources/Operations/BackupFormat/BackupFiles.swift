@@ -23,8 +23,8 @@ package struct BackupFiles {
     private let stored: Set<Digest>
     /// The blob and the plaintext size of each media ID.
     private var blobs: [ByteString: (blob: Digest, size: UInt64)] = [:]
-    /// The purges after the restore point, which the restore applies again.
-    package private(set) var laterPurges: [PartitionID: [Fact]] = [:]
+    /// The purges and the copies of avatars after the restore point, which the restore applies again.
+    package private(set) var laterFileChanges: [PartitionID: [Fact]] = [:]
     /// The number of files whose purge has been undone.
     package private(set) var revivedCount = 0
 
@@ -74,15 +74,22 @@ package struct BackupFiles {
                 guard case .media(let rule) = fact.restoreRule else { continue }
                 switch rule {
                 case .undoUpload(let file):
-                    if isRestored { blobs[ByteString(file.mediaID)] = (file.blob, file.size) }
+                    let id = ByteString(file.mediaID)
+                    if !isRestored {
+                        guard !isLater, file.userID.isServerNoticesUser, blobs[id] == nil else {
+                            continue
+                        }
+                        laterFileChanges[partition, default: []].append(fact)
+                    }
+                    blobs[id] = (file.blob, file.size)
                 case .keepDeferredPurge:
                     if !isRestored, entry.clock.wallTime <= undoAfter ?? .distantFuture {
-                        laterPurges[partition, default: []].append(fact)
+                        laterFileChanges[partition, default: []].append(fact)
                     }
                 case .keepPurge(let purge):
                     let kept = apply(purge, at: entry.clock.wallTime)
                     if !isRestored {
-                        laterPurges[partition, default: []].append(.mediaRemoved(kept))
+                        laterFileChanges[partition, default: []].append(.mediaRemoved(kept))
                     } else if kept.mediaIDs.count < purge.mediaIDs.count {
                         facts[position] = .mediaRemoved(kept)
                         entries[offset].body = EntryBody.encode(facts)

@@ -186,7 +186,7 @@ package struct BackupReader: RestoreSource {
         plan.partitionsWithGaps.union(loss.partitions)
     }
 
-    package var laterPurges: [PartitionID: [Fact]] { files.laterPurges }
+    package var laterFileChanges: [PartitionID: [Fact]] { files.laterFileChanges }
     /// The number of files whose purge has been undone so far.
     package var revivedFileCount: Int { files.revivedCount }
 

@@ -29,9 +29,9 @@ package protocol RestoreSource: ~Copyable {
     /// The partitions of which log entries are missing, so that sign-outs may have been lost. It is
     /// valid only after all items have been read.
     var partitionsWithGaps: Set<PartitionID> { get }
-    /// The purges of uploaded files after the restore point. They are valid only after all items
-    /// have been read.
-    var laterPurges: [PartitionID: [Fact]] { get }
+    /// The changes of uploaded files after the restore point that stay in effect. They are valid
+    /// only after all items have been read.
+    var laterFileChanges: [PartitionID: [Fact]] { get }
     /// Whether the source is a snapshot file, which contains nothing that followed its export.
     var isSnapshotFile: Bool { get }
     /// A description of any mismatch between the audit log and its signed checkpoint. It is valid
@@ -60,7 +60,7 @@ extension RestoreSource where Self: ~Copyable {
     package var revivedIDs: Set<UInt64> { [] }
     package var partitionsWithGaps: Set<PartitionID> { [] }
     package var bytesRead: Int { 0 }
-    package var laterPurges: [PartitionID: [Fact]] { [:] }
+    package var laterFileChanges: [PartitionID: [Fact]] { [:] }
     package var isSnapshotFile: Bool { false }
     package var stall: BackupStall? { nil }
     package var agreed: AgreedEnd? { nil }

@@ -215,7 +215,7 @@ final class Service: Sendable {
         let disk = DiskReserve(configuration)
         let (replicator, fileRestorer) = try makeReplicator(view, disk)
         let gateway = makeGateway(node, feed, pool)
-        let accounts = AccountService(gateway)
+        let accounts = AccountService(gateway, media: replicator.library)
         let client = ClientServices(accounts, media: replicator.library, previewer: previewer)
         let rotation = KeyRotation(configuration, files, node, logger)
         let maintenance = NodeMaintenance(

@@ -55,7 +55,7 @@ struct BackupFilesTests {
         let history: [(WallTime, Fact)] = [(10, upload), (30, .mediaRemoved(purge))]
         let kept = try read(history)
         #expect(kept.needed.isEmpty)
-        #expect(kept.laterPurges[partition] == [.mediaRemoved(purge)])
+        #expect(kept.laterFileChanges[partition] == [.mediaRemoved(purge)])
         let undone = try read(history, keysAsOf: 25)
         #expect(Array(undone.needed.keys) == [blob])
         #expect(undone.revivedCount == 1)
@@ -66,8 +66,8 @@ struct BackupFilesTests {
     )
     func deferredPurges() throws {
         let deferred = Fact.mediaPurgeDeferred(MediaPurgeDeferred(purge))
-        #expect(try read([(30, deferred)]).laterPurges[partition] == [deferred])
-        #expect(try read([(30, deferred)], keysAsOf: 25).laterPurges.isEmpty)
-        #expect(try read([(10, deferred)]).laterPurges.isEmpty)
+        #expect(try read([(30, deferred)]).laterFileChanges[partition] == [deferred])
+        #expect(try read([(30, deferred)], keysAsOf: 25).laterFileChanges.isEmpty)
+        #expect(try read([(10, deferred)]).laterFileChanges.isEmpty)
     }
 }

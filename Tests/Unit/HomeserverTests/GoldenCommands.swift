@@ -408,6 +408,10 @@ struct GoldenCommand: Sendable, CustomStringConvertible {
             hex: "52010421723a7408022465"
         ),
         GoldenCommand(
+            action: .administerRoom(AdministerRoom(.replaceAvatar("$e", url: "u"), in: "!r:t")),
+            hex: "52010421723a74090224650175"
+        ),
+        GoldenCommand(
             action: .setInvitation(SetInvitation(InvitationSet(userID: alice, row: nil))),
             hex: "b1010440613a7400"
         ),

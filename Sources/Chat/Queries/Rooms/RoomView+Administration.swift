@@ -7,12 +7,6 @@ import Sync
 
 /// The properties of a room that determine how administrators can manage it.
 extension RoomView {
-    /// The encrypted state that describes a room rather than its sender. The avatar is missing,
-    /// because its file is erased with the uploader.
-    private static let sharedTypes: [ByteString] = [
-        "m.room.name", "m.room.topic", "m.room.canonical_alias", "m.room.guest_access",
-        "m.room.pinned_events", "m.space.child", "m.space.parent",
-    ]
 
     /// Whether the room's key was destroyed.
     package var isErased: Bool {
@@ -64,18 +58,25 @@ extension RoomView {
     package func sharedState(sentBy user: UserID) throws -> [EventID] {
         guard try isShared(beyond: user) else { return [] }
         var found: [EventID] = []
-        for type in Self.sharedTypes {
+        for type in StoredEvent.sharedTypes {
             try rows.states(of: room, type: type) {
                 let event = $0.event
-                if event.sender == user, event.hasContent,
-                    event.stateKey == "" || type.raw.hasPrefix("m.space.")
-                {
+                if event.sender == user, event.isSharedState {
                     found.append(event.eventID)
                 }
                 return true
             }
         }
         return found
+    }
+
+    /// Returns the file of the room's avatar if the given event is the current avatar.
+    package func avatarFile(setBy eventID: EventID) throws -> MediaID? {
+        guard try stateEventID("m.room.avatar") == eventID,
+            let event = try view.rows(of: roomID)?.currentState("m.room.avatar"),
+            let url = try JSONDocument(parsing: event.content).root["url"]?.string
+        else { return nil }
+        return view.mediaIDs(in: Array(url.utf8)).first.flatMap { MediaID($0.raw) }
     }
 
     private func counts() throws -> RoomCounts { try rows.head(room)?.counts ?? RoomCounts() }

@@ -172,7 +172,7 @@ package struct AccountAdministration: Sendable {
             )
         }
         await EmailDirectory(accounts).removeEntry(of: account)
-        if erase { try await Erasures(gateway).erase(account) }
+        if erase { try await Erasures(gateway).erase(account, keeping: accounts.sharedState) }
     }
 
     /// Makes a deactivated account active again, without credentials, rooms or an administrative

@@ -164,31 +164,15 @@ extension RoomAdministration {
 }
 
 extension CommandClient {
-    fileprivate func canAdministerRooms() async throws -> Bool {
+    func canAdministerRooms() async throws -> Bool {
         try await reading.latestIntegrations().featureLevel() >= AdministerRoom.introduced
     }
 
-    fileprivate func administer(
+    func administer(
         _ roomID: RoomID,
         _ change: AdministerRoom.Change
     ) async throws(MatrixError) {
         let command = AdministerRoom(change, in: roomID)
         try await perform(.administerRoom(command), in: node.map.partition(of: roomID))
-    }
-
-    /// Sends a user's shared room state again from the server's account, before the user is erased.
-    func preserveSharedState(of user: UserID) async throws {
-        guard try await canAdministerRooms() else { return }
-        let (ids, view) = try await reading.roomsEverEntered(by: user)
-        for roomID in ids {
-            for eventID in try view.room(roomID)?.sharedState(sentBy: user) ?? [] {
-                do throws(MatrixError) {
-                    try await administer(roomID, .resend(eventID))
-                } catch {
-                    // Neither a room's limits nor a full disk may prevent an erasure.
-                    guard error.status < 500 || error == .storageFull else { throw error }
-                }
-            }
-        }
     }
 }

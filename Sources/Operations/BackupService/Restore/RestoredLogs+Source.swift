@@ -47,7 +47,7 @@ extension RestoredLogs {
         try copy(later: &later, of: reader)
         mayLackHolds = reader.isSnapshotFile
         audit.problem = later == nil ? reader.auditError : later?.auditError
-        laterFacts = reader.laterPurges
+        laterFacts = reader.laterFileChanges
         try reportLaterChanges()
         guard let confirmations = changes.confirmations else { return }
         serverKeys.areStolen = true

@@ -64,7 +64,7 @@ struct RestoredLogs {
     var audit = AuditRestoreState()
     /// The partitions of which entries are missing. All their sessions are ended.
     var partitionsWithGaps: Set<PartitionID> = []
-    /// Further facts to append to each partition.
+    /// The changes of uploaded files to append to each partition.
     var laterFacts: [PartitionID: [Fact]] = [:]
     /// Whether the administrator chose the restore point.
     var isPointInTime: Bool { changes.isPointInTime }
@@ -333,7 +333,6 @@ struct RestoredLogs {
                     pausingExpiry: pausesExpiry
                 )
             }
-            facts += laterFacts[partition] ?? []
             facts += try audit.pending.settlementFacts(in: partition)
             if partition == .audit {
                 facts += audit.entries(
@@ -343,6 +342,10 @@ struct RestoredLogs {
                 )
             }
             try restoration.end(&logs[partition]!, facts, into: &batch)
+            // `BackupFiles` finds these facts only in an entry that begins with one of them.
+            for fact in laterFacts[partition] ?? [] {
+                try restoration.append(facts: [fact], to: &logs[partition]!, into: &batch)
+            }
         }
         let (kept, map) = (changes, PartitionMap(count: Int(manifest.partitions)))
         try kept.appendRoomEntries(in: map, of: ServerName(trusted: manifest.serverName)) {

@@ -41,8 +41,9 @@ package enum RestoreRule: Sendable {
     case keepHold(LegalHoldSet)
     /// A later legal hold that a grace period replaced is not placed again.
     case dropLaterHold(HoldGraceSet)
-    /// A later ban, removal or redaction in a restored room is appended again. Any other later event
-    /// is discarded. `RestoredRooms` implements this rule and the next one.
+    /// A later ban, removal or redaction in a restored room is appended again, as is the server's
+    /// copy of an erased user's shared state. Any other later event is discarded. `RestoredRooms`
+    /// implements this rule and the next one.
     case keepModeration(EventAppended)
     /// A later fact is discarded. The restore writes a new one for each member event that it keeps.
     case followRoom(MembershipChanged)
@@ -111,7 +112,8 @@ package enum RestoreRule: Sendable {
 
     /// The rules for uploaded files, which `BackupFiles` implements.
     package enum Media: Sendable {
-        /// A later upload is discarded. The file of an earlier upload is copied.
+        /// A later upload is discarded, except the server's copy of a room avatar. The files of the
+        /// remaining uploads are copied.
         case undoUpload(MediaStored)
         /// The files stay deleted, unless the administrator restores the keys of an earlier time.
         case keepPurge(MediaRemoved)

@@ -382,7 +382,7 @@ package struct RestoredChanges {
         of server: ServerName,
         with append: (PartitionID, [Fact]) throws -> LogIndex
     ) throws {
-        try rooms.appendEntries(in: map, of: server, with: append)
+        try rooms.appendEntries(in: map, of: server, destroyedKeys: destroyedKeys, with: append)
         for leave in rooms.leaves(of: erasedAccounts(in: sessions.values)) {
             let queued = leave.queued(for: map.partition(of: leave.roomID))
             _ = try append(map.partition(of: leave.userID), [queued])

@@ -21,6 +21,10 @@ struct RestoredRooms {
         /// The events that define the room's rules at the restore point, by type.
         var policies: [ByteString: EventID] = [:]
         var exclusions: [UserID: Exclusion] = [:]
+        /// The sender's key of each shared state event at the restore point.
+        var sharedKeys: [StateSlot: UInt64] = [:]
+        /// The server's first later event in each of those slots, which precedes an erasure.
+        var copies: [StateSlot: StoredEvent] = [:]
         /// The later redactions. They are encoded, which takes less memory.
         var redactions: [[UInt8]] = []
     }
@@ -55,6 +59,9 @@ struct RestoredRooms {
 
     mutating func recordRestored(_ event: StoredEvent, in room: RoomID) {
         if event.redacts != nil { restoredEvents.insert(event.eventID) }
+        if let slot = event.slot {
+            rooms[room]?.sharedKeys[slot] = event.isSharedState ? event.senderKeyID : nil
+        }
         if let member = event.member {
             let membership = membershipValue(event)
             rooms[room]?.members[member] = (membership, event.eventID)
@@ -94,6 +101,10 @@ struct RestoredRooms {
                 keptRedactions.insert(event.eventID).inserted
             else { return }
             rooms[id]?.redactions.append(event.encoded)
+        } else if let slot = event.slot, rooms[id]?.sharedKeys[slot] != nil {
+            if event.sender.isServerNoticesUser, rooms[id]?.copies[slot] == nil {
+                rooms[id]?.copies[slot] = event
+            }
         } else if let member = event.member, rooms[id]?.members[member]?.membership != "ban" {
             let isBanned = rooms[id]?.exclusions[member]?.isBan == true
             // An unban does not make the user a member again, so it replaces the ban.
@@ -136,6 +147,7 @@ struct RestoredRooms {
     func appendEntries(
         in map: PartitionMap,
         of server: ServerName,
+        destroyedKeys: Set<UInt64>,
         with append: (PartitionID, [Fact]) throws -> LogIndex
     ) throws {
         for (id, room) in rooms.sorted(by: { $0.key < $1.key }) {
@@ -153,6 +165,13 @@ struct RestoredRooms {
             }
             func appendEvent(_ event: StoredEvent) throws -> LogIndex {
                 try append(partition, [.eventAppended(EventAppended(roomID: id, event: event))])
+            }
+            // An erasure stays in effect, so the copies that replaced its events must stay too.
+            for (slot, copy) in room.copies.sorted(by: { $0.key < $1.key }) {
+                guard let key = room.sharedKeys[slot], destroyedKeys.contains(key),
+                    !destroyedKeys.contains(copy.senderKeyID)
+                else { continue }
+                _ = try appendEvent(copy)
             }
             for event in exclusions(in: room) {
                 guard let member = event.member else { continue }
@@ -196,6 +215,8 @@ struct RestoredRooms {
 }
 
 extension StoredEvent {
+    fileprivate var slot: StateSlot? { stateKey.map { StateSlot(type.raw, $0.raw) } }
+
     /// The user whose membership the event sets, or nil if it is not a member event.
     var member: UserID? {
         type == "m.room.member" ? stateKey.map { UserID(trusted: $0.raw) } : nil

@@ -22,6 +22,8 @@ package struct AdministerRoom: CommandPayload {
         case addChild(RoomID)
         /// Repeats a state event if it is still current, so that it outlasts its sender's erasure.
         case resend(EventID)
+        /// Replaces the avatar event, if it is still current, with one for a copy of its file.
+        case replaceAvatar(EventID, url: String)
     }
 
     package var roomID: RoomID
@@ -63,6 +65,10 @@ package struct AdministerRoom: CommandPayload {
         case .resend(let eventID):
             writer.u8(8)
             writer.string(eventID)
+        case .replaceAvatar(let eventID, let url):
+            writer.u8(9)
+            writer.string(eventID)
+            writer.string(url)
         }
     }
 
@@ -82,6 +88,7 @@ package struct AdministerRoom: CommandPayload {
         case 6: change = .setArchived(try reader.bool())
         case 7: change = .addChild(try reader.string())
         case 8: change = .resend(try reader.string())
+        case 9: change = try .replaceAvatar(reader.string(), url: reader.string())
         case let number: throw .unknownKind(UInt64(number))
         }
     }
@@ -92,7 +99,7 @@ package struct AdministerRoom: CommandPayload {
     package var isAllowedOnLowDisk: Bool {
         switch change {
         case .add, .appoint, .addChild: false
-        case .remove, .redact, .withdraw, .setArchived, .resend: true
+        case .remove, .redact, .withdraw, .setArchived, .resend, .replaceAvatar: true
         }
     }
 
@@ -149,6 +156,10 @@ package struct AdministerRoom: CommandPayload {
                 try events.state(slot, in: decider)?.eventID == eventID
             else { return nil }
             return try rewrite(slot, with: &events, in: &decider) { $0 }
+        case .replaceAvatar(let eventID, let url):
+            let slot = StateSlot("m.room.avatar")
+            guard try events.state(slot, in: decider)?.eventID == eventID else { return nil }
+            return try rewrite(slot, with: &events, in: &decider) { _ in ["url": .string(url)] }
         }
     }
 
@@ -187,6 +198,21 @@ package struct AdministerRoom: CommandPayload {
             let content = edit(try JSONValue(parsing: Array(bytes)))
         else { return nil }
         return try events.set(slot, to: content, in: &decider)
+    }
+}
+
+extension StoredEvent {
+    /// The types of encrypted state that describe a room rather than their sender.
+    package static let sharedTypes: [ByteString] = [
+        "m.room.name", "m.room.topic", "m.room.avatar", "m.room.canonical_alias",
+        "m.room.guest_access",
+        "m.room.pinned_events", "m.space.child", "m.space.parent",
+    ]
+
+    /// Whether the server sends the event again before it erases the sender.
+    package var isSharedState: Bool {
+        isState && Self.sharedTypes.contains(type) && hasContent
+            && (stateKey == "" || type.raw.hasPrefix("m.space."))
     }
 }
 
