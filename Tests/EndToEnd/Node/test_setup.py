@@ -3,6 +3,7 @@
 import fcntl
 import os
 import pty
+import re
 import shutil
 import socket
 import subprocess
@@ -96,17 +97,20 @@ def test_all_unmet_requirements_are_reported_before_any_change(checkout):
     assert list(checkout.home.iterdir()) == []
 
 
-def test_terminal_is_asked_for_the_name_the_url_and_tls(checkout):
+def test_terminal_is_asked_for_the_name_the_url_tls_and_encryption(checkout):
     port = free_port()
     keyboard, terminal = pty.openpty()
     with open(keyboard, "wb", buffering=0) as keyboard, open(terminal) as terminal:
-        keyboard.write(b"example.org\nhttps://chat.example.org\n3\n")
+        keyboard.write(b"example.org\nhttps://chat.example.org\n3\nmaybe\nnever\n")
         output = _succeeds(checkout.run("--listen", f"127.0.0.1:{port}", stdin=terminal))
     assert "@admin:example.org" in output and f"to http://127.0.0.1:{port}" in output, output
     assert printed_link(output).startswith("https://chat.example.org/")
     assert "behind_proxy: true" in checkout.cli("config", "show")
     written = (checkout.home / ".config/warbler/warbler.yaml").read_text()
     assert "count: 64" in written and "mfa_required_for:" not in written and "\nlimits:" not in written
+    assert re.search(r"encrypt_new_rooms +policy +never", checkout.cli("policy", "list"))
+    _succeeds(checkout.run("--encryption", "always"))
+    assert re.search(r"encrypt_new_rooms +policy +private", checkout.cli("policy", "list"))
 
 
 def test_configuration_is_written_only_after_a_join_has_succeeded(context, checkout):

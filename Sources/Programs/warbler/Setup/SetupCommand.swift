@@ -11,8 +11,8 @@ struct SetupCommand: ParsableCommand {
         discussion: """
             The first run writes the configuration and the root key, starts the server, and prints \
             a link that creates the first owner. On a terminal, it asks for the server name, the \
-            public URL and TLS unless they are given as options. Otherwise, the default is a trial \
-            server named `localhost`.
+            public URL, TLS and encryption unless they are given as options. Otherwise, the \
+            default is a trial server named `localhost`.
 
             A later run starts the server if it is stopped, and restarts it if the program or the \
             configuration has changed. Server options are saved, so you need them only once.
@@ -74,6 +74,9 @@ struct SetupCommand: ParsableCommand {
         )
     )
     var owner = "admin"
+
+    @Option(help: "Whether new private rooms are end-to-end encrypted. It is stored as a policy.")
+    var encryption: EncryptionChoice?
 
     @Option(
         help: ArgumentHelp(
@@ -170,6 +173,8 @@ struct SetupCommand: ParsableCommand {
             try Certbot.forget(installation)
         }
         try cluster.start(size: nodes ?? regions?.nodesMin ?? 1, like: configuration)
+        let choice = encryption ?? (source.isGiven ? nil : EncryptionChoice.ask(for: configuration))
+        try choice?.store(in: configuration)
         SetupSummary(cluster: cluster, configuration: configuration).show(owner: owner)
         guard let recoveryFile = source.restore else { return }
         try BackupRestart(
