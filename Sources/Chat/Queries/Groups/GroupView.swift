@@ -53,8 +53,8 @@ package struct GroupView: Sendable {
     }
 
     /// Returns the groups of a user. A deactivated user keeps all groups except the built-in one.
-    package func groups(of user: UserID) throws -> [UserGroupRow] {
-        try groups().filter { group in
+    package func groups(of user: UserID, among: [UserGroupRow]? = nil) throws -> [UserGroupRow] {
+        try (among ?? groups()).filter { group in
             guard group.source == .builtIn else { return try control.isMember(user, of: group.id) }
             guard let account = try view.home(of: user).account(user) else { return false }
             return try Self.isStaff(account, role: control.roleRow(of: user).role)
@@ -99,6 +99,11 @@ package struct GroupView: Sendable {
     /// Returns the number of a group's links.
     package func linkCount(of group: UserGroupRow) throws -> Int {
         try control.groupLinks(group.id).count
+    }
+
+    /// Returns the links to a room.
+    package func links(to room: RoomID) throws -> [GroupLink] {
+        try groups().flatMap { try links(of: $0) }.filter { $0.rooms.contains(room) }
     }
 
     /// Returns the links of a group.

@@ -55,15 +55,6 @@ package struct GroupAdministration: Sendable {
         return try view.members(of: view.group(named: name))
     }
 
-    /// Returns the groups that are linked to a room.
-    package func links(to room: RoomID) async throws -> [(group: String, powerLevel: Int64)] {
-        let view = try await gateway.reading.latestGroups()
-        return try view.groups().flatMap { try view.links(of: $0) }.filter {
-            $0.rooms.contains(room)
-        }
-        .map { (group: $0.group.name, powerLevel: Int64($0.row.powerLevel)) }
-    }
-
     /// Returns whether any group is linked to a room.
     package func hasLinks() async throws -> Bool {
         let view = try await gateway.reading.latestGroups()

@@ -40,10 +40,12 @@ extension AdminCommands {
         let roomID = try manageableRoom(request.roomID)
         let users = try roomAccounts(request.users).map(\.userID)
         try waiting {
-            let groups = GroupAdministration(gateway)
-            for (group, _) in try await groups.links(to: roomID) {
-                let members = Set(try await groups.members(ofGroup: group))
-                guard let user = users.first(where: members.contains) else { continue }
+            let view = try await gateway.reading.latestGroups()
+            let linked = try view.links(to: roomID).map(\.group)
+            for user in users {
+                guard let group = try view.groups(of: user, among: linked).first?.name else {
+                    continue
+                }
                 throw MatrixError.invalidParam(
                     "The linked group \(group) would add \(user) again. Remove the user from the "
                         + "group first, or ask a room administrator to ban the user."

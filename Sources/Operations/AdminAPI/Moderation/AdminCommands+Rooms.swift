@@ -61,7 +61,8 @@ extension AdminCommands {
             let policy = try await gateway.reading.latestRetention().policy
             let shared = try await gateway.reading.latestOfShared()
             guard let roomID = try shared.roomID(named: name) else { throw missing }
-            let links = try await GroupAdministration(gateway).links(to: roomID)
+            let groups = try await gateway.reading.latestGroups()
+            let links = try groups.links(to: roomID)
             let view = try await gateway.reading.latest([roomID])
             guard let room = try view.metadata(of: roomID) else { throw missing }
             var response = RoomDetailsResponse(
@@ -75,17 +76,20 @@ extension AdminCommands {
             response.joinRule = try room.state.joinRules().rule?.rawValue
             response.administrators = try room.state.administrators().map(\.raw)
             response.groups = links.map {
-                RoomGroupSummary(name: $0.group, powerLevel: $0.powerLevel)
+                RoomGroupSummary(name: $0.group.name, powerLevel: Int64($0.row.powerLevel))
             }
             let after = paging.after.map { UserID(trusted: $0) }
             let members = try room.members(after: after, limit: paging.limit + 1)
             response.members = members.prefix(paging.limit).map {
                 let name = try? view.account($0.userID)?.profile().displayName
-                return RoomMemberSummary(
+                var member = RoomMemberSummary(
                     userID: $0.userID,
                     membership: $0.membership,
                     displayName: name
                 )
+                member.group = try? groups.groups(of: $0.userID, among: links.map(\.group)).first?
+                    .name
+                return member
             }
             if members.count > paging.limit { response.next = response.members.last?.userID.raw }
             return response

@@ -58,8 +58,8 @@ extension DoctorCheck {
             .warning,
             "Alerts are sent to a webhook or a room",
             fix: """
-                Set `alerts.webhook_url` or `alerts.room_members` on every node, then run \
-                `warbler alert test`.
+                Run `warbler policy set alerts.room_members NAME`, or set `alerts.webhook_url` on \
+                every node. Then run `warbler alert test`.
                 """
         ) { snapshot in
             let alerts = try snapshot.configuration.get().alerts

@@ -81,6 +81,8 @@ package struct RoomMemberSummary: Codable, Sendable {
     package let userID: UserID
     package let membership: String
     package let displayName: String?
+    /// A linked group that contains the user, who therefore cannot be removed from the room.
+    package var group: String?
     package init(userID: UserID, membership: String, displayName: String?) {
         (self.userID, self.membership, self.displayName) = (userID, membership, displayName)
     }

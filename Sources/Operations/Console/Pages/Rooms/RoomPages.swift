@@ -14,6 +14,7 @@ extension ConsolePage {
     ) { c in
         let page = try c.run(\.roomList, c.roomListRequest)
         let hasRegions = page.rooms.contains { $0.region != nil }
+        let hasRetention = page.rooms.contains { $0.retention != "forever" }
         let rows = page.rooms.map { room -> [HTML] in
             let (id, title) = (room.roomID.raw, c.title(of: room))
             let region: [HTML] = hasRegions ? ["\(room.region ?? "–")"] : []
@@ -23,11 +24,13 @@ extension ConsolePage {
                 "\(c.label(ofKind: room.kind))", "\(c.number(room.joinedMembers))",
                 "\(c.number(room.events))", c.lastActivity(room.lastActiveAt),
             ]
-            return cells + region + [c.lifetime(room.retention), c.badges(of: room)]
+            let retention: [HTML] = hasRetention ? [c.lifetime(room.retention)] : []
+            return cells + region + retention + [c.badges(of: room)]
         }
-        let headings =
-            [c.roomLabel, c.t("Kind"), c.membersLabel, c.sizeLabel, c.lastActivityLabel]
-            + (hasRegions ? [c.regionLabel] : []) + [c.retentionLabel, c.statusLabel]
+        var headings = [c.roomLabel, c.t("Kind"), c.membersLabel, c.sizeLabel, c.lastActivityLabel]
+        if hasRegions { headings.append(c.regionLabel) }
+        if hasRetention { headings.append(c.retentionLabel) }
+        headings.append(c.statusLabel)
         let empty =
             c.query.isEmpty
             ? c.empty(c.t("No rooms yet"), icon: .rooms) : c.noMatches(hasMore: false)
@@ -99,7 +102,9 @@ extension ConsolePage {
         ])
         let storage = c.card(c.t("Storage"), "\(storageFacts)\(erasure)")
         let rows = room.members.map { member -> [HTML] in
-            let remove = c.button(.removeRoomMember, ["room": id, "user": member.userID.raw])
+            let remove =
+                member.group.map { c.hint(c.t("In the group \($0)")) }
+                ?? c.button(.removeRoomMember, ["room": id, "user": member.userID.raw])
             return [
                 c.titled(c.userLink(member.userID.raw), member.displayName ?? ""),
                 c.badge(ofMembership: member.membership),
@@ -161,7 +166,7 @@ extension ConsoleContext {
         request.kind = self["kind"].flatMap { RoomKind(rawValue: $0) }
         request.inactiveDays = self["inactive"].flatMap { Int64($0) }
         request.withoutAdministrator = self["administrators"] == "none"
-        (request.sort, request.descending) = order(default: "-members")
+        (request.sort, request.descending) = order(default: "name")
         return request
     }
 
@@ -169,7 +174,7 @@ extension ConsoleContext {
         let all = [("", t("All"))]
         let kinds = RoomKind.allCases.map { ($0.rawValue, label(ofKind: $0)) }
         let orders = [
-            ("-members", membersLabel), ("name", t("Name")), ("-events", sizeLabel),
+            ("name", t("Name")), ("-members", membersLabel), ("-events", sizeLabel),
             ("-activity", t("Recently active")), ("activity", t("Longest inactive")),
         ]
         return filterForm([

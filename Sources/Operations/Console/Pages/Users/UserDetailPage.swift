@@ -71,7 +71,6 @@ private struct UserDetails {
                 (c.lastActivityLabel, c.lastActivity(user.summary.lastActiveAt)),
                 (c.createdLabel, "\(c.time(user.summary.createdAt))"),
                 (c.t("Rooms"), "\(c.number(user.roomsJoined))"),
-                (c.t("Single sign-on"), c.list(user.linkedIdentities)),
             ])
         )
     }
@@ -84,6 +83,7 @@ private struct UserDetails {
                 button(.linkUser), c.isOwnAccount(user) ? "" : button(.recoverUser),
             ],
             c.facts([
+                (c.t("Single sign-on"), c.list(user.linkedIdentities)),
                 (c.t("Two-factor"), c.mfaBadge(user.summary.mfaEnabled)),
                 (
                     c.t("Authenticator app"),

@@ -16,8 +16,9 @@ extension ConsolePage {
         let rows = page.users.map { user -> [HTML] in
             let id = user.userID.raw
             let details = [user.displayName, user.email].compactMap { $0 }.joined(separator: " · ")
+            let name = c.titled(c.userLink(id), details)
             return [
-                BulkActions.users.cell(c.titled(c.userLink(id), details), id: id, label: id, c),
+                user.status == .system ? name : BulkActions.users.cell(name, id: id, label: id, c),
                 "<span class=\"long\">\(user.groups.joined(separator: ", "))</span>",
                 c.roleName(user.role), c.kind(user.kind, until: user.expiresAt),
                 c.status(of: user), c.mfaBadge(user.mfaEnabled), c.lastActivity(user.lastActiveAt),
