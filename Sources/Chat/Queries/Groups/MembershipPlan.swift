@@ -32,7 +32,7 @@ package struct MembershipPlan: Sendable {
     /// - Parameter rooms: A view that was created before the read barrier of `groups`. The groups
     ///   are then at least as new as those on which the rooms' revisions are based.
     /// - Parameter only: The rooms to plan, or nil for all. A partial plan removes no member.
-    fileprivate init(rooms: ReadView, groups: GroupView, only: Set<RoomID>? = nil) throws {
+    package init(rooms: ReadView, groups: GroupView, only: Set<RoomID>? = nil) throws {
         var links: [RoomID: [GroupLink]] = [:]
         for partition in rooms.served {
             for (room, revision) in try rooms.reader(partition).linkedRooms() {

@@ -17,8 +17,8 @@ package import Queries
 package final class GroupSync: @unchecked Sendable {
     /// The pause for each changed member, which leaves the node's capacity to the users.
     private static let pausePerStep = Duration.microseconds(600)
-    /// The age at which a plan is replaced, so that a new removal overtakes a long list of joins.
-    private static let planMilliseconds: UInt64 = 3_000
+    /// The age at which an outdated plan is replaced, so that a removal overtakes many joins.
+    private static let planMilliseconds: UInt64 = 2_000
     /// The time between plans without a reported change.
     private static let idleMilliseconds: UInt64 = 60_000
     /// The pause after a partial plan, as a multiple of its duration. Any member can cause one.
@@ -61,7 +61,9 @@ package final class GroupSync: @unchecked Sendable {
     }
 
     private func step(_ run: JobRun) throws {
-        if MonotonicTime.now >= nextPlan || batches.isEmpty && hasChanges.withLock({ $0 }) {
+        let (isDue, isOutdated) = (MonotonicTime.now >= nextPlan, hasChanges.withLock { $0 })
+        // A plan reads every membership, so an unfinished one is replaced only after a change.
+        if batches.isEmpty ? isDue || isOutdated : isDue && isOutdated {
             try makePlan()
         } else if batches.isEmpty, MonotonicTime.now >= nextPartialPlan {
             try planChangedRooms()
@@ -74,10 +76,11 @@ package final class GroupSync: @unchecked Sendable {
         let count = AuditDetail(batch.purpose.rawValue, "\(batch.steps.count)")
         let event = AuditEvent("group.sync", subject: batch.roomID, details: [count])
         do {
-            try AuditScope.recording(event) { try batch.commit(&plan, accounts.gateway) }
+            try AuditScope.recording(event) { try commit(batch) }
             failedRooms.remove(batch.roomID)
         } catch {
             batches.removeAll { $0.roomID == batch.roomID }
+            if !batches.isEmpty { hasChanges.withLock { $0 = true } }
             nextPlan = min(nextPlan, MonotonicTime.now.adding(milliseconds: Self.planMilliseconds))
             guard (error as? MatrixError) != .changedMeanwhile else { return }
             failedRooms.insert(batch.roomID)
@@ -111,10 +114,17 @@ package final class GroupSync: @unchecked Sendable {
         try reportHold()
     }
 
-    private var plannedBatches: [MembershipBatch] {
-        MembershipBatch.split(plan.removals, .revoked)
-            + MembershipBatch.split(plan.grants, .granted)
+    private func commit(_ batch: MembershipBatch) throws {
+        let gateway = accounts.gateway
+        let command = try batch.command(of: plan, gateway.reading.localView())
+        let partition = gateway.node.map.partition(of: batch.roomID)
+        _ = try gateway.waiting {
+            try await gateway.perform(.syncLinkedMembers(command), in: partition)
+        }
+        plan.revisions[batch.roomID] = command.revision + 1
     }
+
+    private var plannedBatches: [MembershipBatch] { plan.batches(accounts.gateway.node.map) }
 
     private func planChangedRooms() throws {
         let rooms = changedRooms.withLock { rooms in
@@ -141,49 +151,6 @@ package final class GroupSync: @unchecked Sendable {
         for owner in gateway.owners {
             accounts.notify(owner, .removalsHeld, about: "warbler group confirm")
         }
-    }
-}
-
-/// The steps of a plan that one command commits.
-private struct MembershipBatch: Sendable {
-    /// The name under which the audit entry counts the steps.
-    enum Purpose: String { case revoked, granted }
-
-    let roomID: RoomID
-    let purpose: Purpose
-    let steps: [(user: UserID, row: LinkedMemberRow?)]
-
-    /// Divides steps into batches. Rooms with few steps come first.
-    static func split(_ steps: MembershipPlan.Steps, _ purpose: Purpose) -> [MembershipBatch] {
-        steps.sorted { $0.value.count < $1.value.count }.flatMap { room, own in
-            own.batches(of: SyncLinkedMembers.stepsMax).map {
-                MembershipBatch(roomID: room, purpose: purpose, steps: $0)
-            }
-        }
-    }
-
-    func commit(_ plan: inout MembershipPlan, _ gateway: Gateway) throws {
-        let view = gateway.reading.localView()
-        let resolved = try steps.map { user, row -> SyncLinkedMembers.Step in
-            // Only a join needs the profile and the key.
-            let member = row != nil ? try view.account(user)?.member() : nil
-            return .init(
-                member: member ?? Member(userID: user, keyID: 0, displayName: nil, avatarURL: nil),
-                row: row
-            )
-        }
-        let command = SyncLinkedMembers(
-            roomID: roomID,
-            revision: plan.revisions[roomID] ?? 0,
-            steps: resolved
-        )
-        _ = try gateway.waiting {
-            try await gateway.perform(
-                .syncLinkedMembers(command),
-                in: gateway.node.map.partition(of: command.roomID)
-            )
-        }
-        plan.revisions[roomID] = command.revision + 1
     }
 }
 
