@@ -128,6 +128,13 @@ def test_simulated_replicas_with_changed_rows_are_repaired(offset, seeds):
 
 
 @pytest.mark.timeout(900)
+@pytest.mark.parametrize(("offset", "seeds"), [pytest.param(0, 1, marks=pytest.mark.ci), (1, 100)])
+def test_simulated_rooms_follow_their_groups(offset, seeds):
+    run = _simulate("--seed", int(os.environ.get("WARBLER_SEED", 1)) + offset, "--seeds", seeds, "--groups")
+    assert run.returncode == 0, _tail(run, 60)
+
+
+@pytest.mark.timeout(900)
 def test_anomaly_detection_meets_its_target_on_seeds_that_were_not_used_for_tuning():
     run = _simulate("--detection", "--seed", 6, "--seeds", 5)
     assert run.returncode == 0, _tail(run, 30)

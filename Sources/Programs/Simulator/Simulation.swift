@@ -54,6 +54,8 @@ package final class Simulation {
         case delayedEvents
         /// A node advances a delivery cursor.
         case delivery
+        /// Groups and rooms change, and the membership job runs.
+        case groups
         indirect case upgrade(UpgradeStep)
         /// Records which nodes are cut off.
         case sampleConnectivity
@@ -85,6 +87,7 @@ package final class Simulation {
     var retention = RetentionChecker()
     var delayed: DelayedEventHistory
     var delivery: DeliveryCursorHistory
+    var groups: GroupWorkload
     /// The observer of all writes to all disks.
     let observer: LogEntryObserver
     var population: Population
@@ -137,7 +140,8 @@ package final class Simulation {
         retentionRandom = RandomStreams(options.seed, .retention)
         keyRandom = RandomStreams(options.seed, .keyRotation)
         upgradeRandom = RandomStreams(options.seed, .upgrades, 1)
-        observer = LogEntryObserver(initialNodes: options.nodes)
+        observer = LogEntryObserver(initialNodes: options.nodes, level: options.initialLevel)
+        groups = GroupWorkload(random: RandomStreams(options.seed, .groups))
         delayed = DelayedEventHistory(RandomStreams(options.seed, .delayedEvents))
         delivery = DeliveryCursorHistory(RandomStreams(options.seed, .delivery))
         let usual = FaultPlan.draw(
@@ -229,7 +233,7 @@ package final class Simulation {
             )
             nodes.append(node)
             guard number < voters.count else { continue }
-            try node.disk.found(id, as: voters[number], of: voters)
+            try node.disk.found(id, as: voters[number], of: voters, at: options.initialLevel)
             node.state = .member
             events.add(.start(node: number), at: Span.milliseconds(machineRandom.below(500)))
             events.add(.flush(node: number), at: machineRandom.within(options.flushGap))
@@ -251,6 +255,7 @@ package final class Simulation {
         events.add(.retention, at: Span.seconds(4))
         if options.delaysEvents { events.add(.delayedEvents, at: Span.seconds(4)) }
         events.add(.delivery, at: Span.seconds(4))
+        if options.managesGroups { events.add(.groups, at: Span.seconds(2)) }
         events.add(.heal, at: faultPhaseEnd)
     }
 
@@ -284,6 +289,7 @@ package final class Simulation {
         report.expiredEvents = retention.expired.count
         report.delayedEvents = delayed.sent.count
         report.deliveryCursors = delivery.committed.values.reduce(0) { $0 + $1.count }
+        report.groupRemovals = groups.checker.removals
         report.fingerprint = fingerprint
         for node in nodes { node.end() }
     }
@@ -317,6 +323,7 @@ package final class Simulation {
         case .retention: try runRetention()
         case .delayedEvents: try runDelayedEvents()
         case .delivery: try advanceDeliveryCursor()
+        case .groups: try runGroups()
         case .upgrade(let step): try run(step)
         case .sampleConnectivity: sampleConnectivity()
         case .stutter(let node, let fault): stutter(node, fault: fault)
@@ -365,6 +372,7 @@ package final class Simulation {
         if population.isIdle, devices.isIdle(at: now), areMembersSettled, isEqual, areDisksHealthy,
             isAllClosed, placementProblem == nil, finalRoundsLeft > 1 || isAtRest,
             finalRoundsLeft > 1 || snapshotProblem == nil, delayed.pending.isEmpty,
+            groups.checker.problem == nil, groups.planned.isEmpty,
             try upgradeProblem == nil, try areMessagesApplied
         {
             if report.settledAfter == 0 { report.settledAfter = passed }
@@ -401,6 +409,9 @@ package final class Simulation {
                 )
             }
             try checkPlacementAtDeadline()
+            if let problem = groups.checker.problem {
+                throw Violation("the rooms match their groups after recovery", problem)
+            }
             guard delayed.pending.isEmpty else {
                 throw Violation(
                     "every delayed event fires after recovery",

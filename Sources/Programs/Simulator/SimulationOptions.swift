@@ -41,6 +41,10 @@ package struct SimulationOptions: Sendable {
     var delaysEvents = false
     /// Whether nodes rotate the server keys.
     package var rotatesKeys = false
+    /// Whether groups drive the members of some rooms.
+    package var managesGroups = false
+    /// The level at the bootstrap. A run with groups raises it while their commands arrive.
+    var initialLevel: FeatureLevel { managesGroups ? .first : .latest }
     /// Whether nodes become slow for a long time, and the progress of the others is checked.
     private(set) var hasSlowNodes = false
 

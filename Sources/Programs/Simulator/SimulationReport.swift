@@ -27,6 +27,8 @@ package struct SimulationReport: Sendable {
     package var delayedEvents = 0
     /// The number of committed revisions of delivery cursors.
     package var deliveryCursors = 0
+    /// The number of members whom the membership job removed from rooms.
+    package var groupRemovals = 0
     package var upgradeEvents: [UpgradeEvent: Int] = [:]
     /// The time from the end of the faults until convergence, in nanoseconds.
     package var settledAfter: UInt64 = 0
@@ -71,6 +73,7 @@ package struct SimulationReport: Sendable {
         sum.expiredEvents += other.expiredEvents
         sum.delayedEvents += other.delayedEvents
         sum.deliveryCursors += other.deliveryCursors
+        sum.groupRemovals += other.groupRemovals
         sum.upgradeEvents.merge(other.upgradeEvents, uniquingKeysWith: +)
         sum.settledAfter = max(one.settledAfter, other.settledAfter)
         sum.fingerprint = one.fingerprint &* 31 &+ other.fingerprint

@@ -57,6 +57,9 @@ struct WarblerSim: ParsableCommand {
     @Flag(help: "Rotate the server keys at random times.")
     var keyRotation = false
 
+    @Flag(help: "Change groups and rooms, and check that the memberships follow the groups.")
+    var groups = false
+
     @Flag(help: "Make nodes slow, and check that a healthy majority makes progress.")
     var slowNodes = false
 
@@ -116,6 +119,11 @@ struct WarblerSim: ParsableCommand {
         guard !regions || (nodes == nil && members == nil) else {
             throw ValidationError("--regions cannot be combined with --nodes or --members")
         }
+        guard !groups || !(regions || upgrades || slowNodes || changedRows) else {
+            throw ValidationError(
+                "--groups cannot be combined with --regions, --upgrades, --slow-nodes or --changed-rows"
+            )
+        }
         guard !changedRows || !(regions || upgrades || slowNodes) else {
             throw ValidationError(
                 "--changed-rows cannot be combined with --regions, --upgrades or --slow-nodes"
@@ -170,6 +178,12 @@ struct WarblerSim: ParsableCommand {
         }
         let spent = processorTime() - began
         printLine(summary(of: total, seconds: spent))
+        if groups {
+            printLine("with groups: \(total.groupRemovals) removals from rooms")
+            guard total.groupRemovals < Int(seeds) else { return }
+            printLine("Too little activity: a run must average at least 1 removal.")
+            throw ExitCode(2)
+        }
         if changedRows {
             guard total.divergences == 0 else { return }
             printLine("Too little activity: no replica diverged.")
@@ -229,6 +243,7 @@ struct WarblerSim: ParsableCommand {
         if slowNodes { options.useSlowNodes() }
         if changedRows { options.useChangedRows() }
         options.rotatesKeys = keyRotation
+        options.managesGroups = groups
         if upgrades { options.useUpgrades() }
         return options
     }
@@ -240,6 +255,7 @@ struct WarblerSim: ParsableCommand {
         if upgrades { text += " --upgrades" }
         if slowNodes { text += " --slow-nodes" }
         if changedRows { text += " --changed-rows" }
+        if groups { text += " --groups" }
         if keyRotation { text += " --key-rotation" }
         if let layout { text += " --layout \(layout)" }
         if let plant { text += " --plant \(plant)" }

@@ -7,14 +7,17 @@ import RaftSnapshots
 /// A checker of what the nodes may do at the cluster's feature level. It takes the level and the
 /// members from the committed log of the control partition.
 struct FeatureLevelChecker {
-    /// The finalized level. A new cluster starts at the highest level of the current release.
-    private(set) var level = FeatureLevel.latest
+    /// The finalized level.
+    private(set) var level: FeatureLevel
     /// The highest level that a stored entry sets, whether or not that entry is committed.
     private var proposedLevel = FeatureLevel.latest
     /// The nodes that have been added and not removed.
     private var members: Set<NodeID>
 
-    init(initialNodes: Int) { members = Set((1...initialNodes).map { NodeID(UInt32($0)) }) }
+    init(initialNodes: Int, level: FeatureLevel) {
+        self.level = level
+        members = Set((1...initialNodes).map { NodeID(UInt32($0)) })
+    }
 
     /// Checks something that a node has stored or sent.
     func check(_ required: FeatureLevel, of subject: @autoclosure () -> String) throws(Violation) {

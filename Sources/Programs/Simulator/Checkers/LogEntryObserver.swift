@@ -25,7 +25,9 @@ final class LogEntryObserver {
     /// Every entry by its hash chain value, with the membership configurations of its log.
     private var entries: [Digest: (entry: LogEntry, groups: DurableLog.Groups)] = [:]
 
-    init(initialNodes: Int) { levels = FeatureLevelChecker(initialNodes: initialNodes) }
+    init(initialNodes: Int, level: FeatureLevel) {
+        levels = FeatureLevelChecker(initialNodes: initialNodes, level: level)
+    }
 
     /// Keeps a copy of an entry, which no truncation removes.
     func keep(_ record: RecordRow, groups: DurableLog.Groups) {

@@ -174,7 +174,14 @@ struct Population {
             )
             return (AuditedActions.action(alias), map.partition(of: name))
         case .room(let number):
-            return (.createRoom(creation(of: rooms[number], by: client)), rooms[number].partition)
+            let creator = Member(
+                userID: client.user,
+                keyID: client.keyID ?? 0,
+                displayName: nil,
+                avatarURL: nil
+            )
+            let room = rooms[number]
+            return (.createRoom(Self.creation(of: room.id, by: creator)), room.partition)
         case .join(let number):
             let join = EventIntent(
                 type: "m.room.member",
@@ -262,22 +269,18 @@ struct Population {
         )
     }
 
-    private func creation(of room: Room, by client: Client) -> CreateRoom {
+    /// Returns the command that creates a public room.
+    static func creation(of room: RoomID, by creator: Member) -> CreateRoom {
         func state(_ type: ByteString, _ key: ByteString, _ content: String) -> EventIntent {
             EventIntent(type: type, stateKey: key, content: Array(content.utf8))
         }
         return CreateRoom(
-            creator: Member(
-                userID: client.user,
-                keyID: client.keyID ?? 0,
-                displayName: nil,
-                avatarURL: nil
-            ),
+            creator: creator,
             version: .v11,
-            roomID: room.id,
+            roomID: room,
             events: [
                 state("m.room.create", "", #"{"room_version":"11"}"#),
-                state("m.room.member", ByteString(client.user), #"{"membership":"join"}"#),
+                state("m.room.member", ByteString(creator.userID), #"{"membership":"join"}"#),
                 state("m.room.join_rules", "", #"{"join_rule":"public"}"#),
                 state("m.room.encryption", "", #"{"algorithm":"sim"}"#),
             ],

@@ -129,9 +129,14 @@ final class NodeDisk {
     var unsyncedCount: Int { log.memory.unsyncedBatches }
 
     /// Initialises the disk for a node that bootstraps a cluster.
-    func found(_ cluster: ClusterID, as replica: ReplicaID, of voters: [ReplicaID]) throws {
+    func found(
+        _ cluster: ClusterID,
+        as replica: ReplicaID,
+        of voters: [ReplicaID],
+        at level: FeatureLevel
+    ) throws {
         let clock = HybridTimestamp(MachineClock.firstDate)
-        var bootstrap = Bootstrap(cluster, clock: clock, level: .latest)
+        var bootstrap = Bootstrap(cluster, clock: clock, level: level)
         for partition in slots.partitions.sorted() {
             var log = try MessageLog.recover(partition, from: self.log, watermark: nil).log
             try bootstrap.begin(&log, as: replica, voters: voters)
