@@ -284,6 +284,16 @@ def test_approval_covers_only_the_rooms_group_and_accounts_that_it_names(context
     assert api.status("user.import", csv="username,sso_id\ncarl,c") == 400
 
 
+def test_unused_account_does_not_receive_a_second_identity(context):
+    settings = provider_settings(f"http://127.0.0.1:{free_port()}")
+    settings["oidc_providers"].append(settings["oidc_providers"][0] | {"idp_id": "partner", "issuer": f"http://127.0.0.1:{free_port()}"})
+    node = context.node(settings=SETTINGS | settings).start()
+    root(node, "user.import", csv="username,sso_id\nanna,anna", provider="company")
+    for provider, recovered in (("company", None), ("partner", [user_id("anna")])):
+        preview = root(node, "user.import", csv="username,sso_id\nanna,eve", provider=provider, dry_run=True)
+        assert preview.get("sign_in_changes") == recovered
+
+
 def test_concurrent_invitations_do_not_enlarge_a_direct_chat(context):
     node = context.node(settings=SETTINGS | {"permissions": {"create_rooms": "administrators"}}).start()
     anna, bert = accounts(node, "anna", "bert")

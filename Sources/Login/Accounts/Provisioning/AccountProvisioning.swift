@@ -107,7 +107,11 @@ package struct AccountProvisioning: Sendable {
             try administration.checkKind(kind, replacing: account?.kind, role: holder.role)
         }
         if let account, change.changesSignIn {
-            let isInUse = try holder.role.isPrivileged || !account.awaitsFirstSignIn
+            // A second identity would share the account unnoticed once its user has signed in.
+            let isShared = try account.factors().identities.contains {
+                change.identity != nil && $0.provider != change.identity?.provider
+            }
+            let isInUse = try isShared || holder.role.isPrivileged || !account.awaitsFirstSignIn
             // An account can have private rooms before its first sign-in. An identity opens them,
             // and an address receives the sign-in link that does.
             change.isRecovery = isInUse ? true : try await gateway.reading.hasPersonalAccess(user)
