@@ -177,6 +177,7 @@ extension Service {
         WebRoutes.add(to: &router, accounts: accounts)
         IncomingWebhooks(gateway).add(to: &router)
         MCPEndpoint(accounts).add(to: &router)
+        SCIMEndpoint(accounts, configuration).add(to: &router)
         ConsoleServer(accounts, adminDispatcher) { [health] in health.lacksQuorum }.add(to: &router)
         adminDispatcher.remoteAPI(at: accounts).add(to: &router)
         if mode.isBench {

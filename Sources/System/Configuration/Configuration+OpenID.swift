@@ -21,6 +21,7 @@ extension Configuration {
         package var roles: [String] = []
         package var allowsPrivateAddress = false
         package var autoCreatesUsers = true
+        package var linksSCIMUsers = false
         package var logoutRevokesDevices = false
         package var revalidates = true
 
@@ -187,6 +188,15 @@ extension ConfigurationSchema {
                 """
             ),
             .flag(
+                "link_scim_users",
+                \.linksSCIMUsers,
+                """
+                Links each user that SCIM provisions to this provider. The SCIM attribute
+                `externalId` must have the same value as `subject_claim`. Only one provider can
+                have this setting. See Specs/HowTo/ProvisionWithSCIM.md.
+                """
+            ),
+            .flag(
                 "revalidate",
                 \.revalidates,
                 """
@@ -280,6 +290,9 @@ extension ConfigurationLoader {
                     location,
                     "two entries of `\(name)` have the `idp_id` \"\(provider.id)\". Give each provider a unique ID."
                 )
+            }
+            if provider.linksSCIMUsers, providers[..<index].contains(where: \.linksSCIMUsers) {
+                addError(location, "only one entry of `\(name)` can have `link_scim_users`")
             }
             if let file = provider.clientSecretFile {
                 guard provider.clientSecret == nil else {

@@ -2,7 +2,7 @@
 ///
 /// The raw value is also the name of the target's directory in `Tests/Fuzz/Corpus`.
 package enum FuzzTarget: String, CaseIterable, Sendable {
-    case json, http, http2, tokens, peer, backup
+    case json, http, http2, tokens, peer, backup, scim
 
     /// Passes one input to the parsers. A parser may reject the input, but must not crash.
     ///
@@ -15,6 +15,7 @@ package enum FuzzTarget: String, CaseIterable, Sendable {
         case .tokens: try TokenTarget.check(input)
         case .peer: try PeerTarget.check(input)
         case .backup: try BackupReaderTarget.check(input)
+        case .scim: try SCIMTarget.check(input)
         }
     }
 }

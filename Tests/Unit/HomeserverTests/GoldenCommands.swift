@@ -203,6 +203,12 @@ struct GoldenCommand: Sendable, CustomStringConvertible {
             hex: "72010440613a740103614074"
         ),
         GoldenCommand(
+            action: .setSCIMUser(
+                SetSCIMUser(of: alice, replacing: 5, state: .present, attributes: [0x7B, 0x7D])
+            ),
+            hex: "b6010440613a740501027b7d"
+        ),
+        GoldenCommand(
             action: .setProfile(
                 SetProfile(
                     userID: alice,

@@ -185,6 +185,15 @@ struct GoldenFact: Sendable, CustomStringConvertible {
             hex: "72010440613a74020102"
         ),
         GoldenFact(
+            fact: .scimUserSet(
+                SCIMUserSet(
+                    userID: alice,
+                    row: SCIMUserRow(revision: 5, state: .absent, ciphertext: [1, 2])
+                )
+            ),
+            hex: "b6010440613a740502020102"
+        ),
+        GoldenFact(
             fact: .deviceAdded(
                 DeviceAdded(
                     userID: alice,

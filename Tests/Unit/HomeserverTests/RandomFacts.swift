@@ -262,6 +262,9 @@ struct RandomFacts {
             return .filterStored(
                 FilterStored(userID: user, filterID: "f\(below(3))", sealed: sealed())
             )
+        case 10 where below(4) == 0:
+            let row = SCIMUserRow(revision: 1, state: .present, ciphertext: sealed())
+            return .scimUserSet(SCIMUserSet(userID: user, row: row))
         case 10:
             return .membershipChanged(
                 MembershipChanged(

@@ -42,6 +42,7 @@ package struct AccountDeactivated: FactPayload {
             rows.delete(rows.keys.credentialHashes(kind, userID))
         }
         rows.delete(rows.keys.factors(userID))
+        rows.delete(rows.keys.scimUser(userID))
         rows.delete(rows.keys.baseline(userID))
         rows.delete(rows.keys.assistantUsage(userID))
         for slot in 0..<ProposalRow.slotCount { rows.delete(rows.keys.proposal(userID, slot)) }

@@ -2,7 +2,7 @@ package import MatrixModel
 package import Primitives
 
 /// The reasons for which an account is locked. The devices of a locked account stay logged in and
-/// keep their keys.
+/// keep their keys, except with `bySCIM`.
 package struct AccountLocks: OptionSet, Sendable, Hashable {
     package let rawValue: UInt8
     package init(rawValue: UInt8) { self.rawValue = rawValue }
@@ -52,7 +52,13 @@ package struct LockAccount: CommandPayload {
         isLocked = try reader.bool()
     }
 
-    package var scopes: [ByteString] { [ByteString(userID)] }
+    /// The revocation that is part of a lock by SCIM, so that no session returns with the user.
+    private var revocation: RevokeCredentials? {
+        isLocked && reason == .bySCIM ? RevokeCredentials(userID: userID) : nil
+    }
+
+    package var requiredLevel: FeatureLevel { reason == .bySCIM ? .integrations : .first }
+    package var scopes: [ByteString] { revocation?.scopes ?? [ByteString(userID)] }
     package var isAllowedOnLowDisk: Bool { true }
 
     package func decide(
@@ -68,6 +74,12 @@ package struct LockAccount: CommandPayload {
         var facts: [Fact] = [.accountLocked(AccountLocked(userID: userID, locks: locks))]
         // A new sign-in removes this lock, and only a browser without a session is offered one.
         if isLocked, reason == .byOIDC { facts += try decider.invalidateConfirmations(of: userID) }
+        switch try revocation?.decide(in: &decider, context) {
+        case .append(let revoked, _)?: facts += revoked
+        case .parked?: return .parked
+        // An account whose credentials are unreadable must still be locked.
+        default: break
+        }
         return .append(facts, .done)
     }
 }

@@ -81,6 +81,7 @@ package struct Command: Hashable, Sendable {
         case administerRoom(AdministerRoom)
         case setExternalAccount(SetExternalAccount)
         case createExternalAccount(CreateExternalAccount)
+        case setSCIMUser(SetSCIMUser)
         case endBrowserSessions(EndBrowserSessions)
         indirect case confirmed(Confirmed)
         case uploadKeys(UploadKeys)
@@ -227,6 +228,7 @@ extension Command.Action {
         case .administerRoom(let command): command
         case .setExternalAccount(let command): command
         case .createExternalAccount(let command): command
+        case .setSCIMUser(let command): command
         case .endBrowserSessions(let command): command
         case .confirmed(let command): command
         case .uploadKeys(let command): command
@@ -368,6 +370,7 @@ extension Command.Action {
             self = .setExternalAccount(try .read(version, from: &reader))
         case CreateExternalAccount.kind:
             self = .createExternalAccount(try .read(version, from: &reader))
+        case SetSCIMUser.kind: self = .setSCIMUser(try .read(version, from: &reader))
         case EndBrowserSessions.kind: self = .endBrowserSessions(try .read(version, from: &reader))
         case Confirmed.kind: self = .confirmed(try .read(version, from: &reader))
         case UploadKeys.kind: self = .uploadKeys(try .read(version, from: &reader))

@@ -51,6 +51,7 @@ package enum Fact: Sendable, Hashable {
     case linkedMemberSet(LinkedMemberSet)
     case invitationSet(InvitationSet)
     case serviceTokenSet(ServiceTokenSet)
+    case scimUserSet(SCIMUserSet)
     case externalAccountSet(ExternalAccountSet)
     case deviceKeysUploaded(DeviceKeysUploaded)
     case keysClaimed(KeysClaimed)
@@ -184,6 +185,7 @@ package enum Fact: Sendable, Hashable {
         case .linkedMemberSet(let fact): fact
         case .invitationSet(let fact): fact
         case .serviceTokenSet(let fact): fact
+        case .scimUserSet(let fact): fact
         case .externalAccountSet(let fact): fact
         case .deviceKeysUploaded(let fact): fact
         case .keysClaimed(let fact): fact
@@ -330,6 +332,7 @@ package enum Fact: Sendable, Hashable {
         case LinkedMemberSet.kind: self = .linkedMemberSet(try read(version, &reader))
         case InvitationSet.kind: self = .invitationSet(try read(version, &reader))
         case ApprovalSet.kind: self = .approvalSet(try read(version, &reader))
+        case SCIMUserSet.kind: self = .scimUserSet(try read(version, &reader))
         case ExternalAccountSet.kind: self = .externalAccountSet(try read(version, &reader))
         case DeviceKeysUploaded.kind: self = .deviceKeysUploaded(try read(version, &reader))
         case KeysClaimed.kind: self = .keysClaimed(try read(version, &reader))

@@ -160,7 +160,7 @@ extension AccountService {
     /// byte that a user ID cannot contain.
     ///
     /// - SeeAlso: Matrix specification, appendix "Mapping from other character sets".
-    private static func localpart(for name: String) -> String {
+    static func localpart(for name: String) -> String {
         name.lowercased().utf8.map { (byte: UInt8) -> String in
             "abcdefghijklmnopqrstuvwxyz0123456789._-/+".utf8.contains(byte)
                 ? String(UnicodeScalar(byte)) : "=" + hexadecimal([byte])

@@ -42,7 +42,12 @@ package struct ServiceTokenVerifier: Sendable {
     }
 
     /// Verifies a service token. The credential is a `ServiceTokenRow`.
-    package func holderOfServiceToken(in call: Call) async throws -> CredentialHolder {
+    ///
+    /// - Parameter forSCIM: Whether the endpoint accepts only SCIM tokens, or only other tokens.
+    package func holderOfServiceToken(
+        in call: Call,
+        forSCIM: Bool = false
+    ) async throws -> CredentialHolder {
         let (request, network) = (call.request, call.network)
         guard let text = request.bearerToken, AccessToken.partition(of: text, .service) != nil
         else {
@@ -56,7 +61,7 @@ package struct ServiceTokenVerifier: Sendable {
             try call.gateway.limit(.unknownToken, network)
         }
         guard let token = try await commands.reading.latestAccess().serviceToken(id),
-            Cipher.constantTimeEquals(token.mac, mac)
+            Cipher.constantTimeEquals(token.mac, mac), token.isForSCIM == forSCIM
         else { throw Self.invalidServiceToken }
         switch try await state(of: token) {
         case .active:
@@ -64,8 +69,8 @@ package struct ServiceTokenVerifier: Sendable {
             return CredentialHolder(
                 of: token,
                 actingAs: token.creator,
-                roles: [token.role, roles.role(of: token.creator)],
-                at: .admin,
+                roles: forSCIM ? [token.role] : [token.role, roles.role(of: token.creator)],
+                at: forSCIM ? .client : .admin,
                 queue: "service tokens of \(token.creator)",
                 ratePrincipal: "service token \(id)",
                 use: .manyNetworks
@@ -110,6 +115,15 @@ extension RoleAdministration {
                     + "the role \(role.name). Choose a lower role for the token."
             )
         }
+        if role == .bot {
+            try AccountAdministration(accounts).checkFinalized("SCIM")
+            // The IP rules for administrators do not apply to SCIM, and only an owner may lift them.
+            guard holder.role == .owner else {
+                throw PermissionDenied(
+                    reason: "Only an owner can have a SCIM token. Ask an owner to create it."
+                )
+            }
+        }
         let random = gateway.node.random(AccessToken.secretCount)
         let (secret, now) = (AccessToken.mint(.service, .control, secret: random), gateway.time)
         let row = ServiceTokenRow(
@@ -149,7 +163,8 @@ extension RoleAdministration {
 
     /// Compares the roles too, because the actor may be a token of the same user with a lower role.
     private static func owns(_ holder: RoleHolder?, _ token: ServiceTokenRow) -> Bool {
-        holder?.userID == token.creator && holder?.role.includes(token.role) == true
+        holder?.userID == token.creator
+            && holder?.role.includes(token.isForSCIM ? .owner : token.role) == true
     }
 
     private func set(_ change: ServiceTokenSet) async throws {

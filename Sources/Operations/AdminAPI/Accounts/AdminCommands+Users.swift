@@ -262,7 +262,7 @@ extension AdminCommands {
         return UserLockResponse(
             userID: account.userID,
             locked: !account.locks.subtracting(.integration).isEmpty,
-            lockedByProvider: account.locks.contains(.byLDAP) || account.locks.contains(.byOIDC)
+            lockedByProvider: !account.locks.isDisjoint(with: [.byLDAP, .byOIDC, .bySCIM])
         )
     }
 

@@ -21,9 +21,12 @@ extension AdminCommands {
         _ request: ServiceTokenRequest,
         by caller: AdminCaller
     ) throws(AdminFailure) -> ServiceTokenResponse {
-        guard let role = Role(name: request.role), role.isPrivileged else {
+        let isForSCIM = request.role == ServiceTokenRow.scimRoleName
+        guard let role = isForSCIM ? Role.bot : Role(name: request.role),
+            role.isPrivileged || isForSCIM
+        else {
             let names = Role.allCases.filter(\.isPrivileged).map(\.name).joined(separator: ", ")
-            throw .badArgument("Invalid role for a service token. Use one of: \(names).")
+            throw .badArgument("Invalid role for a service token. Use one of: \(names), scim.")
         }
         guard let lifetime = try Lifetime.parse(request.lifetime ?? "30d"),
             lifetime <= 365 * millisecondsPerDay
@@ -68,7 +71,7 @@ extension AdminCommands {
                     ServiceTokenSummary(
                         id: row.id,
                         name: row.name,
-                        role: row.role.name,
+                        role: row.roleName,
                         createdBy: row.creator.raw,
                         createdAt: Int64(row.createdAt.milliseconds),
                         expiresAt: Int64(row.expiresAt.milliseconds),

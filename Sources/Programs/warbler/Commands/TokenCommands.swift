@@ -5,7 +5,7 @@ import ArgumentParser
 struct ServiceTokenCommands: ParsableCommand {
     static let configuration = CommandConfiguration(
         commandName: "token",
-        abstract: "Create, list and revoke service tokens for the admin API.",
+        abstract: "Create, list and revoke service tokens for the admin API and SCIM.",
         discussion: "See Specs/HowTo/AutomateAdministration.md.",
         subcommands: [ServiceTokenCreate.self, ServiceTokenList.self, ServiceTokenRevoke.self]
     )
@@ -23,7 +23,10 @@ struct ServiceTokenCreate: ParsableCommand {
     )
 
     @Argument(help: "A name for lists and audit entries, such as hr-sync.") var name: String
-    @Option(help: "The role of the token. Your own role must include it.") var role: String
+    @Option(
+        help:
+            "The role of the token. Your own role must include it. With scim, an owner creates a token that is valid only for SCIM."
+    ) var role: String
     @Option(help: "The lifetime, such as 12h or 90d. The default is 30d, and the maximum is 1y.")
     var lifetime: String?
     @Option(

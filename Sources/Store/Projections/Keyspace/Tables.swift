@@ -57,6 +57,7 @@ package enum Table: UInt8, Sendable, CaseIterable {
     case factors = 0x2F
     case email = 0x61
     case delayedEvent = 0x33
+    case scimUser = 0x43
     case assistantUsage = 0xE3
     case agentGrants = 0xE5
     case proposal = 0xE6

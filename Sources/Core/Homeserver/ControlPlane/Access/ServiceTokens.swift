@@ -49,6 +49,16 @@ package struct ServiceTokenRow: Row {
 
     package var id: String { Self.id(ofMAC: mac) }
 
+    /// The name of a SCIM token's role in commands and audit entries.
+    package static let scimRoleName = "scim"
+
+    /// Whether the token is valid for SCIM instead of the admin API. Such a token has the role
+    /// `bot`, which has no administrative permission but can have its own IP rules.
+    package var isForSCIM: Bool { role == .bot }
+
+    /// The name of the token's role in commands and audit entries.
+    package var roleName: String { isForSCIM ? Self.scimRoleName : role.name }
+
     package func encode(into writer: inout ByteWriter) {
         writer.blob(mac)
         writer.string(name)

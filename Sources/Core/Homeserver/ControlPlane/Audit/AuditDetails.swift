@@ -178,6 +178,13 @@ extension SetEmail {
     }
 }
 
+extension SetSCIMUser {
+    package func auditDetails(in decider: Decider) throws -> [AuditDetail] {
+        let before = try decider.rows[decider.rows.keys.scimUser(userID)]?.state ?? .absent
+        return AuditDetail.change(from: "\(before)", to: "\(state)")
+    }
+}
+
 extension SetRole {
     package func auditDetails(in decider: Decider) throws -> [AuditDetail] {
         AuditDetail.change(from: before.name, to: (row.role ?? before).name)

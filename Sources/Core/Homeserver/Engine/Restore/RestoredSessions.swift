@@ -66,7 +66,7 @@ struct RestoredSessions {
             .commandResult, .outboxFloor, .group, .snapshot, .roomHead, .eventByID,
             .currentState, .stateHistory, .stateLog, .receiptLog, .receipt, .publicRoom, .relation,
             .report, .relationBy, .relationSummary, .threadOrder, .relationTargets, .pendingMember,
-            .accessToken, .profile, .email, .accountData, .filter, .loginToken,
+            .accessToken, .profile, .scimUser, .email, .accountData, .filter, .loginToken,
             .accountDataCounts, .accountDataLog, .pusher, .pusherOwner, .pushed, .spentCodes,
             .credentialHashes, .factors, .delayedEvent, .assistantUsage, .agentGrants, .proposal,
             .deliveryCursor, .setAsideEvent, .alias, .aliasOfRoom, .externalAccount, .wrappedKey,

@@ -13,7 +13,7 @@ extension ConsolePage {
         let page = c.page(of: try c.run(\.tokenList).tokens)
         let rows = page.items.map { token -> [HTML] in
             [
-                c.titled("<bdi>\(token.name)</bdi>", token.createdBy), c.roleName(token.role),
+                c.titled("<bdi>\(token.name)</bdi>", token.createdBy), c.role(of: token),
                 c.state(of: token), "\(c.time(token.expiresAt))",
                 c.button(.revokeToken, ["id": token.id], label: c.revokeLabel),
             ]
@@ -47,6 +47,7 @@ extension ConsoleAction {
         back: { $0.url("security/tokens") }
     ) { c in
         let roles = Role.allCases.filter { $0.isPrivileged && c.holder.role.includes($0) }
+        let scim = c.holder.role == .owner ? [(ServiceTokenRow.scimRoleName, c.scimLabel)] : []
         let lifetimes = [7, 30, 90, 365].map {
             ("\($0)d", c.t("\($0) days"))
         }
@@ -64,7 +65,7 @@ extension ConsoleAction {
                 c.selectField(
                     "role",
                     c.roleLabel,
-                    roles.reversed().map { ($0.name, c.name(of: $0)) }
+                    roles.reversed().map { ($0.name, c.name(of: $0)) } + scim
                 ),
                 c.selectField(
                     "lifetime",
@@ -108,7 +109,7 @@ extension ConsoleAction {
                 "The token “\(token.name)” of \(token.createdBy) will stop working immediately."
             ),
             details: c.facts([
-                (c.roleLabel, c.roleName(token.role)),
+                (c.roleLabel, c.role(of: token)),
                 (c.createdLabel, "\(c.time(token.createdAt))"),
             ])
         )
@@ -119,6 +120,12 @@ extension ConsoleAction {
 }
 
 extension ConsoleContext {
+    fileprivate var scimLabel: String { t("SCIM provisioning") }
+
+    fileprivate func role(of token: ServiceTokenSummary) -> HTML {
+        token.role == ServiceTokenRow.scimRoleName ? "\(scimLabel)" : roleName(token.role)
+    }
+
     fileprivate func state(of token: ServiceTokenSummary) -> HTML {
         switch token.state {
         case .active: badge(t("Active", context: "service tokens"), .good)
