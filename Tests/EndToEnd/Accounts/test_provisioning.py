@@ -1,6 +1,8 @@
 """Imported accounts, their email addresses and their first sign-in."""
 
+import base64
 import json
+import re
 import time
 from concurrent.futures import ThreadPoolExecutor
 
@@ -219,7 +221,8 @@ def test_console_imports_a_file_edits_a_user_and_downloads_the_links(context):
     session.submit("users/edit?name=ben", display_name="Ben Ott", email="ben@corp.example")
     links = session.submit("users/sign-in-links")
     assert "no-store" in links.headers["cache-control"]
-    assert '"Anna Süß"' in links.html and '"ben","Ben Ott","ben@corp.example","https://' in links.html
+    file = base64.b64decode(re.search(r'data:text/csv;base64,([^"]+)', links.html)[1]).decode()
+    assert '"Anna Süß"' in file and '"ben","Ben Ott","ben@corp.example","https://' in file
 
 
 @pytest.mark.timeout(900)

@@ -251,3 +251,21 @@ def test_100000_memberships_take_under_five_minutes_and_a_removal_overtakes_them
     seconds = time.monotonic() - start
     context.note(f"10,000 accounts and 100,000 memberships in {seconds:.0f} s")
     assert seconds < 300
+
+
+def test_erased_room_stays_empty_and_does_not_block_its_group(context):
+    node = context.node(settings=SMALL).start()
+    assign(node, {"anna": "Sales", "ben": "Sales"})
+    erased, other = linked_room(node, "Sales"), linked_room(node, "Sales")
+    run(node, "group.link", group="Sales", room_id=erased, power_level=50)
+    assert_members(node, erased, "anna", "ben")
+    assert [each["group"] for each in run(node, "room.show", room_id=erased)["members"]] == ["Sales", "Sales"]
+    node.cli("keys", "shred-room", erased, "--yes")
+    assign(node, {"ben": "Support", "carl": "Sales"})
+    assert_members(node, other, "anna", "carl")
+    assert joined(node, erased) == set()
+    states = {each["room_id"]: each["state"] for each in run(node, "group.show", group="Sales")["links"]}
+    assert states == {erased: "unavailable", other: "active"}
+    assert_refused(node, "link", "Support", erased, message="was erased")
+    node.cli("group", "unlink", "Sales", erased)
+    assert_members(node, erased)

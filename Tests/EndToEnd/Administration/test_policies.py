@@ -17,7 +17,7 @@ from harness.console_user import HOSTILE_MARKUP, Administrator
 from harness.eventually import eventually
 from harness.login_pages import open_my_account
 from harness.matrix import Client
-from harness.node import SERVER_NAME, NotReady, Release, binary
+from harness.node import SERVER_NAME, Release, binary
 from harness.raft_snapshots import await_snapshots, control_and_audit
 from harness.refusals import refusal
 from harness.remote_cli import PASSWORD, PUBLIC, RemoteUser
@@ -239,15 +239,19 @@ def test_console_changes_policies_and_shows_locks(context):
     assert _get(console.node, "/_matrix/client/unstable/warbler/logo") == LOGO
 
 
-def test_stored_mfa_policy_stops_a_node_without_the_login_page_but_not_a_drill(context):
+def test_stored_mfa_policy_applies_on_a_running_node_without_the_login_page(context):
     node = context.node(settings=SETTINGS).start()
+    cluster = Cluster(context, 1, {"partitions": SETTINGS["partitions"]}, first_node=node)
+    cluster.add("b")
+    other = cluster.nodes["b"]
+    node.create_account("anna", "a long password")
+    Client.login(other.port, "anna")
     node.cli("policy", "set", MFA, "all")
+    eventually(lambda: "Users who need MFA cannot log in" in other.cli("status", "--json", check=False).stdout, "node b warns")
+    assert refusal(Client.login, other.port, "anna").status == 403
     recovery_file = str(context.scratch / "recovery")
     node.cli("backup", "start", str(context.scratch / "target"), "--recovery-file", recovery_file)
     wait_for_backup(node)
     node.cli("backup", "drill", "--recovery-file", recovery_file)
-    node.stop()
-    node.settings = {"partitions": SETTINGS["partitions"]}
-    node.write_config()
-    with pytest.raises(NotReady, match="(?s)status 78.*needs the login page"):
-        node.start()
+    other.cli("policy", "reset", MFA)
+    Client.login(other.port, "anna")

@@ -6,6 +6,7 @@ from urllib.parse import quote
 import pytest
 
 from harness.matrix import Client
+from harness.messages import wait_for_notice
 
 
 def _reports(node):
@@ -54,3 +55,16 @@ def test_reports_are_listed_until_closed_and_survive_a_kill(context):
     node.cli("report", "close", event_report["id"])
     assert _reports(node) == []
     node.stop()
+
+
+@pytest.mark.timeout(120)
+def test_moderators_are_notified_and_lists_name_the_room(context):
+    node = context.node(settings={"partitions": {"count": 2}, "server": {"notices": True}}).start()
+    anna, _ = (Client.register(node.port, name) for name in ("anna", "mona"))
+    node.cli("role", "assign", "mona", "moderator")
+    rooms = [anna.create_room(), anna.create_room(name="Sales")]
+    for room in rooms:
+        anna.post(anna.room_path(room, "report"), {"reason": "spam"})
+        node.cli("hold", "place", room)
+    assert "Sales" in node.cli("report", "list").stdout and "Sales" in node.cli("hold", "list").stdout
+    wait_for_notice(Client.login(node.port, "mona"), "has reported abuse")

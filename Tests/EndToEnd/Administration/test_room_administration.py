@@ -11,6 +11,7 @@ from harness.console import ConsoleCluster
 from harness.console_user import HOSTILE_MARKUP, Administrator
 from harness.eventually import eventually
 from harness.matrix import Client
+from harness.media import download, png, upload
 from harness.node import SERVER_NAME, Release
 from harness.refusals import refusal
 from harness.remote_cli import PUBLIC, RemoteUser
@@ -207,6 +208,46 @@ def test_shared_state_outlasts_the_erasure_of_its_sender(context):
     assert [cli_json(node, "room", "show", each)["name"] for each in personal] == [None, None]
 
 
+@pytest.mark.timeout(240)
+def test_name_and_avatar_outlast_an_erasure_and_a_restore_to_an_earlier_time(context):
+    node = context.node(settings=SETTINGS).start()
+    anna, bert = _users(node, "anna", "bert")
+    room, blocked = (anna.create_room(name="Sales", preset="public_chat") for _ in range(2))
+    image = png(16, 16)
+    files = {each: upload(anna, image, "image/png") for each in (room, blocked)}
+    for each, file in files.items():
+        anna.set_state(each, "m.room.avatar", {"url": f"mxc://{file}"})
+        bert.join(each)
+    node.cli("media", "quarantine", f"mxc://{files[blocked]}")
+
+    def check():
+        client = bert.clone(node.port)
+        assert (client.state(room, "m.room.name"), client.state(blocked, "m.room.avatar")) == ({"name": "Sales"}, {})
+        copy = client.state(room, "m.room.avatar")["url"].removeprefix("mxc://")
+        assert download(client, copy) == image and refusal(download, client, files[room]).status == 404
+        return copy
+
+    # The second restore reads what the first one has appended.
+    for name in ("first", "second"):
+        key = context.scratch / f"{name}.key"
+        node.cli("backup", "start", str(context.scratch / f"{name}-target"), "--recovery-file", str(key))
+        wait_for_backup(node)
+        moment = None
+        if name == "first":
+            moment = take_restore_point()
+            node.cli("user", "deactivate", "anna", "--erase", "--yes")
+            check()
+            wait_for_backup(node)
+        node.kill()
+        node = context.node(name, settings=SETTINGS)
+        result = restore(node, key, moment=moment)
+        assert result.returncode == 0, result.stderr
+        node.start()
+        copy = check()
+    node.cli("keys", "shred-room", room, "--yes")
+    assert refusal(download, bert.clone(node.port), copy).status == 404
+
+
 @pytest.mark.timeout(120)
 def test_creator_cannot_exempt_a_room_from_administration(context):
     node = context.node(settings=SETTINGS).start()
@@ -238,6 +279,7 @@ def test_rooms_are_not_changed_before_the_upgrade_is_finalized(context):
     bert.join(room)
     for words in (("create", "New"), ("appoint", room, "bert"), ("archive", room)):
         assert "warbler cluster finalize" in node.cli("room", *words, check=False).stderr
+    assert "warbler cluster finalize" in node.cli("user", "invite", "mona", "--role", "moderator", check=False).stderr
     node.cli("user", "deactivate", "anna", "--erase", "--yes")
 
 
