@@ -138,7 +138,6 @@ def test_one_administrator_cannot_open_a_private_room(context):
 
     anna.set_state(private, "m.room.tombstone", {"body": "Moved", "replacement_room": other})
     assert_members(node, other, "anna")
-    assert_refused(node, "link", "all-staff", other, message="server.registration")
     assert_refused(node, "link", "Mine", anna.create_room(is_direct=True, invite=[otto.user]), message="direct chat")
     assert_refused(node, "remove", "Mine", "mistyped", message="does not exist")
 

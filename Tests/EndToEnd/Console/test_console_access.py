@@ -36,6 +36,7 @@ ACTIONS = {
     "users/invite": ("users.manage", "user.invite"),
     "users/revoke-invitation": ("users.manage", "invitation.revoke"),
     "users/edit": ("users.manage", "user.edit"),
+    "users/kind": ("users.manage", "user.edit"),
     "users/link": ("users.manage", "user.link"),
     "users/import": ("users.manage", "user.import"),
     "users/sign-in-links": ("users.manage", "user.sign-in-links"),
@@ -154,6 +155,7 @@ class Objects:
             "users/invite": ({}, {"name": f"invited-{self.name}"}),
             "users/revoke-invitation": ({"name": f"invited-{self.name}"}, {}),
             "users/edit": ({"name": user}, {"display_name": "Edited"}),
+            "users/kind": ({"name": user}, {"kind": "other"}),
             # No provider is configured, so a permitted role receives status 400.
             "users/link": ({"name": user}, {"provider": "none", "subject": "1"}),
             "users/import": ({}, {"csv": f"username\nimported-{self.name}"}),

@@ -219,6 +219,14 @@ _HEADERS = ["Cookie", "Origin", "Accept-Language", "Accept-Encoding", "User-Agen
 
 def all_cases():
     """Returns {(method, template): [Case]} with an entry for every endpoint in the gateway's sources."""
+    return {
+        route: [case for number, request in enumerate(requests) for case in request.cases(number == 0)]
+        for route, requests in valid_requests().items()
+    }
+
+
+def valid_requests():
+    """Returns the sample requests of every endpoint, by method and template."""
     by_path = {}
     for route in routes.load():
         by_path.setdefault((route.method, route.path.strip()), route)
@@ -239,11 +247,7 @@ def all_cases():
             sample = {**sample, "auth": _AUTH}
         variants = [({}, body) for body in _FORMS.get(name) or _BODIES.get(name) or [sample]]
         variants += [(segments, body) for route, segments, body in _INTERPRETED if route == name]
-        found[endpoint.method, template] = [
-            case
-            for number, (segments, body) in enumerate(variants)
-            for case in _Request(template, query, segments, body, name in _FORMS).cases(number == 0)
-        ]
+        found[endpoint.method, template] = [_Request(template, query, *each, name in _FORMS) for each in variants]
     return found
 
 
