@@ -9,55 +9,13 @@ from harness.backups import control_leader, restore, take_restore_point, wait_fo
 from harness.cluster import Cluster
 from harness.defaults import REMOTE_ADMIN_SETTINGS
 from harness.eventually import eventually
+from harness.groups import COMPANY, SMALL, assert_members, assert_refused, assign, joined, linked_room, run, settle
 from harness.matrix import Client
 from harness.messages import wait_for_notice
 from harness.remote_cli import RemoteUser
 from harness.wire import Transport
 
 pytestmark = pytest.mark.timeout(240)
-
-SMALL = {"partitions": {"count": 2}}
-COMPANY = {"partitions": {"count": 4}, "server": {"registration": "closed"}, "rate_limits": None, "limits": None, "detection": None}
-
-
-def run(node, command, **arguments):
-    response = call_as_root(node, command, arguments)
-    assert response["ok"], response
-    return response["result"]
-
-
-def settle(node, seconds=30):
-    """Waits until the membership job has nothing to do."""
-    eventually(
-        lambda: call_as_root(node, "group.status"), "the rooms match their groups", seconds,
-        until=lambda status: status["ok"] and status["result"]["pending_changes"] == 0, interval=seconds / 100,
-    )  # fmt: skip
-
-
-def joined(node, room):
-    members = run(node, "room.show", room_id=room, limit=1000)["members"]
-    return {each["user_id"][1:].split(":")[0] for each in members if each["membership"] == "join"}
-
-
-def assert_members(node, room, *names):
-    settle(node)
-    assert joined(node, room) == set(names)
-
-
-def assign(node, groups):
-    """Imports the users of a mapping from user name to group name."""
-    run(node, "user.import", csv="\n".join(["username,groups", *(f"{name},{group}" for name, group in groups.items())]))
-
-
-def linked_room(node, group):
-    room = run(node, "room.create", name=group)["room_id"]
-    run(node, "group.link", group=group, room_id=room)
-    return room
-
-
-def assert_refused(node, *words, message):
-    done = node.cli("group", *words, check=False)
-    assert done.returncode != 0 and message in done.stderr, done
 
 
 @pytest.mark.ci
@@ -181,6 +139,24 @@ def test_large_removal_waits_for_confirmation_but_blocks_no_other_change(context
     assert not call_as_root(node, "group.confirm", {"count": 38})["ok"]
     node.cli("group", "confirm", "--yes")
     assert_members(node, room, "user0", "olga")
+
+
+def test_small_imports_add_up_and_a_confirmation_covers_one_change(context):
+    node = context.node(settings=SMALL).start()
+    names = [f"user{number}" for number in range(24)]
+    assign(node, dict.fromkeys(names, "Sales"))
+    room = linked_room(node, "Sales")
+    for removed in (names[:6], names[6:12]):
+        settle(node)
+        node.kill()
+        node.start()
+        assign(node, dict.fromkeys(removed, ""))
+        assert_members(node, room, *names[6:])
+    node.cli("group", "confirm", "--yes")
+    assert_members(node, room, *names[12:])
+    for group in ("Sales", ""):
+        assign(node, dict.fromkeys(names, group))
+        assert_members(node, room, *names)
 
 
 def test_restore_gives_no_access_back(context):

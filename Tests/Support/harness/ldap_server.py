@@ -11,6 +11,7 @@ from .wire import is_listening
 
 SUFFIX = "dc=warbler,dc=test"
 USERS = f"ou=people,{SUFFIX}"
+GROUPS = f"ou=groups,{SUFFIX}"
 SEARCHER = f"cn=warbler,{SUFFIX}"
 SEARCHER_PASSWORD = "look but do not touch"
 _ADMIN = f"cn=admin,{SUFFIX}"
@@ -38,10 +39,11 @@ class LDAPServer:
         self.conf = self.folder / "slapd.conf"
         # With `bind_anon_dn`, slapd accepts a DN with an empty password, so Warbler must reject it.
         self.conf.write_text(
-            "\n".join(f'include "{schemas}/{name}.schema"' for name in ("core", "cosine", "inetorgperson"))
+            "\n".join(f'include "{schemas}/{name}.schema"' for name in ("core", "cosine", "inetorgperson", "nis"))
             + f"""
 modulepath "{modules}"
 moduleload back_mdb.so
+moduleload memberof.so
 allow bind_anon_dn
 TLSCertificateFile {certificate.chain}
 TLSCertificateKeyFile {certificate.key}
@@ -52,12 +54,16 @@ rootdn "{_ADMIN}"
 rootpw "{_ADMIN_PASSWORD}"
 directory "{self.folder}/data"
 access to attrs=userPassword by anonymous auth by * none
+access to filter=(description=large) attrs=member by * none
 access to * by dn.exact="{SEARCHER}" read by * none
+limits dn.exact="{SEARCHER}" size.soft=200 size.hard=200 size.prtotal=unlimited
+overlay memberof
 """
         )
         top = [
             f"dn: {SUFFIX}\nobjectClass: dcObject\nobjectClass: organization\ndc: warbler\no: Warbler",
             f"dn: {USERS}\nobjectClass: organizationalUnit\nou: people",
+            f"dn: {GROUPS}\nobjectClass: organizationalUnit\nou: groups",
             f"dn: {SEARCHER}\nobjectClass: organizationalRole\nobjectClass: simpleSecurityObject\ncn: warbler\n"
             f"userPassword: {SEARCHER_PASSWORD}",
         ]
@@ -120,6 +126,41 @@ access to * by dn.exact="{SEARCHER}" read by * none
         words = [tool, "-x", "-H", f"ldap://127.0.0.1:{self.port}", "-D", place, "-w", password]
         return subprocess.run(words, capture_output=True).returncode
 
+    def add_user(self, **user):
+        self.dns[user["uid"]] = _dn(**user)
+        self._change(_entry(**user).replace("\n", "\nchangetype: add\n", 1))
+
+    def add_folder(self, folder, users):
+        """Atomically adds an organizational unit with its users."""
+        records = [f"dn: ou={folder},{SUFFIX}\nobjectClass: organizationalUnit\nou: {folder}"]
+        records += [_entry(folder=folder, **user).replace(USERS, SUFFIX) for user in users]
+        self._change("\n\n".join(record.replace("\n", "\nchangetype: add\n", 1) for record in records))
+        self.dns |= {user["uid"]: _dn(folder=folder, **user) for user in users}
+        self.move(folder, True)
+
+    def add_group(self, name, *lines):
+        """Adds a group with these LDIF lines. `description: large` hides `member`, as Active Directory does."""
+        self.dns[name] = f"cn={name},{GROUPS}"
+        self._change("\n".join([f"dn: {self.dns[name]}", "changetype: add", f"cn: {name}", *lines]))
+
+    def set_members(self, group, names):
+        """Creates or changes a `groupOfNames`, whose members are users or groups."""
+        lines = [f"member: {self.dns[name]}" for name in names]
+        if group in self.dns:
+            self.change(group, "modify", "replace: member", *lines)
+        else:
+            self.add_group(group, "objectClass: groupOfNames", *lines)
+
+    def change(self, name, kind, *lines):
+        self._change("\n".join([f"dn: {self.dns[name]}", f"changetype: {kind}", *lines]))
+
+    def reconfigure(self, old, new):
+        """Restarts the server with a changed configuration."""
+        self.stop()
+        assert old in self.conf.read_text()
+        self.conf.write_text(self.conf.read_text().replace(old, new))
+        self.start()
+
     def set_active(self, uid, is_active):
         state = "active" if is_active else "left"
         self._change(f"dn: {self.dns[uid]}\nchangetype: modify\nreplace: employeeType\nemployeeType: {state}")
@@ -152,6 +193,7 @@ def _entry(uid, password, name=None, **place):
             f"uid: {uid}",
             f"cn: {name or uid}",
             f"sn: {name or uid}",
+            *([f"mail: {place['mail']}"] if "mail" in place else []),
             f"userPassword: {password}",
             "employeeType: active",
         ]

@@ -2,6 +2,7 @@
 
 import json
 import os
+import shutil
 import subprocess
 import time
 from base64 import urlsafe_b64encode
@@ -140,6 +141,18 @@ class Lemonldap:
         status, location, page = self._request("POST", parts.path, cookies, form)
         assert status == 302, (status, page)
         return location
+
+    def send_teams(self, teams):
+        """Restarts the provider with the claim `teams` for all users. It omits an empty claim."""
+        self.stop()
+        path = self.folder / "conf" / "lmConf-1.json"
+        settings = json.loads(path.read_text())
+        settings["macros"]["teams"] = repr("; ".join(teams))
+        settings["oidcRPMetaDataExportedVars"]["warbler"]["teams"] = "teams"
+        settings["oidcRPMetaDataOptionsExtraClaims"] = {"warbler": {"profile": "name preferred_username teams"}}
+        path.write_text(json.dumps(settings))
+        shutil.rmtree(self.folder / "cache")
+        self.start()
 
     def token_requests(self):
         """Returns the number of requests that the token endpoint has granted."""

@@ -23,7 +23,7 @@ PERMISSIONS = {
     "users.manage":     ("✓ ✓ - - - -", "user create, user invite, user lock, user link, user unlink, user deactivate, "
                                         "user edit, user import, user sign-in-links, "
                                         "user reactivate, user suspend, user unsuspend, invitation revoke, "
-                                        "group create, group rename, group delete, group add, group remove, group confirm, ldap confirm"),
+                                        "group create, group rename, group delete, group add, group remove, group confirm, group discard, ldap confirm"),
     "users.erase":      ("2 2 - - - -", "user deactivate --erase"),
     "rooms.moderate":   ("✓ ✓ - ✓ - -", "report list, report close, media list, media quarantine, media purge, "
                                         "report redact, room needing-successor, room list, room show"),
