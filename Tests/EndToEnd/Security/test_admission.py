@@ -87,7 +87,7 @@ def rate_limit(context, kind):
 def throttling(context, kind):
     site, credential = issue(context, kind, detection={"shared_session": "throttle", "spam": "throttle", "bulk_reading": "throttle"}, testing=SENSITIVE)
     # Some credentials are normally used from many networks. A throttle of their user still binds them.
-    stolen = site.session() if kind in ("delay_id", "service_token") else credential
+    stolen = site.session() if kind in ("delay_id", "service_token", "scim_token") else credential
     if kind == "app_service":
         site.fill_room(8, body="a" * 50_000)
     request = credential.expensive if kind == "app_service" else None

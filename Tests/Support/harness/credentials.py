@@ -5,7 +5,7 @@ import json
 from dataclasses import dataclass
 from typing import Callable
 
-from . import admin_api, agents, appservices, delayed_events, webhooks
+from . import admin_api, agents, appservices, delayed_events, scim, webhooks
 from .browser import Browser
 from .cluster import Cluster
 from .matrix import Client
@@ -72,7 +72,7 @@ def tool(name, **arguments):
 class Issuer:
     """A server on which Anna has a public room. Each name in `KINDS` is a method that issues a credential."""
 
-    KINDS = "session upload app_service service_login agent webhook delay_id browser console cli_login service_token".split()
+    KINDS = "session upload app_service service_login agent webhook delay_id browser console cli_login service_token scim_token".split()
 
     def __init__(self, context, nodes=1, **sections):
         self.context, port = context, free_port()
@@ -157,6 +157,14 @@ class Issuer:
 
     def cli_login(self):
         return self._of_operator(bearer(self._operator().log_in().token))
+
+    def scim_token(self):
+        # The last owner cannot be locked.
+        self.node.cli("user", "create", "olga", "--role", "owner", "--generate-password")
+        self.node.cli("role", "assign", "anna", "owner")
+        client = scim.SCIM([self.node], "anna")
+        rename = Request("PUT", scim.PREFIX + scim.path_of(client.user("ben")), {"userName": "ben"})
+        return Credential(self.anna.user, "bot", bearer(client.token), rename, self._command("token", "revoke", client.id))
 
     def service_token(self):
         return self._of_operator(bearer(admin_api.AdminAPI.with_new_token([self.node], self._operator().name, "operator").token))
