@@ -65,6 +65,7 @@ def test_logload_appends_to_three_nodes(server_programs, load_generators, contex
         "measure idle",
         "measure restart",
         "crowds",
+        "provisioning",
         "capacity one",
         "overhead",
         "cluster drain restart join",

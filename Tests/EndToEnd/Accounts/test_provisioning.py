@@ -3,7 +3,6 @@
 import base64
 import json
 import re
-import time
 from concurrent.futures import ThreadPoolExecutor
 
 import pytest
@@ -235,10 +234,8 @@ def test_10000_users_are_imported_through_the_api_with_default_limits(context):
     text = "\n".join(["username,display_name,email,groups", *rows])
     assert len(text) > 1 << 20
     for field in ("created", "unchanged"):
-        start = time.monotonic()
         status, result = api.post("user.import", {"csv": text}, timeout=300)
         assert (status, result.get(field)) == (200, 10_000), result
-        context.note(f"10,000 accounts {field} in {time.monotonic() - start:.0f} s")
     assert api.statuses() == {200}, "the import has used up the caller's rate limit"
     links = run(nodes[1], "user", "sign-in-links", timeout=300)["links"]
     assert len(links) == 10_000 and redeem(nodes[2], links[-1]["link"])
