@@ -184,7 +184,7 @@ package struct GroupAdministration: Sendable {
             )
             return event
         }
-        for batch in events.batches(of: Self.auditEntriesPerCommand) {
+        for batch in events.evenBatches(ofAtMost: Self.auditEntriesPerCommand) {
             try await gateway.commands.record(batch)
         }
     }
@@ -203,12 +203,5 @@ extension CommandClient {
         try await AuditScope.recording(nil) {
             try await changeGroups(groups.map { .member($0.id, user, isMember: false) })
         }
-    }
-}
-
-extension Array {
-    /// Returns consecutive parts of at most `size` elements.
-    package func batches(of size: Int) -> [[Element]] {
-        stride(from: 0, to: count, by: size).map { Array(self[$0...].prefix(size)) }
     }
 }

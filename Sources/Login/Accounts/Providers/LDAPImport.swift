@@ -28,7 +28,7 @@ package struct LDAPImport: Sendable {
         guard try groups.isAvailable else { return }
         try await AuditScope.recording(AuditEvent("ldap.sync")) {
             let linked = try await linkedAccounts()
-            for batch in listing.users.batches(of: Self.batchSize) where continues() {
+            for batch in listing.users.evenBatches(ofAtMost: Self.batchSize) where continues() {
                 try await withThrowingTaskGroup(of: Void.self) { tasks in
                     for user in batch {
                         tasks.addTask {

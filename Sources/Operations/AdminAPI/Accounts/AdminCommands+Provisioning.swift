@@ -227,8 +227,9 @@ extension AdminCommands {
                 ?? .control
         }
         var values: [(Int, Value)] = []
-        for batch in items.indices.sorted(by: { homes[$0] < homes[$1] }).batches(of: Self.batchSize)
-        {
+        for batch in items.indices.sorted(by: { homes[$0] < homes[$1] }).evenBatches(
+            ofAtMost: Self.batchSize
+        ) {
             values += try waiting { () -> [(Int, Value)] in
                 try await withThrowingTaskGroup(of: (Int, Value).self) { group in
                     for index in batch { group.addTask { (index, try await body(items[index])) } }
