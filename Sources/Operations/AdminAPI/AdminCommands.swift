@@ -154,7 +154,8 @@ extension RoomRequest {
         guard let room = RoomID(roomID) else {
             throw AdminFailure(
                 code: "M_NOT_FOUND",
-                message: "Room \(roomID) does not exist. Run `warbler room list` to find its ID."
+                message: "Room \(roomID) does not exist. Run `warbler room list` to find its ID "
+                    + "or its full alias, which starts with #."
             )
         }
         return room

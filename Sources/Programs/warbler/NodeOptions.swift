@@ -274,6 +274,20 @@ struct NodeOptions: ParsableArguments {
 
     func show(_ response: some Encodable) { show(JSONValue(encoding: response)) }
 
+    /// Prints the response and, unless the output is JSON, `note` on standard error.
+    func show(_ response: some Encodable, note: String?) {
+        show(response)
+        if !json, let note { Terminal.note(note + "\n") }
+    }
+
+    /// Prints the response, and whether the command has run or waits for approval.
+    func show<Response>(_ response: Approvable<Response>, ifCompleted note: String) {
+        switch response {
+        case .completed: show(response, note: note)
+        case .pending: show(response, note: "Nothing has changed yet. The command needs approval.")
+        }
+    }
+
     /// Prints the whole response as JSON, or only `part` as human-readable text.
     func show(_ response: some Encodable, asText part: some Encodable) {
         if json { show(response) } else { show(part) }

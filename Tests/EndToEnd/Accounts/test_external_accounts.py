@@ -140,6 +140,7 @@ def test_expiry_ends_all_access_on_every_node_until_it_is_extended(context):
     eventually(lambda: "control" in json.dumps(anna.sync()), "the later delayed event has been sent")
     assert "delayed" not in json.dumps(anna.get(anna.room_path(room, "messages?dir=b"))) and after not in gateway.events()
     assert run(node, "user.unlock", name="erin")["locked"]
+    assert "It has expired" in node.cli("user", "unlock", "erin").stderr
 
     node.cli("user", "edit", "erin", "--expires", LATER)
     eventually(lambda: not any(is_locked(each) for each in devices), "the sessions work again")

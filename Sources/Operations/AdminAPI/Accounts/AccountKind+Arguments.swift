@@ -15,7 +15,9 @@ extension AccountKind {
             throw .badArgument("Only an external account expires. Omit the expiry date.")
         case (.external, _), (nil, _?):
             guard let expires, let end = parseUTC(expires) ?? parseUTC(expires + "T00:00") else {
-                throw .badArgument("An external account needs an expiry date, such as 2030-06-30.")
+                throw .badArgument(
+                    "An external account needs an expiry date as YYYY-MM-DD, such as 2030-06-30."
+                )
             }
             // An export has whole seconds, and its import must change nothing.
             return .external(until: WallTime(milliseconds: end.milliseconds / 1_000 * 1_000))

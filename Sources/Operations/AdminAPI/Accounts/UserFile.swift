@@ -43,8 +43,8 @@ package struct UserFile: Sendable {
             Set(header).count == header.count
         else {
             throw .badArgument(
-                "The first row must name each column once. `username` is required, and the other "
-                    + "possible columns are: \(Self.columns.dropFirst().joined(separator: ", "))."
+                "The first row has a missing, unknown or repeated column. `username` is required, "
+                    + "and the other possible columns are: \(Self.columns.dropFirst().joined(separator: ", "))."
             )
         }
         for record in records.dropFirst() { add(record, header: header, provider: provider) }
@@ -71,7 +71,11 @@ package struct UserFile: Sendable {
         if let subject = value("sso_id") {
             details.identity = provider.map { ExternalIdentity(provider: $0, subject: subject) }
             if provider == nil {
-                reject(line, "Select the identity provider of `sso_id` with `--provider`.")
+                reject(
+                    line,
+                    "`sso_id` needs a configured OIDC or LDAP provider. If there are several, "
+                        + "select one with `--provider`."
+                )
             }
         }
         let kind = value("kind").flatMap { UserKind(rawValue: $0.lowercased()) }

@@ -73,7 +73,7 @@ struct GroupCreateCommand: ParsableCommand {
     @OptionGroup var node: NodeOptions
 
     func run() throws {
-        node.show(try node.call(\.groupCreate, .init(group: group)))
+        node.show(try node.call(\.groupCreate, .init(group: group)), note: "Created the group.")
     }
 }
 
@@ -92,7 +92,10 @@ struct GroupRenameCommand: ParsableCommand {
     @OptionGroup var node: NodeOptions
 
     func run() throws {
-        node.show(try node.call(\.groupRename, .init(group: group, to: name)))
+        node.show(
+            try node.call(\.groupRename, .init(group: group, to: name)),
+            note: "Renamed the group."
+        )
     }
 }
 
@@ -117,7 +120,10 @@ struct GroupDeleteCommand: ParsableCommand {
                 cancelled: "Cancelled. No changes were made."
             )
         }
-        node.showRemoval(try node.call(\.groupDelete, .init(group: group)))
+        node.showRemoval(
+            try node.call(\.groupDelete, .init(group: group)),
+            note: "Deleted the group."
+        )
     }
 }
 
@@ -136,7 +142,10 @@ struct GroupAddCommand: ParsableCommand {
     @OptionGroup var node: NodeOptions
 
     func run() throws {
-        node.show(try node.call(\.groupAdd, .init(group: group, users: users)))
+        node.show(
+            try node.call(\.groupAdd, .init(group: group, users: users)),
+            note: "The users are now in the group."
+        )
     }
 }
 
@@ -155,7 +164,10 @@ struct GroupRemoveCommand: ParsableCommand {
     @OptionGroup var node: NodeOptions
 
     func run() throws {
-        node.showRemoval(try node.call(\.groupRemove, .init(group: group, users: users)))
+        node.showRemoval(
+            try node.call(\.groupRemove, .init(group: group, users: users)),
+            note: "The users are no longer in the group."
+        )
     }
 }
 
@@ -168,15 +180,18 @@ struct GroupLinkCommand: ParsableCommand {
     @Argument(help: "The name of the group.")
     var group: String
 
-    @Argument(help: "The ID or an alias of the room or space.")
+    @Argument(help: .room)
     var room: String
 
     @Option(
-        help: ArgumentHelp("The power level of the members, from 0 to 100.", valueName: "level")
+        help: ArgumentHelp(
+            "The members' power level, from 0 to 100. Moderators have 50, administrators 100.",
+            valueName: "level"
+        )
     )
     var powerLevel: Int64 = 0
 
-    @Flag(help: "Also manage the group's members who are already in the room.")
+    @Flag(help: "Remove users who leave the group even if they were in the room before the link.")
     var adopt = false
 
     @Flag(help: "List the affected users, and change nothing.")
@@ -194,7 +209,10 @@ struct GroupLinkCommand: ParsableCommand {
         if dryRun {
             node.show(try node.call(\.groupPreview, request))
         } else {
-            node.show(try node.call(\.groupLink, request))
+            node.show(
+                try node.call(\.groupLink, request),
+                ifCompleted: "Linked the group. `warbler group status` shows the progress."
+            )
         }
     }
 }
@@ -208,13 +226,16 @@ struct GroupUnlinkCommand: ParsableCommand {
     @Argument(help: "The name of the group.")
     var group: String
 
-    @Argument(help: "The ID or an alias of the room or space.")
+    @Argument(help: .room)
     var room: String
 
     @OptionGroup var node: NodeOptions
 
     func run() throws {
-        node.showRemoval(try node.call(\.groupUnlink, .init(group: group, roomID: room)))
+        node.showRemoval(
+            try node.call(\.groupUnlink, .init(group: group, roomID: room)),
+            note: "Unlinked the group."
+        )
     }
 }
 
@@ -227,7 +248,9 @@ struct GroupStatusCommand: ParsableCommand {
     @OptionGroup var node: NodeOptions
 
     func run() throws {
-        node.show(try node.call(\.groupStatus))
+        let status = try node.call(\.groupStatus)
+        node.show(status)
+        warn(ofHeldRemovals: Int64(Set(status.heldUsers + status.heldLocks).count))
     }
 }
 
@@ -269,8 +292,8 @@ struct GroupDiscardCommand: ParsableCommand {
 }
 
 extension NodeOptions {
-    fileprivate func showRemoval(_ response: GroupChangeResponse) {
-        show(response)
+    fileprivate func showRemoval(_ response: GroupChangeResponse, note: String) {
+        show(response, note: note)
         warn(ofHeldRemovals: response.heldRemovals ?? 0)
     }
 }

@@ -25,7 +25,12 @@ struct LDAPCheckCommand: ParsableCommand {
 
     @OptionGroup var node: NodeOptions
 
-    func run() throws { node.show(try node.call(\.ldapCheck)) }
+    func run() throws {
+        let response = try node.call(\.ldapCheck)
+        let note =
+            "An entry is not imported if its name is taken or invalid. See Specs/HowTo/SyncGroups.md."
+        node.show(response, note: response.notImported?.isEmpty == false ? note : nil)
+    }
 }
 
 struct LDAPConfirmCommand: ParsableCommand {

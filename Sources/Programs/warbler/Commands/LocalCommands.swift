@@ -123,8 +123,7 @@ struct ConfigCheck: ParsableCommand {
             _ = try OfflineNode(configurationFile: file).call(request) { _ in }
             return Self.ldapTestPassed
         } catch .refused(let failure) {
-            return
-                "The LDAP connection test failed, so LDAP users cannot log in: \(failure.message)"
+            return "The LDAP connection test failed: \(failure.message)"
         } catch {
             return "Cannot run the LDAP connection test: \(error)"
         }

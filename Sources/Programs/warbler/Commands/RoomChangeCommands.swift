@@ -55,7 +55,12 @@ struct RoomAppoint: ParsableCommand {
     @Argument(help: "The user name (alice) or full user ID (@alice:example.org).") var user: String
     @OptionGroup var node: NodeOptions
 
-    func run() throws { node.show(try node.call(\.roomAppoint, .init(roomID: room, user: user))) }
+    func run() throws {
+        node.show(
+            try node.call(\.roomAppoint, .init(roomID: room, user: user)),
+            ifCompleted: "The user is now an administrator of the room."
+        )
+    }
 }
 
 struct RoomAddMember: ParsableCommand {
@@ -70,7 +75,10 @@ struct RoomAddMember: ParsableCommand {
     @OptionGroup var node: NodeOptions
 
     func run() throws {
-        node.show(try node.call(\.roomAddMember, .init(roomID: room, users: users)))
+        node.show(
+            try node.call(\.roomAddMember, .init(roomID: room, users: users)),
+            ifCompleted: "The users are now in the room."
+        )
     }
 }
 
@@ -89,7 +97,10 @@ struct RoomRemoveMember: ParsableCommand {
     @OptionGroup var node: NodeOptions
 
     func run() throws {
-        node.show(try node.call(\.roomRemoveMember, .init(roomID: room, users: users)))
+        node.show(
+            try node.call(\.roomRemoveMember, .init(roomID: room, users: users)),
+            note: "The users are no longer in the room."
+        )
     }
 }
 
@@ -102,7 +113,9 @@ struct RoomArchiveCommand: ParsableCommand {
     @Argument(help: .room) var room: String
     @OptionGroup var node: NodeOptions
 
-    func run() throws { node.show(try node.call(\.roomArchive, .init(roomID: room))) }
+    func run() throws {
+        node.show(try node.call(\.roomArchive, .init(roomID: room)), note: "Archived the room.")
+    }
 }
 
 struct RoomUnarchive: ParsableCommand {
@@ -114,7 +127,9 @@ struct RoomUnarchive: ParsableCommand {
     @Argument(help: .room) var room: String
     @OptionGroup var node: NodeOptions
 
-    func run() throws { node.show(try node.call(\.roomUnarchive, .init(roomID: room))) }
+    func run() throws {
+        node.show(try node.call(\.roomUnarchive, .init(roomID: room)), note: "Unarchived the room.")
+    }
 }
 
 struct RoomReleaseAlias: ParsableCommand {
@@ -126,7 +141,12 @@ struct RoomReleaseAlias: ParsableCommand {
     @Argument(help: "The alias, such as sales or '#sales:example.org'.") var alias: String
     @OptionGroup var node: NodeOptions
 
-    func run() throws { node.show(try node.call(\.roomReleaseAlias, .init(alias: alias))) }
+    func run() throws {
+        node.show(
+            try node.call(\.roomReleaseAlias, .init(alias: alias)),
+            note: "Released the alias."
+        )
+    }
 }
 
 struct RoomNeedingSuccessor: ParsableCommand {

@@ -331,15 +331,22 @@ struct UserUnlock: ParsableCommand {
         commandName: "unlock",
         abstract: "Unlock an account that an administrator locked.",
         discussion: """
-            An account that is missing from LDAP stays locked until it matches `ldap.filter` \
-            again.
+            An account that LDAP, OIDC or SCIM locked stays locked until the provider enables the \
+            user again. An expired account needs a later date from `warbler user edit --expires`.
             """
     )
 
     @Argument(help: "The user name (alice) or full user ID (@alice:example.org).") var name: String
     @OptionGroup var node: NodeOptions
 
-    func run() throws { node.show(try node.call(\.userUnlock, .init(name: name))) }
+    func run() throws {
+        let response = try node.call(\.userUnlock, .init(name: name))
+        let remedy =
+            response.lockedByProvider
+            ? "Enable the user at the identity provider."
+            : "It has expired, so run `warbler user edit NAME --expires DATE`."
+        node.show(response, note: response.locked ? "The account remains locked. \(remedy)" : nil)
+    }
 }
 
 struct UserSuspend: ParsableCommand {

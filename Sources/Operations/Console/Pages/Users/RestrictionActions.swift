@@ -26,8 +26,11 @@ extension ConsoleAction {
             Text("\(name) will be able to use the account again.")
         },
         outcome: { name, response in
+            guard response.locked else { return Text("\(name) has been unlocked.") }
             guard response.lockedByProvider else {
-                return Text("\(name) has been unlocked.")
+                return Text(
+                    "The account \(name) has expired and remains locked. Set a later expiry date."
+                )
             }
             return Text(
                 "\(name) remains locked until the identity provider confirms the user again."
