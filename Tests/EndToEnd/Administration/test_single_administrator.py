@@ -16,6 +16,7 @@ from harness.permissions import PERMISSIONS
 from harness.providers import provider_settings
 from harness.refusals import refusal
 from harness.remote_cli import PASSWORD, PUBLIC, RemoteUser
+from harness.scim import SCIM, replace
 from harness.wire import Transport
 
 pytestmark = pytest.mark.timeout(240)
@@ -175,8 +176,8 @@ def attack_accounts(eve, node, anna, tag):
         for text in (f"username,sso_id\n{name},eve", f"username,email\n{name},eve@example.org"):
             eve.is_rejected("user.import", csv=text)
             eve.waits("user.import", csv=text, sign_in_changes=[user_id(name)])
-    eve.is_rejected("user.create", name=anna.user, generate_password=True)
-    eve.is_rejected("user.invite", name="invited")
+    eve.attempt("user.create", 409, {"name": anna.user, "generate_password": True})
+    eve.attempt("user.invite", 409, {"name": "invited"})
     eve.waits("user.sign-in-links")
 
 
@@ -218,12 +219,44 @@ def test_no_route_gives_one_administrator_a_role_or_a_private_room(context, role
         if HIGHER[role]:
             attack_roles(eve)
             routes = {name.replace(" ", ".") for area in AREAS for name in PERMISSIONS[area][1].split(", ")}
-            assert routes - set(HARMLESS) == eve.tried
+            # Only a role that can make a request can try to approve it.
+            assert routes - set(HARMLESS) == eve.tried | {"approval.approve"}
         settle(node)
         for room in rooms:
             assert members(node, room) <= {anna.user, user_id("invited")}
             assert refusal(accomplice.join, room).status == 403
         assert root(node, "role.list") == roles
+
+
+def test_no_route_gives_a_scim_token_a_role_or_a_private_room(context):
+    settings = provider_settings(f"http://127.0.0.1:{free_port()}")
+    settings["oidc_providers"][0]["link_scim_users"] = True
+    node = context.node(settings=SETTINGS | settings).start()
+    scim = SCIM.with_new_owner(node)
+    (anna,) = accounts(node, "anna")
+    eve = scim.user("eve", roles=[{"value": "owner"}], password=PASSWORD)
+    assert root(node, "user.show", name="eve")["role"] == "user" and refusal(Client.login, node.port, "eve").status == 403
+    assert AdminAPI([node], scim.token).status("role.assign", name="eve", role="owner") == 401
+
+    victims = {name: scim.user(name) for name in ("member", "promoted")}
+    room = anna.create_room(name="Pay")
+    root(node, "room.add-member", room_id=room, users=["member"])
+    root(node, "role.assign", name="promoted", role="moderator")
+    eventually(lambda: root(node, "user.show", name="member")["rooms_joined"], "the account has a room")
+    for name, victim in victims.items():
+        scim.patch(victim, replace(externalId="intruder"), status=403)
+        scim.patch(victim, replace(emails=[{"value": "eve@example.org"}]), status=403)
+        scim.delete(victim)
+        assert scim.user(name, externalId=f"intruder-{name}")["id"] != victim["id"]
+        assert root(node, "user.show", name=name)["linked_identities"] == [f"company id-{name}"]
+    scim.user("anna", status=409)
+    scim.user("olga", status=403)
+
+    root(node, "group.create", group="Board")
+    root(node, "group.link", group="Board", room_id=room)
+    scim.group("Board", eve, status=409)
+    settle(node)
+    assert members(node, room) == {anna.user, user_id("member")}
 
 
 @pytest.mark.parametrize("nodes", [pytest.param(1, marks=pytest.mark.ci), 3])
