@@ -56,20 +56,22 @@ struct TokenClaimsTests {
         #expect(try unverified.user(at: provider, supplementedBy: profile).name == nil)
     }
 
-    @Test("The groups are unknown if their claim is missing, malformed, too long or incomplete")
+    @Test("An omitted groups claim is empty, but a malformed or incomplete one is unknown")
     func groups() throws {
         let provider = Self.provider { $0.syncsGroups = true }
         func found(_ changes: [String: JSONValue?]) throws -> [String]? {
-            try Self.claims(changes).user(at: provider, supplementedBy: nil).groups
+            try Self.claims(changes).user(at: provider, supplementedBy: ["sub": "1"]).groups
         }
         #expect(try found(["groups": .array(["a", "b"])]) == ["a", "b"])
         #expect(try found(["groups": "a"]) == ["a"])
         #expect(try found(["groups": .array([])]) == [])
-        #expect(try found([:]) == nil)
+        #expect(try found([:]) == [])
+        #expect(try Self.claims().user(at: provider, supplementedBy: nil).groups == nil)
+        #expect(try found(["hasgroups": true]) == nil)
         #expect(try found(["groups": .array(["a", true])]) == nil)
         #expect(try found(["groups": .array(Array(repeating: "a", count: 1_001))]) == nil)
         let overage: JSONValue = ["groups": "src1"]
-        #expect(try found(["groups": .array([]), "_claim_names": overage]) == nil)
+        #expect(try found(["_claim_names": overage]) == nil)
     }
 
     @Test("A login needs one accepted value of every required claim")

@@ -188,7 +188,8 @@ package final class OpenIDClient: Sendable {
         by tokens: JSONValue,
         _ metadata: ProviderMetadata
     ) async -> JSONValue? {
-        guard let url = metadata.userInfo, let token = tokens["access_token"]?.string,
+        guard let url = metadata.userInfo else { return claims.values }
+        guard let token = tokens["access_token"]?.string,
             token.utf8.allSatisfy({ $0 > 0x20 && $0 < 0x7F })
         else { return nil }
         var request = provider.request(.get, url)

@@ -106,9 +106,12 @@ package struct TokenClaims: Sendable {
         let groups = values[provider.groupsClaim] ?? userInfo?[provider.groupsClaim]
         user.role = provider.roles.first { Self.matches(groups, $0.group) }?.role
         // Entra ID refers to another service if a user has too many groups for a token.
-        let isPartial = values["_claim_names"]?[provider.groupsClaim] != nil
-        if provider.syncsGroups, !isPartial, let groups {
-            let items = groups.elements ?? [groups]
+        let isPartial =
+            values["_claim_names"]?[provider.groupsClaim] != nil
+            || Self.matches(values["hasgroups"], "true")
+        // Providers omit an empty claim. Without the UserInfo response, its absence proves nothing.
+        if provider.syncsGroups, !isPartial, groups != nil || userInfo != nil {
+            let items: [JSONValue] = groups.map { $0.elements ?? [$0] } ?? []
             let names = items.compactMap(\.string)
             if names.count == items.count, names.count <= Self.groupsMax { user.groups = names }
         }
