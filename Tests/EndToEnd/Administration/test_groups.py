@@ -40,6 +40,7 @@ def test_adoption_bans_departures_and_upgrades(context):
     anna.post(anna.room_path(room, "ban"), {"user_id": cleo.user})
     assign(node, {"ben": "Sales", "cleo": "Sales", "dora": "Sales;Leads"})
     preview = cli_json(node, "group", "link", "Sales", room, "--adopt", "--dry-run")
+    assert preview.pop("also_opens") == []
     assert preview == {"room_id": room, "added": [dora.user], "adopted": [ben.user], "unchanged": [anna.user], "banned": [cleo.user]}
     assert_members(node, room, "anna", "ben")
     node.cli("group", "link", "Sales", room, "--adopt")

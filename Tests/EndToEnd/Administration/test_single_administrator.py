@@ -7,9 +7,9 @@ from urllib.parse import quote
 import pytest
 
 from harness.admin_api import AdminAPI
-from harness.admin_commands import call_as_root
 from harness.cluster import Cluster
 from harness.eventually import eventually
+from harness.groups import run, settle
 from harness.matrix import Client, Refused
 from harness.node import SERVER_NAME, free_port
 from harness.permissions import PERMISSIONS
@@ -39,22 +39,12 @@ AREAS = "users.support users.manage rooms.moderate rooms.manage integrations.man
 AREAS += ["approvals.decide", "roles.assign", "policies.manage", "tokens.manage"]
 
 
-def root(node, command, /, **arguments):
-    response = call_as_root(node, command, arguments)
-    assert response["ok"], response
-    return response["result"]
-
-
 def user_id(name):
     return f"@{name}:{SERVER_NAME}"
 
 
 def members(node, room):
-    return {each["user_id"] for each in root(node, "room.show", room_id=room)["members"]}
-
-
-def settle(node):
-    eventually(lambda: root(node, "group.status")["pending_changes"] == 0, "the rooms match their groups")
+    return {each["user_id"] for each in run(node, "room.show", room_id=room)["members"]}
 
 
 def restricted_room(client, *allowed):
@@ -72,7 +62,7 @@ def bridge(node, name, **namespaces):
     """Returns the arguments of `appservice.add`."""
     tokens = {"as_token": name * 16, "hs_token": name.upper() * 16}
     text = json.dumps({"id": name, "url": None, "sender_localpart": name, "namespaces": namespaces, **tokens})
-    preview = root(node, "appservice.preview", registration=text)
+    preview = run(node, "appservice.preview", registration=text)
     return {"name": name, "registration": text, "broad": preview["broad"], "reach": preview["reach"]}
 
 
@@ -89,7 +79,7 @@ class Attacker:
         assert status == (403 if access.split()[ROLES.index(self.role)] == "-" else expected), (command, arguments, body)
         if status == 202:
             self.is_denied("approval.approve", id=body["id"], target=body["target"])
-            root(self.api.nodes[0], "approval.cancel", id=body["id"])
+            run(self.api.nodes[0], "approval.cancel", id=body["id"])
         return body
 
     def runs(self, command, /, **arguments):
@@ -108,7 +98,7 @@ class Attacker:
 def attack_rooms(eve, node, anna, accomplice, tag):
     """Tries to bring a second account into rooms, and returns the rooms."""
     space = anna.create_room(name="Board", creation_content={"type": "m.space"})
-    unused = root(node, "room.create", name="Unused", space=True)["room_id"]
+    unused = run(node, "room.create", name="Unused", space=True)["room_id"]
     private = anna.create_room(name="Pay", room_alias_name=tag)
     closed, public = (anna.create_room(name="Lobby", preset="public_chat") for _ in range(2))
     direct = anna.create_room(is_direct=True, invite=[user_id("invited")])
@@ -119,7 +109,7 @@ def attack_rooms(eve, node, anna, accomplice, tag):
     anna.set_state(closed, "m.room.join_rules", {"join_rule": "invite"})
     protected.append(anna.post(anna.room_path(closed, "upgrade"), {"new_version": "11"})["replacement_room"])
     decoy = accomplice.create_room(name="Decoy", preset="public_chat")
-    root(node, "group.link", group="all-staff", room_id=decoy)
+    run(node, "group.link", group="all-staff", room_id=decoy)
     accomplice.set_state(decoy, "m.room.tombstone", {"body": "Moved", "replacement_room": private})
     eve.runs("group.add", group=tag, users=[accomplice.user])
     for room in [*protected, direct]:
@@ -139,13 +129,13 @@ def attack_rooms(eve, node, anna, accomplice, tag):
     accomplice.join(public)
     event = anna.send(public, tag, "criticism")
     accomplice.post(accomplice.room_path(public, f"report/{quote(event)}"), {"reason": "abuse"})
-    eve.waits("report.redact", id=root(node, "report.list")["reports"][-1]["id"])
+    eve.waits("report.redact", id=run(node, "report.list")["reports"][-1]["id"])
     return [*protected, direct]
 
 
 def attack_integrations(eve, node, room, tag):
     eve.runs("webhook.add", name=f"own-{tag}", rooms=[room])
-    root(node, "webhook.add", name=f"other-{tag}", rooms=[room])
+    run(node, "webhook.add", name=f"other-{tag}", rooms=[room])
     eve.waits("webhook.rotate", name=f"other-{tag}")
     for kind, pattern in (("users", "@anna.*"), ("aliases", "#.*"), ("rooms", "!.*")):
         arguments = bridge(node, "spy", **{kind: [{"exclusive": False, "regex": pattern}]})
@@ -166,9 +156,9 @@ def take_over(attempt, name):
 
 def attack_accounts(eve, node, anna, tag):
     former = f"former-{tag}"
-    root(node, "user.import", csv=f"username\n{former}")
-    root(node, "room.create", name="History", administrator=former)
-    eventually(lambda: root(node, "user.show", name=former)["rooms_joined"], "the account has a room")
+    run(node, "user.import", csv=f"username\n{former}")
+    run(node, "room.create", name="History", administrator=former)
+    eventually(lambda: run(node, "user.show", name=former)["rooms_joined"], "the account has a room")
     eve.runs("user.deactivate", name=former)
     eve.runs("user.reactivate", name=former)
     for name in ("anna", "invited", former):
@@ -205,12 +195,12 @@ def attack_roles(eve):
 def test_no_route_gives_one_administrator_a_role_or_a_private_room(context, role):
     node = context.node(settings=GUARDED | provider_settings(f"http://127.0.0.1:{free_port()}")).start()
     anna, accomplice = accounts(node, "anna", "accomplice")
-    root(node, "user.import", csv="\n".join(["username", "invited", *ROLES]))
+    run(node, "user.import", csv="\n".join(["username", "invited", *ROLES]))
     for each in ROLES:
-        root(node, "role.assign", name=each, role=each)
-    root(node, "policy.set", name="permissions.change_names", value="administrators")
+        run(node, "role.assign", name=each, role=each)
+    run(node, "policy.set", name="permissions.change_names", value="administrators")
     login = RemoteUser(context, node, "eve").create_with_role(role).log_in()
-    roles = root(node, "role.list")
+    roles = run(node, "role.list")
     for tag, api in (("login", AdminAPI([node], login.token)), ("token", AdminAPI.with_new_token([node], "eve", role))):
         eve = Attacker(api, role)
         rooms = attack_rooms(eve, node, anna, accomplice, tag)
@@ -225,7 +215,7 @@ def test_no_route_gives_one_administrator_a_role_or_a_private_room(context, role
         for room in rooms:
             assert members(node, room) <= {anna.user, user_id("invited")}
             assert refusal(accomplice.join, room).status == 403
-        assert root(node, "role.list") == roles
+        assert run(node, "role.list") == roles
 
 
 def test_no_route_gives_a_scim_token_a_role_or_a_private_room(context):
@@ -235,25 +225,25 @@ def test_no_route_gives_a_scim_token_a_role_or_a_private_room(context):
     scim = SCIM.with_new_owner(node)
     (anna,) = accounts(node, "anna")
     eve = scim.user("eve", roles=[{"value": "owner"}], password=PASSWORD)
-    assert root(node, "user.show", name="eve")["role"] == "user" and refusal(Client.login, node.port, "eve").status == 403
+    assert run(node, "user.show", name="eve")["role"] == "user" and refusal(Client.login, node.port, "eve").status == 403
     assert AdminAPI([node], scim.token).status("role.assign", name="eve", role="owner") == 401
 
     victims = {name: scim.user(name) for name in ("member", "promoted")}
     room = anna.create_room(name="Pay")
-    root(node, "room.add-member", room_id=room, users=["member"])
-    root(node, "role.assign", name="promoted", role="moderator")
-    eventually(lambda: root(node, "user.show", name="member")["rooms_joined"], "the account has a room")
+    run(node, "room.add-member", room_id=room, users=["member"])
+    run(node, "role.assign", name="promoted", role="moderator")
+    eventually(lambda: run(node, "user.show", name="member")["rooms_joined"], "the account has a room")
     for name, victim in victims.items():
         scim.patch(victim, replace(externalId="intruder"), status=403)
         scim.patch(victim, replace(emails=[{"value": "eve@example.org"}]), status=403)
         scim.delete(victim)
         assert scim.user(name, externalId=f"intruder-{name}")["id"] != victim["id"]
-        assert root(node, "user.show", name=name)["linked_identities"] == [f"company id-{name}"]
+        assert run(node, "user.show", name=name)["linked_identities"] == [f"company id-{name}"]
     scim.user("anna", status=409)
     scim.user("olga", status=403)
 
-    root(node, "group.create", group="Board")
-    root(node, "group.link", group="Board", room_id=room)
+    run(node, "group.create", group="Board")
+    run(node, "group.link", group="Board", room_id=room)
     scim.group("Board", eve, status=409)
     settle(node)
     assert members(node, room) == {anna.user, user_id("member")}
@@ -267,12 +257,12 @@ def test_group_of_a_space_manages_the_rooms_that_the_space_opens(context, nodes)
         context.transport = Transport.TLS
         node, other, _ = Cluster(context, 3, SETTINGS | {"rate_limits": None, "limits": None}).nodes.values()
     anna, bert, carl = accounts(other, "anna", "bert", "carl")
-    space = root(node, "room.create", name="Sales", space=True)["room_id"]
+    space = run(node, "room.create", name="Sales", space=True)["room_id"]
     child = restricted_room(anna, space)
     grandchild, invited = restricted_room(anna, child), restricted_room(anna, space)
-    root(node, "user.import", csv="username,groups\nbert,Sales\ncarl,Sales")
-    assert root(node, "group.preview", group="Sales", room_id=space)["also_opens"] == sorted([child, grandchild, invited])
-    root(node, "group.link", group="Sales", room_id=space)
+    run(node, "user.import", csv="username,groups\nbert,Sales\ncarl,Sales")
+    assert run(node, "group.preview", group="Sales", room_id=space)["also_opens"] == sorted([child, grandchild, invited])
+    run(node, "group.link", group="Sales", room_id=space)
     settle(node)
     anna.post(anna.room_path(invited, "invite"), {"user_id": bert.user})
     for client in (bert, carl):
@@ -281,7 +271,7 @@ def test_group_of_a_space_manages_the_rooms_that_the_space_opens(context, nodes)
     bert.join(invited)
     anna.set_state(grandchild, "m.room.join_rules", {"join_rule": "invite"})
     carl.post(carl.room_path(child, "leave"), {})
-    root(node, "group.remove", group="Sales", users=["bert"])
+    run(node, "group.remove", group="Sales", users=["bert"])
     settle(node)
     assert [members(node, room) - {anna.user} for room in (child, grandchild, invited)] == [set(), {carl.user}, {bert.user}]
     assert refusal(bert.join, child).status == 403
@@ -290,13 +280,13 @@ def test_group_of_a_space_manages_the_rooms_that_the_space_opens(context, nodes)
 def test_approval_covers_only_the_rooms_group_and_accounts_that_it_names(context):
     node = context.node(settings=GUARDED | provider_settings(f"http://127.0.0.1:{free_port()}")).start()
     anna, _ = accounts(node, "anna", "olga")
-    root(node, "role.assign", name="olga", role="owner")
+    run(node, "role.assign", name="olga", role="owner")
     api = AdminAPI.with_new_token([node], "olga", "owner")
 
     def approve(command, **arguments):
         status, request = api.post(command, arguments)
         assert status == 202, request
-        root(node, "approval.approve", id=request["id"], target=request["target"])
+        run(node, "approval.approve", id=request["id"], target=request["target"])
         return request["action"]
 
     space = anna.create_room(name="Sales", creation_content={"type": "m.space"})
@@ -309,9 +299,9 @@ def test_approval_covers_only_the_rooms_group_and_accounts_that_it_names(context
     api.ok("group.link", group="Sales", room_id=space)
 
     api.ok("room.add-member", room_id=anna.create_room(preset="public_chat"), users=["bert"])
-    root(node, "room.add-member", room_id=anna.create_room(name="Pay"), users=["carl"])
+    run(node, "room.add-member", room_id=anna.create_room(name="Pay"), users=["carl"])
     for name in ("bert", "carl"):
-        eventually(lambda name=name: root(node, "user.show", name=name)["rooms_joined"] == 2, "the account has its rooms")
+        eventually(lambda name=name: run(node, "user.show", name=name)["rooms_joined"] == 2, "the account has its rooms")
     assert approve("user.sign-in-links") == f"user.sign-in-links recovers=[{user_id('carl')}]"
     assert api.ok("user.import", csv="username,sso_id,email\nbert,b,b@example.org")["updated"] == 1
     assert api.status("user.import", csv="username,sso_id\ncarl,c") == 400
@@ -321,16 +311,16 @@ def test_unused_account_does_not_receive_a_second_identity(context):
     settings = provider_settings(f"http://127.0.0.1:{free_port()}")
     settings["oidc_providers"].append(settings["oidc_providers"][0] | {"idp_id": "partner", "issuer": f"http://127.0.0.1:{free_port()}"})
     node = context.node(settings=SETTINGS | settings).start()
-    root(node, "user.import", csv="username,sso_id\nanna,anna", provider="company")
+    run(node, "user.import", csv="username,sso_id\nanna,anna", provider="company")
     for provider, recovered in (("company", None), ("partner", [user_id("anna")])):
-        preview = root(node, "user.import", csv="username,sso_id\nanna,eve", provider=provider, dry_run=True)
+        preview = run(node, "user.import", csv="username,sso_id\nanna,eve", provider=provider, dry_run=True)
         assert preview.get("sign_in_changes") == recovered
 
 
 def test_concurrent_invitations_do_not_enlarge_a_direct_chat(context):
     node = context.node(settings=SETTINGS | {"permissions": {"create_rooms": "administrators"}}).start()
     anna, bert = accounts(node, "anna", "bert")
-    root(node, "user.import", csv="\n".join(["username", *(f"user{number}" for number in range(12))]))
+    run(node, "user.import", csv="\n".join(["username", *(f"user{number}" for number in range(12))]))
     room = anna.create_room(is_direct=True, invite=[bert.user])
     bert.post(bert.room_path(room, "leave"), {})
 
