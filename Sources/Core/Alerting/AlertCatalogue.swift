@@ -403,6 +403,17 @@ extension AlertKind {
                 remedy: "Review `warbler group status`, and run `warbler group confirm`.",
                 rules: []
             )
+        case .scimTokenEnding:
+            AlertDefinition(
+                title: "SCIM needs a new token",
+                severity: .warning, source: .node, target: .node, holdMinutes: 1,
+                condition: "Every SCIM token has ended, is suspended or expires within 14 days.",
+                remedy: """
+                    Give the provider a new token from `warbler token create`. If you no longer \
+                    use SCIM, run `warbler token revoke`.
+                    """,
+                rules: []
+            )
         case .ldapSyncFailing:
             AlertDefinition(
                 title: "LDAP sync failing",

@@ -39,6 +39,7 @@ extension Service {
             guard case .failed? = directory?.problem else { return nil }
             return "Changes in the directory do not take effect."
         }
+        alerts.watch(.scimTokenEnding) { try? ServiceTokenVerifier(core.gateway).scimProblem() }
         watchDivergence(core.maintenance)
     }
 

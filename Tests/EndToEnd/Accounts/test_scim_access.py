@@ -7,8 +7,9 @@ import pytest
 
 from harness.admin_api import AdminAPI
 from harness.admin_commands import cli_json, wait_for_audit_entry
+from harness.alerts import firing
 from harness.backups import control_leader, restore, take_restore_point, wait_for_backup
-from harness.browser import Browser
+from harness.browser import Browser, redirect_parameters
 from harness.cluster import Cluster
 from harness.console import ConsoleCluster
 from harness.console_user import Administrator
@@ -47,22 +48,27 @@ def test_first_sign_on_matches_the_external_id_and_never_the_name(context):
         node = context.node(settings=linking_settings(base, provider.issuer)).start()
         scim = SCIM.with_new_owner(node)
 
-        def visit(name):
-            browser = Browser([node.port])
-            browser.open(App([node.port], "PIGEON").address())
-            return visit_provider(browser, provider, name)
+        def sign_in(name):
+            """Signs a device in, and returns the consent page."""
+            app, browser = App([node.port], "PIGEON"), Browser([node.port])
+            browser.open(app.address())
+            page = visit_provider(browser, provider, name)
+            app.exchange(redirect_parameters(browser.fill().headers["location"])["code"])
+            return page.body
 
         doctor = scim.user("doctor", externalId="dwho")
         scim.user("rtyler", emails=[{"value": "rtyler@badwolf.org"}])
-        assert b"@doctor:" in visit("dwho").body
-        assert b"@rtyler-" in visit("rtyler").body
-        assert b"@msmith:" in visit("msmith").body
+        assert b"@doctor:" in sign_in("dwho")
+        assert b"@rtyler-" in sign_in("rtyler")
+        assert b"@msmith:" in sign_in("msmith")
         scim.user("mickey", externalId="msmith", emails=[{"value": "m@corp.example"}])
         assert show(node, "msmith")["email"] == "m@corp.example"
 
         scim.patch(doctor, replace(externalId="intruder", active=False), status=403)
         assert {"locked": True, "linked_identities": ["company dwho"]}.items() <= show(node, "doctor").items()
-        assert b"locked" in visit("dwho").body
+        browser = Browser([node.port])
+        browser.open(App([node.port], "PIGEON").address())
+        assert b"locked" in visit_provider(browser, provider, "dwho").body
         approval = approve(node)
         scim.patch(doctor, replace(externalId="another"), status=403)
         scim.patch(doctor, replace(externalId="intruder"))
@@ -212,6 +218,25 @@ def test_joining_moving_and_leaving_survive_leader_kills(context):
     scim.delete(users[names[-1]])
     expect_members("Red", names[8:-1], seconds=5)
     assert cli_json(node, "detection", "list")["detections"] == []
+
+
+def test_alert_fires_before_and_after_the_last_token_ends(context):
+    node = context.node(settings=FEW | {"testing": {"alert_hold_seconds": 1}}).start()
+
+    def expect_alert(is_firing):
+        eventually(lambda: ("scim_token_ending" in dict(firing(node))) == is_firing, f"the alert fires: {is_firing}")
+
+    node.cli("user", "create", "olga", "--role", "owner", "--generate-password")
+    short = cli_json(node, "token", "create", "short", "--role", "scim", "--user", "olga", "--lifetime", "13d")
+    expect_alert(True)
+    scim = SCIM([node])
+    expect_alert(False)
+    node.cli("user", "logout", "olga")
+    node.cli("token", "create", "unrelated", "--role", "support", "--user", "olga")
+    expect_alert(True)
+    for token in short["id"], scim.id:
+        node.cli("token", "revoke", token)
+    expect_alert(False)
 
 
 def test_token_needs_a_finalized_upgrade(context):

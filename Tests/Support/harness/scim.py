@@ -52,7 +52,7 @@ class SCIM:
         assert status < 400 or response.json()["status"] == str(status)
         return response.json()
 
-    def user(self, name, status=201, **attributes):
+    def user(self, name, /, status=201, **attributes):
         body = {"schemas": [SCHEMAS + "User"], "userName": f"{name}@corp.example", "externalId": f"id-{name}"}
         return self.expect(status, "POST", "/Users", body | attributes)
 

@@ -5,11 +5,14 @@ package import GatewayCore
 import HTTPService
 package import Homeserver
 package import MatrixModel
+import Platform
 import Primitives
 import Queries
 
 /// A verifier of service tokens. See `Specs/Explanation/ServiceTokens.md`.
 package struct ServiceTokenVerifier: Sendable {
+    private static let scimWarningMilliseconds = 14 * millisecondsPerDay
+
     private let commands: CommandClient
     private let roles: RoleDirectory
 
@@ -21,7 +24,32 @@ package struct ServiceTokenVerifier: Sendable {
     /// Returns the state of a token, including changes that were made on other nodes.
     package func state(of token: ServiceTokenRow) async throws -> ServiceTokenState {
         let creator = try await roles.holder(token.creator)
-        guard token.expiresAt > commands.time, try await tokenBinding(of: creator) == token.binding
+        return try state(of: token, creator, await commands.account(token.creator))
+    }
+
+    /// Returns the evidence for an alert if there are SCIM tokens, but none will work in two weeks.
+    /// It reads only the local replicas.
+    package func scimProblem() throws -> String? {
+        let tokens = try commands.reading.localAccess().serviceTokens().filter(\.isForSCIM)
+        guard !tokens.isEmpty else { return nil }
+        let view = commands.reading.localView()
+        let active = try tokens.filter {
+            try state(of: $0, roles.localHolder($0.creator), view.account($0.creator)) == .active
+        }
+        guard let end = active.map(\.expiresAt).max() else {
+            return "No SCIM token works, so users who leave keep their access."
+        }
+        let isSoon = end <= commands.time.adding(milliseconds: Self.scimWarningMilliseconds)
+        return isSoon ? "The last SCIM token expires at \(readableUTC(end))." : nil
+    }
+
+    private func state(
+        of token: ServiceTokenRow,
+        _ creator: RoleHolder,
+        _ account: AccountView?
+    ) throws -> ServiceTokenState {
+        guard token.expiresAt > commands.time,
+            try tokenBinding(of: creator, account) == token.binding
         else {
             return .ended
         }
@@ -29,11 +57,11 @@ package struct ServiceTokenVerifier: Sendable {
     }
 
     /// Returns the state to which a new token is bound, or nil if the creator has no active account.
-    fileprivate func tokenBinding(of creator: RoleHolder) async throws -> ServiceTokenRow.Binding? {
-        guard let account = try await commands.account(creator.userID), !account.isDeactivated
-        else {
-            return nil
-        }
+    fileprivate func tokenBinding(
+        of creator: RoleHolder,
+        _ account: AccountView?
+    ) throws -> ServiceTokenRow.Binding? {
+        guard let account, !account.isDeactivated else { return nil }
         return ServiceTokenRow.Binding(
             timelineNumber: commands.reading.settings.timelineNumber,
             roleGeneration: creator.row.roleGeneration,
@@ -107,7 +135,10 @@ extension RoleAdministration {
         let holder = try await RoleDirectory(gateway).holder(creator)
         let decision = decide(.remoteCLI(holder), .manageTokens)
         guard decision.outcome == .yes,
-            let binding = try await ServiceTokenVerifier(gateway).tokenBinding(of: holder)
+            let binding = try await ServiceTokenVerifier(gateway).tokenBinding(
+                of: holder,
+                gateway.account(creator)
+            )
         else { throw PermissionDenied(reason: decision.reason) }
         guard holder.role.includes(role) else {
             throw PermissionDenied(
@@ -139,14 +170,14 @@ extension RoleAdministration {
         return (secret, row)
     }
 
-    /// Returns the unexpired tokens, oldest first. Without the permission `access.read`, the actor
-    /// sees only their own tokens.
+    /// Returns the unexpired tokens and all SCIM tokens, oldest first. Without the permission
+    /// `access.read`, the actor sees only their own tokens.
     package func tokens() async throws -> [ServiceTokenRow] {
         let holder = try await require(.manageTokens).holder
         let seesAll = holder.map { decide(.remoteCLI($0), .readAccess).outcome == .yes } ?? true
         let now = gateway.time
         return try await gateway.reading.latestAccess().serviceTokens()
-            .filter { $0.expiresAt > now && (seesAll || Self.owns(holder, $0)) }
+            .filter { ($0.expiresAt > now || $0.isForSCIM) && (seesAll || Self.owns(holder, $0)) }
             .sorted { $0.createdAt < $1.createdAt }
     }
 

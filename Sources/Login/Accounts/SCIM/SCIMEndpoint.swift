@@ -198,6 +198,8 @@ package struct SCIMEndpoint: Sendable {
 
     private func body(of call: Call) async throws -> JSONValue {
         let bytes = try await call.receivingBody().body
+        // The token may have been revoked while the body was arriving.
+        try await call.reconfirm()
         let limits = JSONLimits(bytes: Self.bodyBytesMax, depth: 16, values: Self.bodyBytesMax / 8)
         guard let body = try? JSONValue(parsing: bytes, limits: limits), body.members != nil else {
             throw MatrixError.scim(.invalidSyntax, "The request body must be a JSON object.")

@@ -155,6 +155,7 @@ extension ConsoleContext {
                 url("integrations")
             )
         case .removalsHeld: return button(.confirmRemovals)
+        case .scimTokenEnding: return button(.createToken)
         case .ldapSyncFailing, .connectionsRefused, .certificateExpiring, .auditDivergence, .test:
             return ""
         }
@@ -177,6 +178,7 @@ extension ConsoleContext {
             case .connectionsRefused: t("Connections refused")
             case .removalsHeld: t("Removals need confirmation")
             case .ldapSyncFailing: t("LDAP sync failing")
+            case .scimTokenEnding: t("SCIM needs a new token")
             case .partitionUnavailable: t("Partition unavailable")
             case .replicaDiverged: t("Replica diverged")
             case .replicaRepaired: t("Replica repaired")

@@ -46,7 +46,7 @@ struct ServiceTokenCreate: ParsableCommand {
 struct ServiceTokenList: ParsableCommand {
     static let configuration = CommandConfiguration(
         commandName: "list",
-        abstract: "List the service tokens that have not expired.",
+        abstract: "List the service tokens that have not expired, and all SCIM tokens.",
         discussion: "Without the permission `access.read`, you see only your own tokens."
     )
 

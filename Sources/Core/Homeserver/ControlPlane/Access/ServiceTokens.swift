@@ -172,6 +172,8 @@ package struct SetServiceToken: CommandPayload {
             if row.expiresAt <= context.now || row.binding.roleGeneration < generation
                 || row.binding.timelineNumber < new.binding.timelineNumber || wasRevoked
             {
+                // An ended SCIM token keeps its alert firing until it is replaced or revoked.
+                if row.isForSCIM, !new.isForSCIM { continue }
                 ended.append(ServiceTokenSet(id: row.id, row: nil))
             } else {
                 live.append(row)
