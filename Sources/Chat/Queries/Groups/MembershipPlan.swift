@@ -87,10 +87,10 @@ package struct MembershipPlan: Sendable {
             }
             // A user who joined through a linked room stays while a group gives access to it, or to
             // another room whose members may join.
-            let allowed = try Set(room.joinRules().allowedRooms).filter { links[$0] != nil }
+            let allowed = try Set(room.joinRules().allowedRooms).flatMap { links[$0] ?? [] }
             for (user, row) in records where row.isJoined && wanted[user] == nil {
                 guard let source = row.source else { continue }
-                let isAdmitted = try allowed.union([source]).flatMap { links[$0] ?? [] }.contains {
+                let isAdmitted = try [links[source] ?? [], allowed].joined().contains {
                     try members(of: $0.group).contains(user)
                 }
                 if isAdmitted || !groups.isServed(source) { wanted[user] = row }

@@ -37,7 +37,8 @@ package struct RemovalGuard: Sendable {
     ) async throws -> Bool {
         precondition(kind != .rooms, "A removal from rooms is not a lock")
         if !isLocked {
-            try await forget([user], kind)
+            // A lock that took effect still counts, because unlocking restores no device.
+            try await forget(filter([user], kind) { $0 == .held }, kind)
         } else if try await gateway.account(user)?.locks.contains(kind.lock) == false {
             let count = try gateway.reading.localGroups().activeUserCount(
                 upTo: RemovalKind.populationMax

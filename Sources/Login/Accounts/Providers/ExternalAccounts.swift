@@ -40,9 +40,10 @@ extension AccountService {
         guard let externalUser, let name = externalUser.name else {
             throw ExternalIdentityError.unknown
         }
-        // A user whose account was deactivated must not get a new one under another name.
+        // A user whose account is deactivated or external must not get a new one, which is staff.
         if let previous = try await owner(of: identity),
-            try await gateway.account(previous)?.isDeactivated == true
+            let former = try await gateway.account(previous),
+            former.isDeactivated || former.kind.isExternal
         {
             throw ExternalIdentityError.taken
         }
@@ -102,6 +103,8 @@ extension AccountService {
         try await change(.unlink(identity))
         // The mapping row alone grants no access, and `recordIdentityMove` needs it.
         if try await GroupRoles(gateway).everHadRole(user) { return }
+        // The row also keeps the user of an external account from getting a staff account.
+        if try await gateway.account(user)?.kind.isExternal == true { return }
         if try await owner(of: identity) == user { try await setMapping(identity, to: nil) }
     }
 

@@ -173,7 +173,7 @@ package final class ProviderSync: @unchecked Sendable {
                 try await RemovalGuard(service.gateway).forget(locked, .byLDAP)
                 try await RemovalGuard(service.gateway).forgetAll(.allowed, .byLDAP)
             }
-            if locked.count == plan.missing.count { try await accounts.syncLDAPGroups() }
+            try await accounts.syncLDAPGroups(except: Set(plan.missing).subtracting(locked))
         }
         if let failure { throw failure }
         if isConfirmed { found.withLock { $0 = plan.failure.map(Problem.failed) } }

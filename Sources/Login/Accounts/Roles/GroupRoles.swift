@@ -96,10 +96,13 @@ package struct GroupRoles: Sendable {
 
 extension AccountAdministration {
     /// Queries the LDAP groups of all users whose role comes from LDAP, and updates their roles.
-    package func syncLDAPGroups() async throws {
+    ///
+    /// - Parameter held: The missing users whose lock waits for a confirmation.
+    package func syncLDAPGroups(except held: Set<UserID>) async throws {
         guard let directory = accounts.ldap else { return }
         let holders = try await RoleDirectory(gateway).holders { $0 != .user }
-        for holder in holders where holder.row.provider == ExternalIdentity.directory {
+        for holder in holders
+        where holder.row.provider == ExternalIdentity.directory && !held.contains(holder.userID) {
             // `ldapMembers` reports an unreadable account, which must not stop the sync.
             guard let factors = try? await find(holder.userID.raw).factors() else { continue }
             let known = factors.identities.filter(\.isLDAP)

@@ -200,11 +200,13 @@ package struct SCIMEndpoint: Sendable {
         let bytes = try await call.receivingBody().body
         // The token may have been revoked while the body was arriving.
         try await call.reconfirm()
-        let limits = JSONLimits(bytes: Self.bodyBytesMax, depth: 16, values: Self.bodyBytesMax / 8)
+        var limits = JSONLimits(bytes: Self.bodyBytesMax, depth: 16, values: Self.bodyBytesMax / 8)
+        // Users edit their own profiles, which must not make their deactivation unreadable.
+        limits.limitsCombiningMarks = false
         guard let body = try? JSONValue(parsing: bytes, limits: limits), body.members != nil else {
             throw MatrixError.scim(.invalidSyntax, "The request body must be a JSON object.")
         }
-        return body
+        return body.withoutLongRunsOfMarks
     }
 
     private func baseURL(of call: Call) -> String {
@@ -236,6 +238,24 @@ package struct SCIMEndpoint: Sendable {
             response.headers.append(HTTPHeader("Retry-After", String(seconds)))
         }
         return response
+    }
+}
+
+extension JSONValue {
+    /// The value without the keys and strings that exceed `CombiningMarks.runLimit`. Such a string
+    /// becomes a number, which no attribute accepts.
+    fileprivate var withoutLongRunsOfMarks: JSONValue {
+        func isSafe(_ text: String) -> Bool {
+            !CombiningMarks.exceedLimit(in: ArraySlice(text.utf8))
+        }
+        switch self {
+        case .string(let text): return isSafe(text) ? self : .integer(0)
+        case .array(let items): return .array(items.map(\.withoutLongRunsOfMarks))
+        case .object(let members):
+            let kept = members.filter { isSafe($0.key) }
+            return .object(kept.map { JSONValue.Member($0.key, $0.value.withoutLongRunsOfMarks) })
+        default: return self
+        }
     }
 }
 

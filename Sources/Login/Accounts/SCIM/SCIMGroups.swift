@@ -28,9 +28,6 @@ struct SCIMGroups: SCIMWriter {
     func update(_ id: String, with patch: SCIMPatch) async throws {
         let view = try await gateway.reading.latestGroups()
         let group = try find(id, in: view)
-        let wanted = try patch.apply(to: [
-            "displayName": .string(group.name), "externalId": .string(group.externalID),
-        ])
         var members: [UserID: Bool] = [:]
         if patch.clearsMembers { for user in try view.members(of: group) { members[user] = false } }
         // An unknown member, such as a deactivated user, must not block the other changes.
@@ -41,13 +38,16 @@ struct SCIMGroups: SCIMWriter {
                 members[user] = isMember
             }
         }
-        // The members come first, so that a conflicting name does not block a removal.
+        // The members come first, so that a refused name does not block a removal.
         try await auditing(group.name) { [members] in
             try await groups.changeMembers(
                 of: group,
                 adding: members.filter(\.value).map(\.key),
                 removing: members.filter { !$0.value }.map(\.key)
             )
+            let wanted = try patch.apply(to: [
+                "displayName": .string(group.name), "externalId": .string(group.externalID),
+            ])
             var changed = group
             changed.name = wanted["displayName"]?.string ?? ""
             changed.externalID = wanted["externalId"]?.string ?? ""

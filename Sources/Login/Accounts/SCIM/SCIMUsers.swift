@@ -52,13 +52,13 @@ struct SCIMUsers: SCIMWriter {
     func update(_ id: String, with patch: SCIMPatch) async throws {
         try await gateway.retryingOnConflict {
             let (record, wasActive) = try await find(id)
-            var current = record.attributes
-            current["active"] = .bool(wasActive)
-            let wanted = try patch.apply(to: current)
-            let isActive = wanted["active"]?.bool ?? wasActive
             try await auditing(record.userID) {
                 // The lock comes first, so that it takes effect even if the rest is refused.
-                if wasActive, !isActive { try await setActive(false, record.userID) }
+                if wasActive, patch.deactivates { try await setActive(false, record.userID) }
+                var current = record.attributes
+                current["active"] = .bool(wasActive)
+                let wanted = try patch.apply(to: current)
+                let isActive = wanted["active"]?.bool ?? wasActive
                 try await change(record, to: wanted, isActive: isActive && !wasActive ? true : nil)
             }
         }
@@ -119,6 +119,11 @@ struct SCIMUsers: SCIMWriter {
                 .userInUse,
                 "The user's account \(previous) is deactivated. See `warbler user reactivate`."
             )
+        }
+        // A reactivated account has lost its record. With a second account, it would never be locked.
+        if let user = try await index.entry(key), try await gateway.account(user) != nil {
+            let record = try await index.record(of: user)
+            if record.revision == 0 { return (record, true) }
         }
         let base = String(
             AccountService.localpart(for: String(name.prefix { $0 != "@" })).prefix(64)

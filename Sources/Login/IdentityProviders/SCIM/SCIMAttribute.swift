@@ -85,14 +85,13 @@ package struct SCIMAttribute: Sendable {
     /// Validates a complete resource, and returns its known and writable attributes.
     package func resource(from body: JSONValue) throws(MatrixError) -> JSONValue {
         let resource = try normalize(body) ?? [:]
-        for child in children where child.traits.contains(.required) && resource[child.name] == nil
-        {
-            throw .scim(
-                .invalidValue,
-                "The attribute \(child.name) is required. Add a value for it."
-            )
-        }
+        for child in children { try child.checkPresence(of: resource[child.name]) }
         return resource
+    }
+
+    func checkPresence(of value: JSONValue?) throws(MatrixError) {
+        guard traits.contains(.required), value == .none else { return }
+        throw .scim(.invalidValue, "The attribute \(name) is required. Add a value for it.")
     }
 
     /// Validates a value, and returns it in the order and spelling of the schema. Returns nil if

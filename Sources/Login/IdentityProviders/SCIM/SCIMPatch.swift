@@ -61,14 +61,15 @@ package struct SCIMPatch: Sendable {
     /// Creates the patch that has the effect of a POST or PUT request.
     package init(replacingWith body: JSONValue, for type: SCIMAttribute) throws(MatrixError) {
         self.type = type
-        let resource = try type.resource(from: body)
         for child in type.children where !child.traits.contains(.readOnly) {
             // An omission must neither unlock an account nor empty a group.
             let isKept = ["active", "members", "externalId"].contains(child.name)
-            if isKept, body[anyCase: child.name] == .none { continue }
+            let value = body[anyCase: child.name]
+            if isKept, value == .none { continue }
+            try child.checkPresence(of: value)
             let path = SCIMPath(attribute: child)
             if child.kind == .complex { try append(.remove, path, .null) }
-            try append(.replace, path, resource[child.name] ?? .null)
+            try append(.replace, path, value ?? .null)
         }
     }
 
@@ -110,6 +111,14 @@ package struct SCIMPatch: Sendable {
         for item in try path.attribute.normalize(value)?.elements ?? [] {
             if let id = item["value"]?.string { members.append((id, verb != .remove)) }
         }
+    }
+
+    /// Whether the operations set `active` to false, regardless of the validity of other values.
+    package var deactivates: Bool {
+        guard let last = operations.last(where: { $0.path.attribute.name == "active" }) else {
+            return false
+        }
+        return (try? Self.apply(last, toItem: .null))?.bool == false
     }
 
     /// Returns the writable attributes of a resource after the operations.
