@@ -151,6 +151,14 @@ def test_conflicts_change_nothing_and_concurrent_requests_keep_names_unique(scim
             assert sorted(pool.map(lambda request: scim.request(*request).status, requests)) == [success] + [409] * 5
 
 
+def test_discarded_lock_is_not_confirmed_later(scim):
+    for number in range(6):
+        user = scim.patch(scim.user(f"user{number}"), replace(active=False))
+    scim.nodes[0].cli("group", "discard")
+    scim.nodes[0].cli("group", "confirm", "--yes")
+    assert scim.get(user)["active"] and not show(scim, "user5")["locked"]
+
+
 def test_many_deactivations_wait_for_a_confirmation(scim):
     users = [scim.user(f"user{number}") for number in range(8)]
     for user in users:
