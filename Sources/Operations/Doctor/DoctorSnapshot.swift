@@ -80,6 +80,8 @@ package struct DoctorSnapshot: Sendable {
         package var privilegedWithoutMFA = 0
         /// The owners that are neither locked nor suspended.
         package var activeOwners = 0
+        /// The external accounts that are not deactivated.
+        package var external = 0
         /// The number of administrators who have no eligible approver.
         package var withoutApprover = 0
         /// Their user IDs. The list is empty if the caller may not list roles.

@@ -331,6 +331,14 @@ def _(site):
     site.node.cli("role", "assign", "sam", "user")
 
 
+@seed("auth-external-accounts", "server.public_profiles")
+def _(site):
+    site.node.cli("user", "create", "partner", "--expires", "2099-01-01", "--generate-password")
+    with site.restarted(server={"public_profiles": True}):
+        yield
+    site.node.cli("user", "deactivate", "partner", "--yes")
+
+
 @seed("auth-approvers", "@olga:")
 def _(site):
     site.node.cli("role", "assign", "otto", "user")

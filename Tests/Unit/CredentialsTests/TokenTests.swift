@@ -63,7 +63,8 @@ struct TokenTests {
             userID: user,
             deviceID: device,
             keyID: 1,
-            partition: PartitionID(1)
+            partition: PartitionID(1),
+            isExternal: false
         )
     }
 

@@ -28,7 +28,7 @@ package struct Session: Sendable, Hashable {
         recheckAt: WallTime = .distantFuture,
         isLocked: Bool = false,
         isSuspended: Bool = false,
-        isExternal: Bool = false
+        isExternal: Bool
     ) {
         self.userID = userID
         self.deviceID = deviceID

@@ -114,6 +114,7 @@ extension AdminCommands {
                 counts.activeOwners += 1
             }
         }
+        counts.external = try view.accounts().count { $0.kind.isExternal && !$0.isDeactivated }
         let users = try roles(nil).usersWithoutApprover()
         counts.withoutApprover = users.count
         if role.has(.readAccess) { counts.namesWithoutApprover = users.map(\.raw) }

@@ -19,6 +19,21 @@ extension DoctorCheck {
                 ? "Anyone who can reach the server can create an account." : nil
         },
         DoctorCheck(
+            "auth-external-accounts",
+            .critical,
+            "External accounts cannot bypass their restrictions",
+            fix:
+                "Turn these settings off, or deactivate the accounts in `warbler user list --kind external`."
+        ) { snapshot in
+            let server = try snapshot.configuration.get().server
+            var open: [String] = []
+            if server.registration == .open { open.append("server.registration") }
+            if server.directoryWithoutLogin { open.append("server.public_room_directory") }
+            if server.publicProfiles { open.append("server.public_profiles") }
+            guard !open.isEmpty, try snapshot.accounts.get().external > 0 else { return nil }
+            return open.listed(as: "These settings show users or rooms to external accounts")
+        },
+        DoctorCheck(
             "auth-mfa-policy",
             .warning,
             "Administrators must use two-factor authentication",

@@ -77,7 +77,8 @@ final class NodeGateway: Sendable {
                 userID: owner.userID,
                 deviceID: owner.deviceID,
                 keyID: owner.keyID,
-                partition: request.home
+                partition: request.home,
+                isExternal: owner.kind.isExternal
             )
             sessions.insert(session, for: digest, generation: generation)
             execute(request)
