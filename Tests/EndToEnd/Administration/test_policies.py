@@ -164,6 +164,7 @@ def test_policies_reach_every_node_including_one_that_installs_a_snapshot(contex
         assert _get(node, "/_matrix/client/unstable/warbler/logo") == LOGO
         assert node.status()["security"]["mfa_required_for"] == "all"
     assert c.metric("warbler_raft_snapshots_installed_total")
+    assert "ana:" in c.cli("policy", "set", "alerts.room_members", "anna,ana", check=False).stderr
     c.cli("policy", "set", "alerts.room_members", "anna")
     c.cli("alert", "test")
     eventually(lambda: room_messages(anna, a), "the new recipient receives an alert")

@@ -1,3 +1,4 @@
+import Accounts
 import AdminProtocol
 import ClusterService
 import Configuration
@@ -41,6 +42,10 @@ extension AdminCommands {
                 )
             }
             expected = PolicyRow(name, isSecurity: true, values: stored)
+        }
+        // A user who later registered a mistyped name would receive the alerts.
+        for member in Configuration().applying([policy: [value]]).alerts.roomMembers {
+            _ = try waiting { try await AccountAdministration(accountService).find(member) }
         }
         let row = PolicyRow(name, isSecurity: policy.isSecurity, values: [value])
         _ = try submit(.setPolicy(SetPolicy(row, replacing: expected)), to: .control)

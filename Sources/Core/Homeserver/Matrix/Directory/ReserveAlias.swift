@@ -51,7 +51,7 @@ package struct ReserveAlias: CommandPayload {
             return .rejected(
                 MatrixError(
                     confirm ? .unknown : .roomInUse,
-                    "Room alias already taken",
+                    "Room alias already taken. Choose another alias.",
                     status: confirm ? 409 : 400
                 )
             )
