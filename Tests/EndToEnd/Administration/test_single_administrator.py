@@ -277,7 +277,7 @@ def test_group_of_a_space_manages_the_rooms_that_the_space_opens(context, nodes)
     assert refusal(bert.join, child).status == 403
 
 
-def test_approval_covers_only_the_rooms_group_and_accounts_that_it_names(context):
+def test_approval_covers_only_the_group_and_accounts_that_it_names(context):
     node = context.node(settings=GUARDED | provider_settings(f"http://127.0.0.1:{free_port()}")).start()
     anna, _ = accounts(node, "anna", "olga")
     run(node, "role.assign", name="olga", role="owner")
@@ -291,12 +291,15 @@ def test_approval_covers_only_the_rooms_group_and_accounts_that_it_names(context
 
     space = anna.create_room(name="Sales", creation_content={"type": "m.space"})
     api.ok("user.import", csv="username,groups\nbert,Other\ncarl,Other\ndora,Sales")
-    approve("group.link", group="Sales", room_id=space)
     assert restricted_room(anna, space) in approve("group.link", group="Sales", room_id=space)
     api.ok("group.delete", group="Sales")
     api.ok("group.rename", group="Other", to="Sales")
     approve("group.link", group="Sales", room_id=space)
+    # Any user can create such a room, so it must not void the approval.
+    restricted_room(anna, space)
     api.ok("group.link", group="Sales", room_id=space)
+    approve("room.add-member", room_id=space, users=["x # a"])
+    approve("room.add-member", room_id=space, users=["x # b"])
 
     api.ok("room.add-member", room_id=anna.create_room(preset="public_chat"), users=["bert"])
     run(node, "room.add-member", room_id=anna.create_room(name="Pay"), users=["carl"])

@@ -81,7 +81,7 @@ extension RoleAdministration {
     ) async throws -> PendingApproval? {
         let found = try await approvals().first {
             $0.row.isApproved && $0.row.requester == actor && $0.row.subject == subject
-                && $0.row.purpose == purpose
+                && $0.row.purpose.withoutComment == purpose.withoutComment
         }
         if let found { try await Erasures(gateway).advanceUnaudited(.remove, found.id, subject) }
         return found

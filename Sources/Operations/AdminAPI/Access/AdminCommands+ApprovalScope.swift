@@ -65,11 +65,12 @@ extension AdminCommands {
         guard let room = arguments["room_id"]?.string else { return [] }
         _ = try RoomRequest(roomID: room).room()
         guard try CommandRule.matching(request).action == .manageRooms else { return [] }
-        var found = try Self.listing(roomsOpened(by: manageableRoom(room)), as: "also_opens")
+        // These rooms are only a comment. Any user can create one, and would void the approval.
+        var found = try Self.listing(roomsOpened(by: manageableRoom(room)), as: "# also_opens")
         // A name can move to a group that has other members or another manager.
         if let name = arguments["group"]?.string {
             let group = try waiting { try await gateway.reading.latestGroups().group(named: name) }
-            found.append("group_id=\(group.id.raw)")
+            found.insert("group_id=\(group.id.raw)", at: 0)
         }
         return found
     }

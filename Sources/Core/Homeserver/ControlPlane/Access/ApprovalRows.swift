@@ -15,6 +15,17 @@ package struct ApprovalRow: Row {
         /// command once. `assigning` is the role that the command would assign.
         case command(String, AccessAction, assigning: Role?)
 
+        /// The purpose without the comment that may end a command. A comment starts with `#` and
+        /// contains no `"`, so a quoted argument cannot imitate one.
+        package var withoutComment: Purpose {
+            guard case .command(let text, let action, let role) = self,
+                let start = text.utf8.lastIndex(where: "#\"".utf8.contains),
+                text.utf8[start...].starts(with: "# ".utf8)
+            else { return self }
+            let command = String(decoding: text.utf8[..<start].dropLast(), as: UTF8.self)
+            return .command(command, action, assigning: role)
+        }
+
         /// Release 0.9.0 cannot decode a permission that it does not have.
         var requiredLevel: FeatureLevel {
             switch self {
