@@ -38,9 +38,10 @@ def test_invalid_profile_does_not_block_a_deactivation_or_a_removal(context):
     marks = "a" + "\u0301" * 31
     scim.patch(dora, replace(**{"a" + "\u0301\u0316" * 80_000 + end: 1 for end in "xy"}))
     scim.patch(anna, replace(displayName=too_long, active="False"), status=400)
-    scim.expect(400, "PUT", path_of(ben), ben | {"name": {"givenName": too_long}, "title": marks, "active": False})
+    scim.expect(400, "PUT", path_of(ben), ben | {"name": {"givenName": too_long}, "title": marks + "\ud83d", "active": False})
     scim.patch(cleo, replace(emails=[{"value": f"{number}@corp.example"} for number in range(21)], active=False), status=400)
     scim.patch(dora, replace(displayName=marks), status=400)
+    assert scim.patch(dora, replace(displayName="\ud83d😀\\ud83d"))["displayName"] == "\ufffd😀\\ud83d"
     scim.expect(400, "PUT", path_of(sales), {"members": []})
     assert scim.get(sales) == sales
     scim.expect(400, "PUT", path_of(sales), {"displayName": too_long, "members": []})

@@ -197,7 +197,7 @@ package struct SCIMEndpoint: Sendable {
     }
 
     private func body(of call: Call) async throws -> JSONValue {
-        let bytes = try await call.receivingBody().body
+        let bytes = try await call.receivingBody().body.withoutLoneSurrogates
         // The token may have been revoked while the body was arriving.
         try await call.reconfirm()
         var limits = JSONLimits(bytes: Self.bodyBytesMax, depth: 16, values: Self.bodyBytesMax / 8)
@@ -238,6 +238,27 @@ package struct SCIMEndpoint: Sendable {
             response.headers.append(HTTPHeader("Retry-After", String(seconds)))
         }
         return response
+    }
+}
+
+extension [UInt8] {
+    /// The JSON text with U+FFFD in place of each escaped surrogate that is not part of a pair.
+    fileprivate var withoutLoneSurrogates: [UInt8] {
+        func unit(at start: Int) -> UInt16 {
+            guard start + 6 <= count, self[start...].starts(with: "\\u".utf8) else { return 0 }
+            let digits = String(decoding: self[start + 2..<start + 6], as: UTF8.self)
+            return UInt16(digits, radix: 16) ?? 0
+        }
+        var (text, next) = (self, 0)
+        while let start = dropFirst(next).firstIndex(of: UInt8(ascii: "\\")) {
+            let first = unit(at: start)
+            let isPair = UTF16.isLeadSurrogate(first) && UTF16.isTrailSurrogate(unit(at: start + 6))
+            if UTF16.isSurrogate(first), !isPair {
+                text.replaceSubrange(start + 2..<start + 6, with: "fffd".utf8)
+            }
+            next = start + (isPair ? 12 : 2)
+        }
+        return text
     }
 }
 

@@ -78,7 +78,7 @@ extension DoctorCheck {
             .warning,
             "Every administrator has an eligible approver",
             fix: """
-                As root on a node, invite a second person with `warbler user invite NAME --role owner`. \
+                As root on a node, invite a second owner with `warbler user invite NAME --role owner`. \
                 If an existing administrator is a different person and has sole control of the \
                 account, confirm that there with `warbler role assign NAME ROLE`.
                 """
