@@ -196,7 +196,7 @@ struct RandomFacts {
 
     private mutating func accountFact() -> Fact {
         let user = user()
-        switch below(17) {
+        switch below(18) {
         case 0:
             return .accountCreated(
                 AccountCreated(
@@ -289,7 +289,7 @@ struct RandomFacts {
         case 11 where below(3) == 0:
             let owner = below(2) == 0 ? nil : user
             return .externalAccountSet(ExternalAccountSet("n\(below(9))", userID: owner))
-        case 11 where below(3) == 0:
+        case 11:
             return .roleSet(RoleSet(userID: user, row: below(2) == 0 ? RoleRow() : .golden))
         case 14:
             return .approvalSet(ApprovalSet(id: "e\(below(3))", row: below(2) == 0 ? nil : .golden))
@@ -308,14 +308,14 @@ struct RandomFacts {
         case 16:
             let row: ServiceTokenRow? = below(2) == 0 ? nil : .golden
             return .serviceTokenSet(ServiceTokenSet(id: "t\(below(3))", row: row))
-        case 11 where below(3) == 0:
+        case 17 where below(3) == 0:
             return .assistantUsageSet(
                 AssistantUsageSet(userID: user, row: GoldenAssistantUsage.row)
             )
-        case 11 where below(2) == 0:
+        case 17 where below(2) == 0:
             let row = below(4) == 0 ? AgentGrantsRow([]) : GoldenAgentGrants.row
             return .agentGrantsSet(AgentGrantsSet(userID: user, row: row))
-        case 11: return .roomForgotten(RoomForgotten(userID: user, roomID: room()))
+        case 17: return .roomForgotten(RoomForgotten(userID: user, roomID: room()))
         case 12 where below(2) == 0:
             let month = MonthKeys(month: UInt64(below(3)), names: 1, details: 2)
             let auditFacts: [Fact] = [
