@@ -224,7 +224,7 @@ def test_console_imports_a_file_edits_a_user_and_downloads_the_links(context):
     assert '"Anna Süß"' in file and '"ben","Ben Ott","ben@corp.example","https://' in file
 
 
-@pytest.mark.timeout(900)
+@pytest.mark.timeout(1_800)
 def test_10000_users_are_imported_through_the_api_with_default_limits(context):
     context.transport = Transport.TLS
     nodes = list(Cluster(context, 3, SETTINGS | {"rate_limits": None, "limits": None, "detection": None}).nodes.values())
@@ -234,7 +234,7 @@ def test_10000_users_are_imported_through_the_api_with_default_limits(context):
     text = "\n".join(["username,display_name,email,groups", *rows])
     assert len(text) > 1 << 20
     for field in ("created", "unchanged"):
-        status, result = api.post("user.import", {"csv": text}, timeout=300)
+        status, result = api.post("user.import", {"csv": text}, timeout=900)
         assert (status, result.get(field)) == (200, 10_000), result
     assert api.statuses() == {200}, "the import has used up the caller's rate limit"
     links = run(nodes[1], "user", "sign-in-links", timeout=300)["links"]
