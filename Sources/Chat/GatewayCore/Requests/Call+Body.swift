@@ -23,6 +23,8 @@ extension Call {
             }
             complete.body += bytes
         }
+        // The caller may have lost access while the body was arriving.
+        if !complete.body.isEmpty { try await reconfirm() }
         return complete
     }
 }

@@ -198,8 +198,6 @@ package struct SCIMEndpoint: Sendable {
 
     private func body(of call: Call) async throws -> JSONValue {
         let bytes = try await call.receivingBody().body.withoutLoneSurrogates
-        // The token may have been revoked while the body was arriving.
-        try await call.reconfirm()
         var limits = JSONLimits(bytes: Self.bodyBytesMax, depth: 16, values: Self.bodyBytesMax / 8)
         // Users edit their own profiles, which must not make their deactivation unreadable.
         limits.limitsCombiningMarks = false
