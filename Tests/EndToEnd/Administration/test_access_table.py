@@ -166,8 +166,8 @@ class AccessFixture:
         routes = list(_routes())
         for role, source, granted in self.cells():
             for name, method, paths in routes:
-                # A request to resolve an alias is public only if it has no token.
-                is_open = OPEN.fullmatch(name) and (role == "anonymous" or not name.startswith("GET /directory/room/"))
+                # A request for an alias or a listing is public only if it has no token.
+                is_open = OPEN.fullmatch(name) and (role == "anonymous" or not name.startswith("GET /directory/"))
                 if EVERYWHERE.fullmatch(name) or ("open" if is_open else "chat") in granted:
                     expected = "served"
                 else:

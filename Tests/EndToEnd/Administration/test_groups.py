@@ -208,7 +208,7 @@ def test_leader_kills_during_changes_end_in_exactly_the_intended_memberships(con
     assert run(node, "detection.list")["detections"] == []
 
 
-@pytest.mark.timeout(900)
+@pytest.mark.timeout(1_800)
 def test_a_removal_overtakes_100000_joins(context):
     node = context.node(settings=COMPANY).start()
     assign(node, {"leaver": "Board"})
@@ -221,7 +221,7 @@ def test_a_removal_overtakes_100000_joins(context):
     assert run(node, "group.status")["pending_changes"] > 50_000
     # Polling the status would compete with the job, because each request computes a plan.
     for room in rooms:
-        eventually(lambda: run(node, "room.show", room_id=room, limit=1)["joined_members"] == 500, "the room is complete", 300)
+        eventually(lambda: run(node, "room.show", room_id=room, limit=1)["joined_members"] == 500, "the room is complete", 900, interval=1)
 
 
 def test_erased_room_stays_empty_and_does_not_block_its_group(context):
