@@ -158,6 +158,7 @@ def listen(client, since, text):
 def test_organisation_is_imported_connects_and_changes_without_an_alert(context):
     company = Organisation(context)
     owner, console = company.owner, company.console
+    console.node.cli("backup", "start", str(context.scratch / "backup"), "--recovery-file", str(context.scratch / "recovery"), timeout=300)
     result = company.import_users()
     assert (result["created"], result["groups_created"]) == (USERS, GROUPS)
     company.create_rooms()
