@@ -51,7 +51,7 @@ def test_login_page_works_with_a_screen_reader_and_can_be_cancelled(context):
         ]
         with window.arriving():
             window.choose("Create account")
-        assert "textbox Username or email address (focused) (required)" in window.accessibility_tree(), window.accessibility_tree()
+        assert "textbox Username (focused) (required)" in window.accessibility_tree(), window.accessibility_tree()
         with window.arriving():
             window.choose("Sign in instead")
         log_in(window, "anna", "wrong")
