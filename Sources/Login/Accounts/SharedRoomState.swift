@@ -81,6 +81,6 @@ struct SharedRoomState: Sendable {
 }
 
 extension MatrixError {
-    /// Whether a limit or a full disk caused the error. Neither may prevent an erasure.
-    fileprivate var isLastingRefusal: Bool { status < 500 || self == .storageFull }
+    /// Whether the request, a limit or a full disk caused the error, so that a retry would not help.
+    var isLastingRefusal: Bool { status < 500 || self == .storageFull }
 }

@@ -166,7 +166,7 @@ package struct LDAPImport: Sendable {
 /// other changes. Every other error is thrown.
 private func skippingRefusal(_ body: () async throws -> Void) async throws {
     do { try await body() } catch let error as MatrixError {
-        guard error.status < 500 || error == .storageFull else { throw error }
+        guard error.isLastingRefusal else { throw error }
     } catch {
         guard error is ExternalIdentityError || error is PermissionDenied else { throw error }
     }
