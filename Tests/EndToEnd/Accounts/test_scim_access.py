@@ -138,11 +138,15 @@ def test_restore_keeps_locks_and_erasures_and_ends_the_token(context):
     scim = SCIM.with_new_owner(node)
     anna, ben = scim.user("anna"), scim.user("ben")
     sales = scim.group("Sales", anna, ben)
+    leavers = [scim.user(f"leaver{number}") for number in range(7)]
     wait_for_backup(node)
     moment = take_restore_point()
     scim.delete(anna)
     node.cli("user", "deactivate", "ben", "--erase", "--yes")
     cleo = scim.user("cleo")
+    for user in *leavers, cleo:
+        scim.patch(user, replace(active=False))
+    scim.patch(leavers[6], replace(active=True))
     wait_for_backup(node)
     node.stop()
     node = context.node("new", settings=FEW)
@@ -157,6 +161,9 @@ def test_restore_keeps_locks_and_erasures_and_ends_the_token(context):
     scim.user("ben", 409)
     scim.user("cleo", externalId="a namesake")
     scim.get(cleo, 404)
+    assert not show(node, "leaver5")["locked"]
+    node.cli("group", "confirm", "--yes")
+    assert [show(node, name)["locked"] for name in ("leaver5", "leaver6", "cleo")] == [True, False, False]
 
 
 def test_joining_moving_and_leaving_survive_leader_kills(context):

@@ -223,6 +223,7 @@ def test_name_and_avatar_outlast_an_erasure_and_a_restore_to_an_earlier_time(con
     def check():
         client = bert.clone(node.port)
         assert (client.state(room, "m.room.name"), client.state(blocked, "m.room.avatar")) == ({"name": "Sales"}, {})
+        assert client.state(blocked, "m.room.name") == {"name": "Renamed"}
         copy = client.state(room, "m.room.avatar")["url"].removeprefix("mxc://")
         assert download(client, copy) == image and refusal(download, client, files[room]).status == 404
         return copy
@@ -235,6 +236,9 @@ def test_name_and_avatar_outlast_an_erasure_and_a_restore_to_an_earlier_time(con
         moment = None
         if name == "first":
             moment = take_restore_point()
+            node.cli("room", "appoint", blocked, "bert")
+            anna.set_state(blocked, "m.room.name", {"name": "Erased"})
+            bert.set_state(blocked, "m.room.name", {"name": "Renamed"})
             node.cli("user", "deactivate", "anna", "--erase", "--yes")
             check()
             wait_for_backup(node)

@@ -78,7 +78,7 @@ package struct Removals: Hashable, Sendable {
 package struct RemovalsSet: FactPayload {
     package static var kind: UInt8 { 187 }
     package static var introduced: FeatureLevel { .integrations }
-    package var restoreRule: RestoreRule { .undo }
+    package var restoreRule: RestoreRule { .keepHeldLocks(self) }
 
     let removals: Removals
     let time: WallTime

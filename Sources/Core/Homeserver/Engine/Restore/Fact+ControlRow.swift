@@ -19,6 +19,13 @@ extension Fact {
             guard let id = key.text(as: UserGroupID.self), let room = key.last(as: RoomID.self)
             else { return nil }
             self = .groupChanged(.link(id, room, try GroupLinkRow(Array(value))))
+        case .removal:
+            guard key.u64() == UInt64(RemovalKind.bySCIM.rawValue),
+                key.u64() == UInt64(RemovalState.held.rawValue),
+                let user = key.last(as: UserID.self)
+            else { return nil }
+            let time = WallTime(milliseconds: try Counter(Array(value)).value)
+            self = .removalsSet(RemovalsSet(Removals(.bySCIM, .held, [user]), at: time))
         case .approval:
             guard let id = key.last() else { return nil }
             self = .approvalSet(ApprovalSet(id: id, row: try ApprovalRow(Array(value))))

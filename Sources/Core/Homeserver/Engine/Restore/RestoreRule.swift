@@ -26,6 +26,9 @@ package enum RestoreRule: Sendable {
     case narrowRole(RoleSet)
     /// A group, member or link remains only if it also exists in the latest state.
     case narrowGroups(GroupChanged)
+    /// A SCIM lock that awaits confirmation in the latest state still does, because the provider does
+    /// not repeat it. Other removals are found again from their source.
+    case keepHeldLocks(RemovalsSet)
     /// Open requests of administrators are cancelled. Users' requests for their own erasure and
     /// erasures in progress remain.
     case cancelApproval(ApprovalSet)
@@ -41,8 +44,8 @@ package enum RestoreRule: Sendable {
     case keepHold(LegalHoldSet)
     /// A later legal hold that a grace period replaced is not placed again.
     case dropLaterHold(HoldGraceSet)
-    /// A later ban, removal or redaction in a restored room is appended again, as is the server's
-    /// copy of an erased user's shared state. Any other later event is discarded. `RestoredRooms`
+    /// A later ban, removal or redaction in a restored room is appended again, as is the event that
+    /// replaced an erased user's shared state. Any other later event is discarded. `RestoredRooms`
     /// implements this rule and the next one.
     case keepModeration(EventAppended)
     /// A later fact is discarded. The restore writes a new one for each member event that it keeps.

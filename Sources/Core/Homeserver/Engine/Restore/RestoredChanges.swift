@@ -32,6 +32,8 @@ package struct RestoredChanges {
     /// The erasures that were approved after the restore point and have not been completed.
     private var laterErasures: [ByteString: ApprovalSet] = [:]
     private var groups = RestoredGroups()
+    /// The later SCIM locks that await confirmation, with the time of each request.
+    private var heldLocks: [UserID: WallTime] = [:]
     private var roles = RestoredRoles()
     private var ipRules = RestoredIPRules()
     private var policies = RestoredPolicies()
@@ -130,7 +132,7 @@ package struct RestoredChanges {
         case .stopBackups(let plan): backupTargets.insert(ByteString(plan.target))
         case .sessions(let rule): sessions[partition, default: .init()].recordRestored(rule)
         case .undo, .keepQuarantine, .keepAuditLog, .keepKeys, .keepAgentsStopped, .keepHold,
-            .dropLaterHold, .media, .outbox:
+            .keepHeldLocks, .dropLaterHold, .media, .outbox:
             break
         }
     }
@@ -221,7 +223,9 @@ package struct RestoredChanges {
 
     private mutating func recordLater(_ event: EventAppended, at time: WallTime, isNew: Bool) {
         guard let change = rooms.change(of: event, at: time) else { return }
-        if !isDiscarded(change) { rooms.recordLater(event, as: change.kind) }
+        if !isDiscarded(change) {
+            rooms.recordLater(event, as: change.kind, destroyedKeys: destroyedKeys)
+        }
         if change.kind.outcome == .kept {
             moderation[event.event.eventID] = moderation[event.event.eventID] ?? change
         } else if isNew {
@@ -297,6 +301,12 @@ package struct RestoredChanges {
         case .keepLatest(let subject): sessions[partition]?.keepLatest(fact, for: subject)
         case .undoAccount(let account): sessions[partition]?.recordLater(account)
         case .narrowGroups(let change): groups.recordLater(change)
+        case .keepHeldLocks(let change):
+            guard change.removals.kind == .bySCIM else { break }
+            for user in change.removals.users {
+                heldLocks[user] = change.removals.state == .held ? change.time : nil
+            }
+            if !heldLocks.isEmpty { require(fact.requiredLevel) }
         case .narrowRole(let change): roles.recordLater(change)
         case .cancelApproval(let change):
             roles.recordLater(change)
@@ -414,6 +424,10 @@ package struct RestoredChanges {
         if pausingIntegrations { integrations.pauseAll() }
         if level >= .integrations { facts += integrations.facts }
         facts += groups.facts(pausing: pausingIntegrations)
+        for (user, time) in heldLocks.sorted(by: { $0.key < $1.key })
+        where sessions.values.contains(where: { $0.accounts[user] != nil }) {
+            facts.append(.removalsSet(RemovalsSet(Removals(.bySCIM, .held, [user]), at: time)))
+        }
         facts += laterErasures.sorted { $0.key < $1.key }.map { Fact.approvalSet($0.value) }
         if pausingExpiry { facts.append(.expiryPauseSet(ExpiryPauseSet(isPaused: true))) }
         facts += backupTargets.sorted().map {

@@ -23,8 +23,8 @@ struct RestoredRooms {
         var exclusions: [UserID: Exclusion] = [:]
         /// The sender's key of each shared state event at the restore point.
         var sharedKeys: [StateSlot: UInt64] = [:]
-        /// The server's first later event in each of those slots, which precedes an erasure.
-        var copies: [StateSlot: StoredEvent] = [:]
+        /// The first later event in each of those slots whose sender is not erased.
+        var successors: [StateSlot: StoredEvent] = [:]
         /// The later redactions. They are encoded, which takes less memory.
         var redactions: [[UInt8]] = []
     }
@@ -93,7 +93,11 @@ struct RestoredRooms {
     }
 
     /// Processes a later event. The same events may be passed again in the same order.
-    mutating func recordLater(_ fact: EventAppended, as kind: LaterChange.Kind) {
+    mutating func recordLater(
+        _ fact: EventAppended,
+        as kind: LaterChange.Kind,
+        destroyedKeys: Set<UInt64>
+    ) {
         let (id, event) = (fact.roomID, fact.event)
         if let target = event.redacts {
             // The event that replaced the target is undone, so a redaction would change a rule.
@@ -102,8 +106,8 @@ struct RestoredRooms {
             else { return }
             rooms[id]?.redactions.append(event.encoded)
         } else if let slot = event.slot, rooms[id]?.sharedKeys[slot] != nil {
-            if event.sender.isServerNoticesUser, rooms[id]?.copies[slot] == nil {
-                rooms[id]?.copies[slot] = event
+            if !destroyedKeys.contains(event.senderKeyID), rooms[id]?.successors[slot] == nil {
+                rooms[id]?.successors[slot] = event
             }
         } else if let member = event.member, rooms[id]?.members[member]?.membership != "ban" {
             let isBanned = rooms[id]?.exclusions[member]?.isBan == true
@@ -166,12 +170,10 @@ struct RestoredRooms {
             func appendEvent(_ event: StoredEvent) throws -> LogIndex {
                 try append(partition, [.eventAppended(EventAppended(roomID: id, event: event))])
             }
-            // An erasure stays in effect, so the copies that replaced its events must stay too.
-            for (slot, copy) in room.copies.sorted(by: { $0.key < $1.key }) {
-                guard let key = room.sharedKeys[slot], destroyedKeys.contains(key),
-                    !destroyedKeys.contains(copy.senderKeyID)
-                else { continue }
-                _ = try appendEvent(copy)
+            // An erasure stays in effect, so the events that replaced the erased ones must stay too.
+            for (slot, event) in room.successors.sorted(by: { $0.key < $1.key }) {
+                guard let key = room.sharedKeys[slot], destroyedKeys.contains(key) else { continue }
+                _ = try appendEvent(event)
             }
             for event in exclusions(in: room) {
                 guard let member = event.member else { continue }

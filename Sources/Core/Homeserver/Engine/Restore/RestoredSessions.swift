@@ -11,7 +11,7 @@ struct RestoredSessions {
     /// The devices that are logged in at the restore point.
     private var devices: [UserID: Set<DeviceID>] = [:]
     /// The accounts that exist at the restore point.
-    private var accounts: [UserID: AccountRow] = [:]
+    private(set) var accounts: [UserID: AccountRow] = [:]
     /// The names that belong to another account in some later timeline.
     private var reusedNames: Set<UserID> = []
     /// The account that the audit entry of the current later entry names.
