@@ -299,7 +299,9 @@ def test_media_replication_respects_the_disk_reserve(context):
     full.stop()
     full.settings = FEW | {"storage": {"reserve_low_bytes": 1 << 40, "reserve_critical_bytes": 1 << 40}}
     full.write_config()
-    full.start()
+    # The node stays unready, because its peers have space.
+    full.launch()
+    eventually(lambda: full.log_text().count("] ready version=") == 2, "the node has started again")
     file = media.upload(mallory, b"file")
     assert media.download(mallory.clone(cluster.nodes["b"].port), file) == b"file"
     assert status(media.download, mallory.clone(full.port), file) == 503

@@ -257,6 +257,11 @@ def test_node_seeded_with_raft_snapshots_receives_only_the_missing_data(context)
     node = one.nodes["a"]
     anna, room = _chat(node, 1_000)
     eventually(lambda: any(one["snapshot_index"] for one in data_partitions(node).values()), "a Raft snapshot is taken")
+    # Another Raft snapshot after the export would truncate the entries that the new node needs.
+    node.stop()
+    node.settings["testing"] = {}
+    node.write_config()
+    anna = anna.clone(node.start().port)
     key, file = context.scratch / "recovery", context.scratch / "snapshot"
     export_snapshot(node, file, key)
     anna.send(room, "last", "after the export")

@@ -39,7 +39,9 @@ def test_status_has_the_report_of_every_node_and_works_without_a_quorum(context)
     assert status["has_quorum"] is True
     for node in status["nodes"]:
         assert node["up"] and node["version"] == first.status()["version"]
-        assert 0 < node["disk_free_bytes"] <= node["disk_total_bytes"] == shutil.disk_usage(first.data).total
+        # As in the percentage of df, the total excludes the blocks that are reserved for root.
+        disk = shutil.disk_usage(first.data)
+        assert 0 < node["disk_free_bytes"] <= node["disk_total_bytes"] == pytest.approx(disk.used + disk.free, rel=0.001)
         assert "clock_offset_ms" in node and "certificate_expires_at" not in node
 
     third.kill()
