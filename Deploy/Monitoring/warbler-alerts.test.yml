@@ -16,7 +16,7 @@ tests:
           - exp_labels: {severity: warning, job: warbler, instance: "a:9008"}
             exp_annotations:
               summary: Node a:9008 is down.
-              runbook: Specs/Reference/Runbook.md#warblernodedown
+              runbook: warbler guide Runbook#warblernodedown
       - {alertname: WarblerNodeDown, eval_time: 39m}
 
   - name: WarblerNodeNotReady fires and resolves
@@ -32,7 +32,7 @@ tests:
           - exp_labels: {severity: warning, job: warbler, instance: "a:9008"}
             exp_annotations:
               summary: Node a:9008 is running but not ready.
-              runbook: Specs/Reference/Runbook.md#warblernodenotready
+              runbook: warbler guide Runbook#warblernodenotready
       - {alertname: WarblerNodeNotReady, eval_time: 39m}
 
   - name: WarblerQuorumLost fires and resolves
@@ -54,7 +54,7 @@ tests:
           - exp_labels: {severity: critical, job: warbler}
             exp_annotations:
               summary: Cluster warbler has lost its quorum.
-              runbook: Specs/Reference/Runbook.md#warblerquorumlost
+              runbook: warbler guide Runbook#warblerquorumlost
       - {alertname: WarblerQuorumLost, eval_time: 39m}
 
   - name: WarblerQuorumLost fires when every node is down
@@ -72,7 +72,7 @@ tests:
           - exp_labels: {severity: critical, job: warbler}
             exp_annotations:
               summary: Cluster warbler has lost its quorum.
-              runbook: Specs/Reference/Runbook.md#warblerquorumlost
+              runbook: warbler guide Runbook#warblerquorumlost
       - {alertname: WarblerQuorumLost, eval_time: 39m}
 
   - name: WarblerNoFailureTolerance fires and resolves
@@ -90,7 +90,7 @@ tests:
           - exp_labels: {severity: warning, job: warbler}
             exp_annotations:
               summary: Cluster warbler cannot tolerate a node failure.
-              runbook: Specs/Reference/Runbook.md#warblernofailuretolerance
+              runbook: warbler guide Runbook#warblernofailuretolerance
       - {alertname: WarblerNoFailureTolerance, eval_time: 39m}
 
   - name: WarblerPeerUnreachable fires and resolves
@@ -106,7 +106,7 @@ tests:
           - exp_labels: {severity: warning, job: warbler, instance: "a:9008", peer: b}
             exp_annotations:
               summary: Node a:9008 cannot reach node b.
-              runbook: Specs/Reference/Runbook.md#warblerpeerunreachable
+              runbook: warbler guide Runbook#warblerpeerunreachable
       - {alertname: WarblerPeerUnreachable, eval_time: 39m}
 
   - name: WarblerReplicaLagging fires and resolves
@@ -122,7 +122,7 @@ tests:
           - exp_labels: {severity: warning, job: warbler, peer: b}
             exp_annotations:
               summary: Node b lags behind the cluster.
-              runbook: Specs/Reference/Runbook.md#warblerreplicalagging
+              runbook: warbler guide Runbook#warblerreplicalagging
       - {alertname: WarblerReplicaLagging, eval_time: 39m}
 
   - name: WarblerFrequentLeaderChanges fires and resolves
@@ -142,7 +142,7 @@ tests:
           - exp_labels: {severity: warning, job: warbler, instance: "a:9008"}
             exp_annotations:
               summary: Node a:9008 sees frequent leader changes.
-              runbook: Specs/Reference/Runbook.md#warblerfrequentleaderchanges
+              runbook: warbler guide Runbook#warblerfrequentleaderchanges
       - {alertname: WarblerFrequentLeaderChanges, eval_time: 89m}
 
   - name: WarblerSurvivalGoalNotMet fires and resolves
@@ -158,7 +158,7 @@ tests:
           - exp_labels: {severity: warning, job: warbler}
             exp_annotations:
               summary: Cluster warbler does not meet its survival goal.
-              runbook: Specs/Reference/Runbook.md#warblersurvivalgoalnotmet
+              runbook: warbler guide Runbook#warblersurvivalgoalnotmet
       - {alertname: WarblerSurvivalGoalNotMet, eval_time: 39m}
 
   - name: WarblerSplitBrain fires and resolves
@@ -174,7 +174,7 @@ tests:
           - exp_labels: {severity: critical, job: warbler, instance: "a:9008"}
             exp_annotations:
               summary: Node a:9008 has detected a split brain.
-              runbook: Specs/Reference/Runbook.md#warblersplitbrain
+              runbook: warbler guide Runbook#warblersplitbrain
       - {alertname: WarblerSplitBrain, eval_time: 39m}
 
   - name: WarblerClockSkew fires and resolves
@@ -190,7 +190,7 @@ tests:
           - exp_labels: {severity: warning, job: warbler, instance: "a:9008"}
             exp_annotations:
               summary: The clock of node a:9008 differs from the other clocks.
-              runbook: Specs/Reference/Runbook.md#warblerclockskew
+              runbook: warbler guide Runbook#warblerclockskew
       - {alertname: WarblerClockSkew, eval_time: 39m}
 
   - name: WarblerDiskFilling fires and resolves
@@ -208,7 +208,7 @@ tests:
           - exp_labels: {severity: warning, job: warbler, instance: "a:9008"}
             exp_annotations:
               summary: The disk of node a:9008 will be full within three days.
-              runbook: Specs/Reference/Runbook.md#warblerdiskfilling
+              runbook: warbler guide Runbook#warblerdiskfilling
       - {alertname: WarblerDiskFilling, eval_time: 189m}
 
   - name: WarblerDiskSpaceLow fires and resolves
@@ -226,7 +226,7 @@ tests:
           - exp_labels: {severity: warning, job: warbler, instance: "a:9008"}
             exp_annotations:
               summary: The disk of node a:9008 has less than 10 % free space.
-              runbook: Specs/Reference/Runbook.md#warblerdiskspacelow
+              runbook: warbler guide Runbook#warblerdiskspacelow
       - {alertname: WarblerDiskSpaceLow, eval_time: 39m}
 
   - name: WarblerDiskFull fires and resolves
@@ -242,7 +242,7 @@ tests:
           - exp_labels: {severity: critical, job: warbler, instance: "a:9008"}
             exp_annotations:
               summary: The disk of node a:9008 is full.
-              runbook: Specs/Reference/Runbook.md#warblerdiskfull
+              runbook: warbler guide Runbook#warblerdiskfull
       - {alertname: WarblerDiskFull, eval_time: 39m}
 
   - name: WarblerSlowDisk fires and resolves
@@ -262,7 +262,7 @@ tests:
           - exp_labels: {severity: warning, job: warbler, instance: "a:9008"}
             exp_annotations:
               summary: The disk of node a:9008 is slow.
-              runbook: Specs/Reference/Runbook.md#warblerslowdisk
+              runbook: warbler guide Runbook#warblerslowdisk
       - {alertname: WarblerSlowDisk, eval_time: 59m}
 
   - name: WarblerConnectionsRefused fires and resolves
@@ -278,7 +278,7 @@ tests:
           - exp_labels: {severity: warning, job: warbler, instance: "a:9008"}
             exp_annotations:
               summary: Node a:9008 refuses client connections.
-              runbook: Specs/Reference/Runbook.md#warblerconnectionsrefused
+              runbook: warbler guide Runbook#warblerconnectionsrefused
       - {alertname: WarblerConnectionsRefused, eval_time: 39m}
 
   - name: WarblerPartitionUnavailable fires and resolves
@@ -294,7 +294,7 @@ tests:
           - exp_labels: {severity: critical, job: warbler, instance: "a:9008"}
             exp_annotations:
               summary: Node a:9008 cannot serve some partitions.
-              runbook: Specs/Reference/Runbook.md#warblerpartitionunavailable
+              runbook: warbler guide Runbook#warblerpartitionunavailable
       - {alertname: WarblerPartitionUnavailable, eval_time: 39m}
 
   - name: WarblerRaftSnapshotFailed fires and resolves
@@ -310,7 +310,7 @@ tests:
           - exp_labels: {severity: warning, job: warbler, instance: "a:9008"}
             exp_annotations:
               summary: Node a:9008 cannot take a Raft snapshot.
-              runbook: Specs/Reference/Runbook.md#warblerraftsnapshotfailed
+              runbook: warbler guide Runbook#warblerraftsnapshotfailed
       - {alertname: WarblerRaftSnapshotFailed, eval_time: 39m}
 
   - name: WarblerMediaFilesMissing fires and resolves
@@ -326,7 +326,7 @@ tests:
           - exp_labels: {severity: warning, job: warbler, instance: "a:9008"}
             exp_annotations:
               summary: Node a:9008 lacks some media files.
-              runbook: Specs/Reference/Runbook.md#warblermediafilesmissing
+              runbook: warbler guide Runbook#warblermediafilesmissing
       - {alertname: WarblerMediaFilesMissing, eval_time: 89m}
 
   - name: WarblerMediaFilesLost fires and resolves
@@ -342,7 +342,7 @@ tests:
           - exp_labels: {severity: warning, job: warbler}
             exp_annotations:
               summary: Cluster warbler has lost media files.
-              runbook: Specs/Reference/Runbook.md#warblermediafileslost
+              runbook: warbler guide Runbook#warblermediafileslost
       - {alertname: WarblerMediaFilesLost, eval_time: 39m}
 
   - name: WarblerBackupMissing fires and resolves
@@ -358,7 +358,7 @@ tests:
           - exp_labels: {severity: warning, job: warbler}
             exp_annotations:
               summary: Cluster warbler has no backup.
-              runbook: Specs/Reference/Runbook.md#warblerbackupmissing
+              runbook: warbler guide Runbook#warblerbackupmissing
       - {alertname: WarblerBackupMissing, eval_time: 39m}
 
   - name: WarblerBackupStalled fires and resolves
@@ -376,7 +376,7 @@ tests:
           - exp_labels: {severity: critical, job: warbler, target: /backup}
             exp_annotations:
               summary: The backup to /backup has stalled.
-              runbook: Specs/Reference/Runbook.md#warblerbackupstalled
+              runbook: warbler guide Runbook#warblerbackupstalled
       - {alertname: WarblerBackupStalled, eval_time: 39m}
 
   - name: WarblerBackupStalled fires when the target hangs without an error
@@ -394,7 +394,7 @@ tests:
           - exp_labels: {severity: critical, job: warbler, target: /backup}
             exp_annotations:
               summary: The backup to /backup has stalled.
-              runbook: Specs/Reference/Runbook.md#warblerbackupstalled
+              runbook: warbler guide Runbook#warblerbackupstalled
       - {alertname: WarblerBackupStalled, eval_time: 39m}
 
   - name: WarblerBackupStalled fires although another node has just taken over the backup
@@ -412,7 +412,7 @@ tests:
           - exp_labels: {severity: critical, job: warbler, target: /backup}
             exp_annotations:
               summary: The backup to /backup has stalled.
-              runbook: Specs/Reference/Runbook.md#warblerbackupstalled
+              runbook: warbler guide Runbook#warblerbackupstalled
       - {alertname: WarblerBackupStalled, eval_time: 39m}
 
   - name: WarblerBackupNotRunning fires and resolves
@@ -430,7 +430,7 @@ tests:
           - exp_labels: {severity: critical, job: warbler}
             exp_annotations:
               summary: No node of cluster warbler is running the backup.
-              runbook: Specs/Reference/Runbook.md#warblerbackupnotrunning
+              runbook: warbler guide Runbook#warblerbackupnotrunning
       - {alertname: WarblerBackupNotRunning, eval_time: 39m}
 
   - name: WarblerBackupFilesLagging fires and resolves
@@ -446,7 +446,7 @@ tests:
           - exp_labels: {severity: warning, job: warbler, target: /backup}
             exp_annotations:
               summary: The backup in /backup lacks uploaded files.
-              runbook: Specs/Reference/Runbook.md#warblerbackupfileslagging
+              runbook: warbler guide Runbook#warblerbackupfileslagging
       - {alertname: WarblerBackupFilesLagging, eval_time: 39m}
 
   - name: WarblerBackupDamaged fires and resolves
@@ -462,7 +462,7 @@ tests:
           - exp_labels: {severity: warning, job: warbler, target: /backup}
             exp_annotations:
               summary: The backup in /backup is damaged.
-              runbook: Specs/Reference/Runbook.md#warblerbackupdamaged
+              runbook: warbler guide Runbook#warblerbackupdamaged
       - {alertname: WarblerBackupDamaged, eval_time: 39m}
 
   - name: WarblerRestoreDrillFailed fires and resolves
@@ -478,7 +478,7 @@ tests:
           - exp_labels: {severity: critical, job: warbler, target: /backup}
             exp_annotations:
               summary: The restore drill of /backup failed.
-              runbook: Specs/Reference/Runbook.md#warblerrestoredrillfailed
+              runbook: warbler guide Runbook#warblerrestoredrillfailed
       - {alertname: WarblerRestoreDrillFailed, eval_time: 39m}
 
   - name: WarblerRestoreDrillOverdue fires and resolves
@@ -496,7 +496,7 @@ tests:
           - exp_labels: {severity: warning, job: warbler, target: /backup}
             exp_annotations:
               summary: The backup in /backup has had no recent restore drill.
-              runbook: Specs/Reference/Runbook.md#warblerrestoredrilloverdue
+              runbook: warbler guide Runbook#warblerrestoredrilloverdue
       - {alertname: WarblerRestoreDrillOverdue, eval_time: 389m}
 
   - name: WarblerRestoreDrillOverdue fires when no drill has ever run
@@ -514,7 +514,7 @@ tests:
           - exp_labels: {severity: warning, job: warbler, target: /backup}
             exp_annotations:
               summary: The backup in /backup has had no recent restore drill.
-              runbook: Specs/Reference/Runbook.md#warblerrestoredrilloverdue
+              runbook: warbler guide Runbook#warblerrestoredrilloverdue
       - {alertname: WarblerRestoreDrillOverdue, eval_time: 389m}
 
   - name: WarblerHighErrorRate fires and resolves
@@ -534,7 +534,7 @@ tests:
           - exp_labels: {severity: warning, job: warbler, instance: "a:9008"}
             exp_annotations:
               summary: More than 5 % of the client requests to node a:9008 fail.
-              runbook: Specs/Reference/Runbook.md#warblerhigherrorrate
+              runbook: warbler guide Runbook#warblerhigherrorrate
       - {alertname: WarblerHighErrorRate, eval_time: 59m}
 
   - name: WarblerSlowCommits fires and resolves
@@ -554,7 +554,7 @@ tests:
           - exp_labels: {severity: warning, job: warbler, instance: "a:9008"}
             exp_annotations:
               summary: Writes through node a:9008 are slow.
-              runbook: Specs/Reference/Runbook.md#warblerslowcommits
+              runbook: warbler guide Runbook#warblerslowcommits
       - {alertname: WarblerSlowCommits, eval_time: 59m}
 
   - name: WarblerFileDescriptorsLow fires and resolves
@@ -572,7 +572,7 @@ tests:
           - exp_labels: {severity: warning, job: warbler, instance: "a:9008"}
             exp_annotations:
               summary: Node a:9008 is running out of file descriptors.
-              runbook: Specs/Reference/Runbook.md#warblerfiledescriptorslow
+              runbook: warbler guide Runbook#warblerfiledescriptorslow
       - {alertname: WarblerFileDescriptorsLow, eval_time: 39m}
 
   - name: WarblerIntegrationFailing ignores a short outage, and fires and resolves across a leader change
@@ -590,7 +590,7 @@ tests:
           - exp_labels: {severity: warning, job: warbler}
             exp_annotations:
               summary: Cluster warbler cannot deliver events to an integration.
-              runbook: Specs/Reference/Runbook.md#warblerintegrationfailing
+              runbook: warbler guide Runbook#warblerintegrationfailing
       - {alertname: WarblerIntegrationFailing, eval_time: 75m}
 
   - name: WarblerCertificateExpiring fires and resolves
@@ -606,7 +606,7 @@ tests:
           - exp_labels: {severity: warning, job: warbler, instance: "a:9008"}
             exp_annotations:
               summary: The TLS certificate of node a:9008 expires within 14 days.
-              runbook: Specs/Reference/Runbook.md#warblercertificateexpiring
+              runbook: warbler guide Runbook#warblercertificateexpiring
       - {alertname: WarblerCertificateExpiring, eval_time: 39m}
 
   - name: WarblerManyLoginFailures fires and resolves
@@ -622,7 +622,7 @@ tests:
           - exp_labels: {severity: warning, job: warbler}
             exp_annotations:
               summary: Cluster warbler rejects more than one login per second.
-              runbook: Specs/Reference/Runbook.md#warblermanyloginfailures
+              runbook: warbler guide Runbook#warblermanyloginfailures
       - {alertname: WarblerManyLoginFailures, eval_time: 59m}
 
   - name: WarblerAuditLogDiverged fires and resolves
@@ -638,7 +638,7 @@ tests:
           - exp_labels: {severity: critical, job: warbler, instance: "a:9008"}
             exp_annotations:
               summary: Node a:9008 has found a diverged copy of the audit log.
-              runbook: Specs/Reference/Runbook.md#warblerauditlogdiverged
+              runbook: warbler guide Runbook#warblerauditlogdiverged
       - {alertname: WarblerAuditLogDiverged, eval_time: 39m}
 
   - name: WarblerAuditSyslogFailing fires and resolves
@@ -654,7 +654,7 @@ tests:
           - exp_labels: {severity: warning, job: warbler}
             exp_annotations:
               summary: Cluster warbler cannot forward its audit log to syslog.
-              runbook: Specs/Reference/Runbook.md#warblerauditsyslogfailing
+              runbook: warbler guide Runbook#warblerauditsyslogfailing
       - {alertname: WarblerAuditSyslogFailing, eval_time: 39m}
 
   - name: WarblerLogLinesDropped fires and resolves
@@ -670,7 +670,7 @@ tests:
           - exp_labels: {severity: warning, job: warbler, instance: "a:9008"}
             exp_annotations:
               summary: Node a:9008 is discarding log lines.
-              runbook: Specs/Reference/Runbook.md#warblerloglinesdropped
+              runbook: warbler guide Runbook#warblerloglinesdropped
       - {alertname: WarblerLogLinesDropped, eval_time: 39m}
 
   - name: WarblerNodeDegraded fires and resolves
@@ -686,7 +686,7 @@ tests:
           - exp_labels: {severity: warning, job: warbler, instance: "a:9008"}
             exp_annotations:
               summary: Node a:9008 is degraded.
-              runbook: Specs/Reference/Runbook.md#warblernodedegraded
+              runbook: warbler guide Runbook#warblernodedegraded
       - {alertname: WarblerNodeDegraded, eval_time: 39m}
 
   - name: WarblerReplicaDiverged fires and resolves
@@ -702,7 +702,7 @@ tests:
           - exp_labels: {severity: critical, job: warbler, instance: "a:9008"}
             exp_annotations:
               summary: Node a:9008 has a diverged replica.
-              runbook: Specs/Reference/Runbook.md#warblerreplicadiverged
+              runbook: warbler guide Runbook#warblerreplicadiverged
       - {alertname: WarblerReplicaDiverged, eval_time: 39m}
 
   - name: WarblerReplicaRepaired fires and resolves
@@ -718,5 +718,5 @@ tests:
           - exp_labels: {severity: warning, job: warbler, instance: "a:9008"}
             exp_annotations:
               summary: Node a:9008 has replaced a diverged replica.
-              runbook: Specs/Reference/Runbook.md#warblerreplicarepaired
+              runbook: warbler guide Runbook#warblerreplicarepaired
       - {alertname: WarblerReplicaRepaired, eval_time: 79m}

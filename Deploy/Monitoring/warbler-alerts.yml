@@ -1,4 +1,4 @@
-# Prometheus alert rules for Warbler. Specs/HowTo/Monitor.md explains how to install them.
+# Prometheus alert rules for Warbler. `warbler guide Monitor` explains how to install them.
 # Tests/EndToEnd/Documentation/write-reference generates this file from AlertCatalogue.swift.
 #
 # Use one scrape job per cluster, with a name that starts with "warbler". The rules group the nodes
@@ -12,7 +12,7 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: Node {{ $labels.instance }} is down.
-          runbook: Specs/Reference/Runbook.md#warblernodedown
+          runbook: warbler guide Runbook#warblernodedown
 
       - alert: WarblerNodeDegraded
         expr: max by (job, instance) (warbler_node_degraded) == 1
@@ -20,7 +20,7 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: Node {{ $labels.instance }} is degraded.
-          runbook: Specs/Reference/Runbook.md#warblernodedegraded
+          runbook: warbler guide Runbook#warblernodedegraded
 
       - alert: WarblerQuorumLost
         expr: |
@@ -30,14 +30,14 @@ groups:
         labels: {severity: critical}
         annotations:
           summary: Cluster {{ $labels.job }} has lost its quorum.
-          runbook: Specs/Reference/Runbook.md#warblerquorumlost
+          runbook: warbler guide Runbook#warblerquorumlost
 
       - alert: WarblerSplitBrain
         expr: warbler_split_brain == 1
         labels: {severity: critical}
         annotations:
           summary: Node {{ $labels.instance }} has detected a split brain.
-          runbook: Specs/Reference/Runbook.md#warblersplitbrain
+          runbook: warbler guide Runbook#warblersplitbrain
 
       - alert: WarblerClockSkew
         expr: abs(warbler_clock_skew_seconds) > 0.5
@@ -45,7 +45,7 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: The clock of node {{ $labels.instance }} differs from the other clocks.
-          runbook: Specs/Reference/Runbook.md#warblerclockskew
+          runbook: warbler guide Runbook#warblerclockskew
 
       - alert: WarblerNodeNotReady
         expr: warbler_ready == 0
@@ -53,7 +53,7 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: Node {{ $labels.instance }} is running but not ready.
-          runbook: Specs/Reference/Runbook.md#warblernodenotready
+          runbook: warbler guide Runbook#warblernodenotready
 
       - alert: WarblerNoFailureTolerance
         expr: |
@@ -63,7 +63,7 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: Cluster {{ $labels.job }} cannot tolerate a node failure.
-          runbook: Specs/Reference/Runbook.md#warblernofailuretolerance
+          runbook: warbler guide Runbook#warblernofailuretolerance
 
       - alert: WarblerPeerUnreachable
         expr: warbler_peer_up == 0
@@ -71,7 +71,7 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: Node {{ $labels.instance }} cannot reach node {{ $labels.peer }}.
-          runbook: Specs/Reference/Runbook.md#warblerpeerunreachable
+          runbook: warbler guide Runbook#warblerpeerunreachable
 
       - alert: WarblerReplicaLagging
         expr: max by (job, peer) (warbler_peer_lag_entries) > 10000
@@ -79,7 +79,7 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: Node {{ $labels.peer }} lags behind the cluster.
-          runbook: Specs/Reference/Runbook.md#warblerreplicalagging
+          runbook: warbler guide Runbook#warblerreplicalagging
 
       - alert: WarblerFrequentLeaderChanges
         expr: |
@@ -89,7 +89,7 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: Node {{ $labels.instance }} sees frequent leader changes.
-          runbook: Specs/Reference/Runbook.md#warblerfrequentleaderchanges
+          runbook: warbler guide Runbook#warblerfrequentleaderchanges
 
       - alert: WarblerSurvivalGoalNotMet
         expr: max by (job) (warbler_placement_goal_met) == 0
@@ -97,7 +97,7 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: Cluster {{ $labels.job }} does not meet its survival goal.
-          runbook: Specs/Reference/Runbook.md#warblersurvivalgoalnotmet
+          runbook: warbler guide Runbook#warblersurvivalgoalnotmet
 
   - name: warbler-storage
     rules:
@@ -109,7 +109,7 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: The disk of node {{ $labels.instance }} will be full within three days.
-          runbook: Specs/Reference/Runbook.md#warblerdiskfilling
+          runbook: warbler guide Runbook#warblerdiskfilling
 
       - alert: WarblerDiskSpaceLow
         expr: warbler_disk_free_bytes / warbler_disk_size_bytes < 0.1
@@ -117,7 +117,7 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: The disk of node {{ $labels.instance }} has less than 10 % free space.
-          runbook: Specs/Reference/Runbook.md#warblerdiskspacelow
+          runbook: warbler guide Runbook#warblerdiskspacelow
 
       - alert: WarblerDiskFull
         expr: warbler_disk_state > 0
@@ -125,7 +125,7 @@ groups:
         labels: {severity: critical}
         annotations:
           summary: The disk of node {{ $labels.instance }} is full.
-          runbook: Specs/Reference/Runbook.md#warblerdiskfull
+          runbook: warbler guide Runbook#warblerdiskfull
 
       - alert: WarblerSlowDisk
         expr: histogram_quantile(0.99, rate(warbler_log_sync_duration_seconds_bucket[5m])) > 0.5
@@ -133,7 +133,7 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: The disk of node {{ $labels.instance }} is slow.
-          runbook: Specs/Reference/Runbook.md#warblerslowdisk
+          runbook: warbler guide Runbook#warblerslowdisk
 
       - alert: WarblerPartitionUnavailable
         expr: warbler_partitions_unavailable > 0
@@ -141,7 +141,7 @@ groups:
         labels: {severity: critical}
         annotations:
           summary: Node {{ $labels.instance }} cannot serve some partitions.
-          runbook: Specs/Reference/Runbook.md#warblerpartitionunavailable
+          runbook: warbler guide Runbook#warblerpartitionunavailable
 
       - alert: WarblerReplicaDiverged
         expr: warbler_diverged_partitions > 0
@@ -149,14 +149,14 @@ groups:
         labels: {severity: critical}
         annotations:
           summary: Node {{ $labels.instance }} has a diverged replica.
-          runbook: Specs/Reference/Runbook.md#warblerreplicadiverged
+          runbook: warbler guide Runbook#warblerreplicadiverged
 
       - alert: WarblerReplicaRepaired
         expr: increase(warbler_divergence_repairs_total[1h]) > 0
         labels: {severity: warning}
         annotations:
           summary: Node {{ $labels.instance }} has replaced a diverged replica.
-          runbook: Specs/Reference/Runbook.md#warblerreplicarepaired
+          runbook: warbler guide Runbook#warblerreplicarepaired
 
       - alert: WarblerRaftSnapshotFailed
         expr: warbler_raft_snapshot_failed_partitions > 0
@@ -164,7 +164,7 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: Node {{ $labels.instance }} cannot take a Raft snapshot.
-          runbook: Specs/Reference/Runbook.md#warblerraftsnapshotfailed
+          runbook: warbler guide Runbook#warblerraftsnapshotfailed
 
       - alert: WarblerMediaFilesLost
         expr: max by (job) (warbler_media_lost_files) > 0
@@ -172,7 +172,7 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: Cluster {{ $labels.job }} has lost media files.
-          runbook: Specs/Reference/Runbook.md#warblermediafileslost
+          runbook: warbler guide Runbook#warblermediafileslost
 
       - alert: WarblerMediaFilesMissing
         expr: warbler_media_missing_files > 0
@@ -180,7 +180,7 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: Node {{ $labels.instance }} lacks some media files.
-          runbook: Specs/Reference/Runbook.md#warblermediafilesmissing
+          runbook: warbler guide Runbook#warblermediafilesmissing
 
   - name: warbler-backups
     rules:
@@ -190,7 +190,7 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: Cluster {{ $labels.job }} has no backup.
-          runbook: Specs/Reference/Runbook.md#warblerbackupmissing
+          runbook: warbler guide Runbook#warblerbackupmissing
 
       - alert: WarblerBackupStalled
         expr: |
@@ -200,7 +200,7 @@ groups:
         labels: {severity: critical}
         annotations:
           summary: The backup to {{ $labels.target }} has stalled.
-          runbook: Specs/Reference/Runbook.md#warblerbackupstalled
+          runbook: warbler guide Runbook#warblerbackupstalled
 
       - alert: WarblerBackupFilesLagging
         expr: max by (job, target) (warbler_backup_file_lag_seconds) > 3600
@@ -208,7 +208,7 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: The backup in {{ $labels.target }} lacks uploaded files.
-          runbook: Specs/Reference/Runbook.md#warblerbackupfileslagging
+          runbook: warbler guide Runbook#warblerbackupfileslagging
 
       - alert: WarblerBackupNotRunning
         expr: |
@@ -218,21 +218,21 @@ groups:
         labels: {severity: critical}
         annotations:
           summary: No node of cluster {{ $labels.job }} is running the backup.
-          runbook: Specs/Reference/Runbook.md#warblerbackupnotrunning
+          runbook: warbler guide Runbook#warblerbackupnotrunning
 
       - alert: WarblerBackupDamaged
         expr: max by (job, target) (warbler_backup_lost_objects) > 0
         labels: {severity: warning}
         annotations:
           summary: The backup in {{ $labels.target }} is damaged.
-          runbook: Specs/Reference/Runbook.md#warblerbackupdamaged
+          runbook: warbler guide Runbook#warblerbackupdamaged
 
       - alert: WarblerRestoreDrillFailed
         expr: max by (job, target) (warbler_backup_drill_success) == 0
         labels: {severity: critical}
         annotations:
           summary: The restore drill of {{ $labels.target }} failed.
-          runbook: Specs/Reference/Runbook.md#warblerrestoredrillfailed
+          runbook: warbler guide Runbook#warblerrestoredrillfailed
 
       - alert: WarblerRestoreDrillOverdue
         expr: |
@@ -242,7 +242,7 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: The backup in {{ $labels.target }} has had no recent restore drill.
-          runbook: Specs/Reference/Runbook.md#warblerrestoredrilloverdue
+          runbook: warbler guide Runbook#warblerrestoredrilloverdue
 
   - name: warbler-clients
     rules:
@@ -252,7 +252,7 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: Cluster {{ $labels.job }} cannot deliver events to an integration.
-          runbook: Specs/Reference/Runbook.md#warblerintegrationfailing
+          runbook: warbler guide Runbook#warblerintegrationfailing
 
       - alert: WarblerConnectionsRefused
         expr: rate(warbler_http_connections_refused_total[5m]) > 0
@@ -260,7 +260,7 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: Node {{ $labels.instance }} refuses client connections.
-          runbook: Specs/Reference/Runbook.md#warblerconnectionsrefused
+          runbook: warbler guide Runbook#warblerconnectionsrefused
 
       - alert: WarblerHighErrorRate
         expr: |
@@ -270,7 +270,7 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: More than 5 % of the client requests to node {{ $labels.instance }} fail.
-          runbook: Specs/Reference/Runbook.md#warblerhigherrorrate
+          runbook: warbler guide Runbook#warblerhigherrorrate
 
       - alert: WarblerSlowCommits
         expr: histogram_quantile(0.99, rate(warbler_commit_duration_seconds_bucket[5m])) > 2.5
@@ -278,7 +278,7 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: Writes through node {{ $labels.instance }} are slow.
-          runbook: Specs/Reference/Runbook.md#warblerslowcommits
+          runbook: warbler guide Runbook#warblerslowcommits
 
       - alert: WarblerFileDescriptorsLow
         expr: process_open_fds{job=~"warbler.*"} / process_max_fds > 0.8
@@ -286,7 +286,7 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: Node {{ $labels.instance }} is running out of file descriptors.
-          runbook: Specs/Reference/Runbook.md#warblerfiledescriptorslow
+          runbook: warbler guide Runbook#warblerfiledescriptorslow
 
   - name: warbler-security
     rules:
@@ -296,14 +296,14 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: The TLS certificate of node {{ $labels.instance }} expires within 14 days.
-          runbook: Specs/Reference/Runbook.md#warblercertificateexpiring
+          runbook: warbler guide Runbook#warblercertificateexpiring
 
       - alert: WarblerAuditLogDiverged
         expr: warbler_audit_divergent_nodes > 0
         labels: {severity: critical}
         annotations:
           summary: Node {{ $labels.instance }} has found a diverged copy of the audit log.
-          runbook: Specs/Reference/Runbook.md#warblerauditlogdiverged
+          runbook: warbler guide Runbook#warblerauditlogdiverged
 
       - alert: WarblerManyLoginFailures
         expr: sum by (job) (rate(warbler_login_failures_total[5m])) > 1
@@ -311,7 +311,7 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: Cluster {{ $labels.job }} rejects more than one login per second.
-          runbook: Specs/Reference/Runbook.md#warblermanyloginfailures
+          runbook: warbler guide Runbook#warblermanyloginfailures
 
       - alert: WarblerAuditSyslogFailing
         expr: min by (job) (warbler_audit_syslog_healthy) == 0
@@ -319,11 +319,11 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: Cluster {{ $labels.job }} cannot forward its audit log to syslog.
-          runbook: Specs/Reference/Runbook.md#warblerauditsyslogfailing
+          runbook: warbler guide Runbook#warblerauditsyslogfailing
 
       - alert: WarblerLogLinesDropped
         expr: increase(warbler_dropped_log_lines_total[15m]) > 0
         labels: {severity: warning}
         annotations:
           summary: Node {{ $labels.instance }} is discarding log lines.
-          runbook: Specs/Reference/Runbook.md#warblerloglinesdropped
+          runbook: warbler guide Runbook#warblerloglinesdropped

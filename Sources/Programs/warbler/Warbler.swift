@@ -26,7 +26,7 @@ struct Warbler: ParsableCommand {
             Only root and the operating system user that runs a node can use its local socket. On \
             a remote server, your role determines which commands you can run.
 
-            Paths that begin with Specs/ refer to the documentation in the Warbler source directory.
+            To read the documentation, run `warbler guide`.
 
             Exit statuses:
               0   The command succeeded.

@@ -29,7 +29,7 @@ extension ConfigurationSchema {
         documentation: """
             LDAP authentication, for example with OpenLDAP or Active Directory. Users log in
             with their LDAP username and password, and the server creates their account at the
-            first login. For examples, see Specs/HowTo/ConfigureLDAP.md.
+            first login. For examples, see `warbler guide ConfigureLDAP`.
             """,
         settings: [
             .texts(
@@ -140,7 +140,7 @@ extension ConfigurationSchema {
                 """
                 The LDAP search filter for groups, for example (objectClass=groupOfNames). If it
                 is set, the LDAP sync copies these groups with their members, and creates an
-                account for every user who matches `filter`. See Specs/HowTo/SyncGroups.md.
+                account for every user who matches `filter`. See `warbler guide SyncGroups`.
                 """
             ),
             .optionalText(

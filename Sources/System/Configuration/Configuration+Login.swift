@@ -23,7 +23,7 @@ extension ConfigurationSchema {
         name: "login",
         documentation: """
             The policies for single sign-on (SSO), login redirects and app passwords. For
-            examples, see Specs/HowTo/RestrictLogins.md.
+            examples, see `warbler guide RestrictLogins`.
             """,
         settings: [
             .flag(

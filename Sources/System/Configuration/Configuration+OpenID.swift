@@ -43,7 +43,7 @@ extension ConfigurationSchema {
             PUBLIC_BASE_URL/_matrix/client/unstable/warbler/callback/IDP_ID
           Back-channel logout URI:
             PUBLIC_BASE_URL/_matrix/client/unstable/warbler/logout/IDP_ID
-        For examples, see Specs/HowTo/ConfigureOIDC.md.
+        For examples, see `warbler guide ConfigureOIDC`.
         """,
         [
             .text(
@@ -133,7 +133,7 @@ extension ConfigurationSchema {
                 \.syncsGroups,
                 """
                 Creates a group for each value of `groups_claim`, and updates a user's groups at
-                each login. See Specs/HowTo/SyncGroups.md.
+                each login. See `warbler guide SyncGroups`.
                 """
             ),
             .texts(
@@ -193,7 +193,7 @@ extension ConfigurationSchema {
                 """
                 Links each user that SCIM provisions to this provider. The SCIM attribute
                 `externalId` must have the same value as `subject_claim`. Only one provider can
-                have this setting. See Specs/HowTo/ProvisionWithSCIM.md.
+                have this setting. See `warbler guide ProvisionWithSCIM`.
                 """
             ),
             .flag(

@@ -118,7 +118,7 @@ extension ConfigurationSchema {
                 limit applies to each /64 network, and four times the limit applies to each /48
                 network. An authenticated connection counts against its user instead, up to a
                 quarter of this number for each user. Addresses that many users share have a larger
-                limit (Specs/Reference/AddressLimits.md).
+                limit (`warbler guide AddressLimits`).
                 """
             ),
             .integer(

@@ -154,7 +154,7 @@ extension ConfigurationSchema {
                 Enables previews of links. The server then fetches public web pages at the request
                 of users, so it learns those URLs, and the websites learn the server's address.
                 The node does not start without `xmllint` and a working sandbox. See
-                Specs/HowTo/EnableURLPreviews.md.
+                `warbler guide EnableURLPreviews`.
                 """
             ),
             .ranges(

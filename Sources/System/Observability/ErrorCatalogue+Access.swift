@@ -15,7 +15,7 @@ extension ErrorCatalogue {
             """
             Run `warbler access explain USER COMMAND` with your user name to see why the command \
             is denied. Ask an owner to run the command, or to give you another role with \
-            `warbler role assign USER ROLE`. See Specs/HowTo/ManageRoles.md.
+            `warbler role assign USER ROLE`. See `warbler guide ManageRoles`.
             """
         ),
         Entry(
@@ -30,7 +30,7 @@ extension ErrorCatalogue {
             Run `warbler config check FILE`, which tests the connection with the `ldap` settings \
             in the configuration file. If the fault is in the LDAP server or the network, logins \
             resume automatically when it is corrected. If you change the settings, restart every \
-            node. See Specs/HowTo/ConfigureLDAP.md.
+            node. See `warbler guide ConfigureLDAP`.
             """
         ),
         Entry(
@@ -44,7 +44,7 @@ extension ErrorCatalogue {
             """
             Run `warbler ldap check` to list the missing users. Check `ldap.base`, `ldap.filter` \
             and the permissions of `ldap.bind_dn`. If the users were removed intentionally, run \
-            `warbler ldap confirm` to lock their accounts. See Specs/HowTo/ConfigureLDAP.md.
+            `warbler ldap confirm` to lock their accounts. See `warbler guide ConfigureLDAP`.
             """
         ),
         Entry(
@@ -58,7 +58,7 @@ extension ErrorCatalogue {
             """,
             """
             Check the provider, the network and the provider's entry in `oidc_providers`. \
-            Revalidation resumes automatically. See Specs/HowTo/ConfigureOIDC.md.
+            Revalidation resumes automatically. See `warbler guide ConfigureOIDC`.
             """
         ),
         Entry(
@@ -90,7 +90,7 @@ extension ErrorCatalogue {
             and then `warbler audit verify DIR --witness WITNESS-DIR` to find the first entry that \
             differs. If a restore explains the difference, move the witness directory elsewhere to \
             reset it. Otherwise, treat the server as compromised. See \
-            Specs/HowTo/ExportAuditLog.md.
+            `warbler guide ExportAuditLog`.
             """
         ),
         Entry(
@@ -108,7 +108,7 @@ extension ErrorCatalogue {
             `warbler cluster remove NAME` and add a clean machine. With fewer nodes, run \
             `warbler audit export DIR` on each node and \
             `warbler audit verify DIR --checkpoint FILE` with a checkpoint that you saved \
-            earlier, to find the correct copy. See Specs/HowTo/ExportAuditLog.md.
+            earlier, to find the correct copy. See `warbler guide ExportAuditLog`.
             """
         ),
         Entry(
@@ -135,7 +135,7 @@ extension ErrorCatalogue {
             """
             Check the syslog receiver and the settings `logging.syslog_host`, \
             `logging.syslog_port`, `logging.syslog_ca_file` and \
-            `logging.syslog_client_certificate_file`. See Specs/HowTo/CollectLogs.md.
+            `logging.syslog_client_certificate_file`. See `warbler guide CollectLogs`.
             """
         ),
         Entry(
@@ -150,7 +150,7 @@ extension ErrorCatalogue {
             Run `warbler audit status` to see the error and the last delivered entry. Check the \
             syslog receiver and the settings `audit.syslog_host`, `audit.syslog_port`, \
             `audit.syslog_ca_file` and `audit.syslog_client_certificate_file`. If you change the \
-            settings, restart every node. See Specs/HowTo/ExportAuditLog.md.
+            settings, restart every node. See `warbler guide ExportAuditLog`.
             """
         ),
     ]

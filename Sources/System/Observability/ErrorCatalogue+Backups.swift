@@ -16,8 +16,8 @@ extension ErrorCatalogue {
             Run `warbler backup status` to see the error and the latest time that can be restored. \
             If the target is unreachable, full or read-only, correct the problem; the backup \
             resumes automatically. If the target contains newer data that the server has lost \
-            unintentionally, restore from the target (Specs/HowTo/DisasterRecovery.md). Otherwise, \
-            run `warbler backup start TARGET` with an empty target. See Specs/HowTo/BackUp.md.
+            unintentionally, restore from the target (`warbler guide DisasterRecovery`). Otherwise, \
+            run `warbler backup start TARGET` with an empty target. See `warbler guide BackUp`.
             """
         ),
         Entry(
@@ -48,7 +48,7 @@ extension ErrorCatalogue {
             damaged files by itself, and then repeats the drill. If the drill still fails, start a \
             new backup with `warbler backup start NEW-TARGET`, and test it with \
             `warbler backup drill NEW-TARGET`. Keep the old backup, because it may still restore \
-            to an earlier time. See Specs/HowTo/BackUp.md.
+            to an earlier time. See `warbler guide BackUp`.
             """
         ),
         Entry(
@@ -64,7 +64,7 @@ extension ErrorCatalogue {
             """
             To restore or verify the data, use the version of Warbler that wrote it. To back up \
             this server, run `warbler backup start TARGET` with an empty target. See \
-            Specs/HowTo/Upgrade.md.
+            `warbler guide Upgrade`.
             """
         ),
         Entry(
@@ -108,7 +108,7 @@ extension ErrorCatalogue {
             `warbler setup --restore RECOVERY-FILE --from SOURCE`. Check a snapshot with \
             `warbler snapshot check FILE`, or a backup with `warbler backup verify`. If it is \
             corrupt, use another copy. If the message lists lost data, `--accept-loss` restores \
-            the remaining data. See Specs/HowTo/DisasterRecovery.md.
+            the remaining data. See `warbler guide DisasterRecovery`.
             """
         ),
         Entry(
@@ -141,7 +141,7 @@ extension ErrorCatalogue {
             """
             Give the time in UTC, for example `--to '2026-12-24 17:30'`. `warbler backup verify` \
             shows the latest time that can be restored. To restore to the latest time, omit \
-            `--to`. See Specs/HowTo/DisasterRecovery.md.
+            `--to`. See `warbler guide DisasterRecovery`.
             """
         ),
         Entry(

@@ -20,7 +20,7 @@ extension ErrorCatalogue {
             that are down. Service resumes automatically. If the address of a node has changed, \
             run `warbler cluster address HOST` on that node. If a majority of the nodes is \
             permanently lost and switched off, run `warbler cluster recover` on a remaining node. \
-            See Specs/HowTo/RecoverFromQuorumLoss.md.
+            See `warbler guide RecoverFromQuorumLoss`.
             """
         ),
         Entry(
@@ -37,7 +37,7 @@ extension ErrorCatalogue {
             Before a recovery, repair the network instead. If the other nodes are switched off, \
             restore the newer backup, or accept the loss with `warbler cluster recover --yes \
             --force`. After a recovery, stop the nodes of one cluster and add them to the other \
-            cluster as new nodes. See Specs/HowTo/RecoverFromQuorumLoss.md.
+            cluster as new nodes. See `warbler guide RecoverFromQuorumLoss`.
             """
         ),
         Entry(
@@ -53,7 +53,7 @@ extension ErrorCatalogue {
             On the other node, run `warbler cluster recover` to see up to which time its data is \
             complete. Then run `warbler cluster recover --yes` there. After the recovery, delete \
             the data on this machine with `warbler setup --uninstall --purge`, and add the machine \
-            again with `warbler cluster add NAME`. See Specs/HowTo/RecoverFromQuorumLoss.md.
+            again with `warbler cluster add NAME`. See `warbler guide RecoverFromQuorumLoss`.
             """
         ),
         Entry(
@@ -68,7 +68,7 @@ extension ErrorCatalogue {
             Run `warbler cluster status` to see the region and zone of each node. A node reports \
             `cluster.region` and `cluster.zone` a few seconds after it starts. Add the missing \
             nodes, or choose another policy with `warbler cluster placement`. See \
-            Specs/HowTo/SetUpRegions.md.
+            `warbler guide SetUpRegions`.
             """
         ),
         Entry(
@@ -113,7 +113,7 @@ extension ErrorCatalogue {
             When you add the second node of a cluster, specify the address of the existing node: \
             `warbler cluster add NAME --address HOST`. To change the address of a cluster member, \
             run `warbler cluster address HOST` on that member. See \
-            Specs/HowTo/AddOrRemoveNodes.md.
+            `warbler guide AddOrRemoveNodes`.
             """
         ),
         Entry(
@@ -185,7 +185,7 @@ extension ErrorCatalogue {
             If the token is no longer valid, create a new one with `warbler cluster add NAME` on \
             a member. If the cluster cannot connect to this machine, open the port that the \
             message names, or add `--address HOST` to the join command. Otherwise, run \
-            `warbler cluster status` on a member. See Specs/HowTo/AddOrRemoveNodes.md.
+            `warbler cluster status` on a member. See `warbler guide AddOrRemoveNodes`.
             """
         ),
         Entry(

@@ -30,8 +30,8 @@ extension ErrorCatalogue {
             """,
             """
             If the directory should contain data, mount its disk and start the node. If the data \
-            is lost, replace the node (Specs/HowTo/ReplaceFailedNode.md) or restore a backup \
-            (Specs/HowTo/DisasterRecovery.md). To create a new, empty server deliberately, run \
+            is lost, replace the node (`warbler guide ReplaceFailedNode`) or restore a backup \
+            (`warbler guide DisasterRecovery`). To create a new, empty server deliberately, run \
             `warblerd --init` with the node's configuration file, as the user that runs the node.
             """
         ),
@@ -47,7 +47,7 @@ extension ErrorCatalogue {
             """
             Set `server.name` to the original name, which the message shows. If the file \
             `identity` is missing or corrupt, restore it from a copy of the data directory. To \
-            use another name, create a new server in new directories (Specs/HowTo/Install.md).
+            use another name, create a new server in new directories (`warbler guide Install`).
             """
         ),
         Entry(
@@ -92,7 +92,7 @@ extension ErrorCatalogue {
             Check the installed release with `warblerd --version`. Install the release that the \
             other nodes run, or that last ran on this data directory, and start the node. After \
             finalization, only a restore from a backup can return to an earlier release. See \
-            Specs/HowTo/Upgrade.md.
+            `warbler guide Upgrade`.
             """
         ),
         Entry(
@@ -107,7 +107,7 @@ extension ErrorCatalogue {
             No action is needed if the removal was intended. To add the machine again, run \
             `warbler cluster add NAME` on a cluster member, and run the printed command on this \
             machine. You do not need to empty the data directory, because joining deletes the data \
-            of a removed node. See Specs/HowTo/AddOrRemoveNodes.md.
+            of a removed node. See `warbler guide AddOrRemoveNodes`.
             """
         ),
         Entry(
@@ -122,7 +122,7 @@ extension ErrorCatalogue {
             """
             Restore the file from a copy of this node's data directory. If you have no copy, run \
             `warbler cluster remove NAME` on another node, and add this machine again with an \
-            empty data directory. See Specs/HowTo/ReplaceFailedNode.md.
+            empty data directory. See `warbler guide ReplaceFailedNode`.
             """
         ),
         Entry(
@@ -136,8 +136,8 @@ extension ErrorCatalogue {
             """,
             """
             Check who can write to the data volume. If you have the file as the node last wrote \
-            it, put it back. Otherwise, replace the node (Specs/HowTo/ReplaceFailedNode.md) or \
-            restore a backup (Specs/HowTo/DisasterRecovery.md).
+            it, put it back. Otherwise, replace the node (`warbler guide ReplaceFailedNode`) or \
+            restore a backup (`warbler guide DisasterRecovery`).
             """
         ),
         Entry(
@@ -225,7 +225,7 @@ extension ErrorCatalogue {
             """
             Run `date -u` on every node to find the wrong clock. Synchronise all clocks with NTP, \
             for example with `timedatectl set-ntp true`. No restart is needed. See \
-            Specs/Explanation/Clocks.md.
+            `warbler guide Clocks`.
             """
         ),
     ]

@@ -53,7 +53,7 @@ package enum ErrorCatalogue {
             """
             Correct the errors, and check the result with `warbler config check FILE`. That \
             command does not check that the certificate files for syslog are readable, so check \
-            those files yourself. See Specs/HowTo/ChangeConfiguration.md.
+            those files yourself. See `warbler guide ChangeConfiguration`.
             """
         ),
         Entry(
@@ -87,7 +87,7 @@ package enum ErrorCatalogue {
             server can read, and that other users cannot read the key. Check the validity period \
             with `openssl x509 -noout -dates -in FILE`. A running node loads corrected files \
             automatically. Start the node if it has exited. See \
-            Specs/HowTo/TLSAndReverseProxy.md.
+            `warbler guide TLSAndReverseProxy`.
             """
         ),
         Entry(
@@ -100,7 +100,7 @@ package enum ErrorCatalogue {
             """
             Run the command with `sudo`, or with `sudo -u USER` as the user that runs the server. \
             To use your own Warbler account instead, run `warbler login SERVER`. See \
-            Specs/HowTo/AdministerRemotely.md.
+            `warbler guide AdministerRemotely`.
             """
         ),
         Entry(

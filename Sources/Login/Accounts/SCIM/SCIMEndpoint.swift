@@ -281,7 +281,7 @@ extension JSONValue {
 extension MatrixError {
     fileprivate static let wrongSCIMMethod = MatrixError(
         .unrecognized,
-        "This path does not support the method. See Specs/Reference/SCIM.md.",
+        "This path does not support the method. See `warbler guide SCIM`.",
         status: 405
     )
 }

@@ -32,7 +32,7 @@ extension AdminCommands {
         guard configuration.cluster.seeds.isEmpty else {
             throw .badArgument(
                 "This cluster takes its members from `cluster.seeds`. Add the address of the new "
-                    + "node to that list (Specs/HowTo/BootstrapWithSeeds.md)."
+                    + "node to that list (`warbler guide BootstrapWithSeeds`)."
             )
         }
         let name = request.name

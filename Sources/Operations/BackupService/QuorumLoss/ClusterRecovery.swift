@@ -173,7 +173,7 @@ package struct ClusterRecovery: Sendable {
                 "\(writable) of \(status.groups.count) partitions still have a quorum and "
                     + "accept writes, which the recovery would lose. First stop the other running "
                     + "nodes one at a time, until no partition has a quorum. See "
-                    + "Specs/HowTo/RecoverFromRegionLoss.md."
+                    + "`warbler guide RecoverFromRegionLoss`."
             )
         }
         guard !isForced, let evidence = try evidenceOfRunningNodes(survivor) else { return nil }

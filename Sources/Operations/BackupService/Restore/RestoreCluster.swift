@@ -63,7 +63,7 @@ package struct RestoreCluster {
                 failure.code,
                 """
                 \(failure.message) (If the backup was deleted or overwritten in an S3 bucket with \
-                versioning, add --as-of with an earlier time. See Specs/HowTo/ProtectBackups.md.)
+                versioning, add --as-of with an earlier time. See `warbler guide ProtectBackups`.)
                 """
             )
         }
@@ -262,7 +262,7 @@ package struct RestoreCluster {
                 """
                 The restore has replaced the server keys, so all users must sign in again. Back up \
                 to an empty target, with new storage credentials and a new recovery file. Then \
-                replace the passwords and other secrets: see Specs/HowTo/RespondToStolenNode.md.
+                replace the passwords and other secrets: see `warbler guide RespondToStolenNode`.
                 """
             )
         } else if written.serverKeys.areStolen {

@@ -251,7 +251,7 @@ package struct ClusterView: Sendable {
         if !down.isEmpty, let region = regionsWithoutQuorum(clusterStatus).first {
             return "Check the network to region \(region), where the nodes may still be running, "
                 + "and start the nodes that are down. If the region is permanently lost, see "
-                + "Specs/HowTo/RecoverFromRegionLoss.md."
+                + "`warbler guide RecoverFromRegionLoss`."
         }
         if let first = down.first {
             // A node that has not received its own replicas cannot reliably assess the other nodes.
@@ -264,9 +264,10 @@ package struct ClusterView: Sendable {
                 : "Node \(first.name) is unreachable. The likely cause is a network partition, so "
                     + "it may still be running. Repair the network, or start the nodes that are "
                     + "down. Run `warbler cluster recover` only if a majority of the voters is "
-                    + "permanently lost and switched off. See Specs/HowTo/"
+                    + "permanently lost and switched off. See "
                     + (node.topology.isMultiRegion
-                        ? "RecoverFromRegionLoss.md." : "RecoverFromQuorumLoss.md.")
+                        ? "`warbler guide RecoverFromRegionLoss`."
+                        : "`warbler guide RecoverFromQuorumLoss`.")
         }
         // All nodes are up, but some have lost acknowledged writes.
         if !clusterStatus.withoutQuorum.isEmpty {
@@ -281,7 +282,7 @@ package struct ClusterView: Sendable {
         if !full.isEmpty {
             let names = (full.count == 1 ? "node " : "nodes ") + full.joined(separator: ", ")
             return "Free disk space on \(names). A node exits when its disk is full. To delete old "
-                + "messages or move to larger nodes, see Specs/HowTo/FreeDiskSpace.md."
+                + "messages or move to larger nodes, see `warbler guide FreeDiskSpace`."
         }
         for node in nodes {
             guard let problem = degradation(of: node.id) else { continue }

@@ -46,7 +46,7 @@ package final class SplitBrainMonitor: Sendable {
         return "Split brain: a recovery has divided the cluster, and the other part is running: "
             + others.joined(separator: ", ")
             + ". The two parts cannot be merged. Stop one of them now. See "
-            + "Specs/HowTo/RecoverFromQuorumLoss.md."
+            + "`warbler guide RecoverFromQuorumLoss`."
     }
 
     /// Adds the alarm to `health`, and returns the check's jobs. They also run without a quorum.

@@ -12,7 +12,7 @@ extension DoctorCheck {
             "A backup is configured",
             fix: """
                 Run `warbler backup start TARGET`, or `warbler backup resume` after a restore. See \
-                Specs/HowTo/BackUp.md.
+                `warbler guide BackUp`.
                 """
         ) { try $0.backups.get().isEmpty ? "The server has no backup target." : nil },
         DoctorCheck(
@@ -41,7 +41,7 @@ extension DoctorCheck {
             .warning,
             "A backup is protected from a compromised node",
             fix: """
-                Follow Specs/HowTo/ProtectBackups.md. If snapshots on the storage server protect a \
+                Follow `warbler guide ProtectBackups`. If snapshots on the storage server protect a \
                 target, add `--ignore backup-protection`.
                 """
         ) { snapshot in

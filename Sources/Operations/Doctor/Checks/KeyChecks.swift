@@ -37,7 +37,7 @@ extension DoctorCheck {
             "The root key is stored apart from the data",
             fix: """
                 Move the key to another disk and set `keys.path`, or set `keys.provider` to exec. \
-                See Specs/HowTo/HardenServer.md in the Warbler source directory.
+                See `warbler guide HardenServer`.
                 """
         ) { snapshot in
             guard let key = try snapshot.keyFiles.get().first(where: \.isRootKey) else {

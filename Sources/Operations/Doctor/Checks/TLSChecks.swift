@@ -16,7 +16,7 @@ extension DoctorCheck {
             "Clients are directed to an HTTPS address",
             fix: """
                 Set `server.public_base_url` to the https:// URL of the server. See \
-                Specs/HowTo/TLSAndReverseProxy.md.
+                `warbler guide TLSAndReverseProxy`.
                 """
         ) { snapshot in
             guard let url = try snapshot.configuration.get().server.publicBaseURL else {

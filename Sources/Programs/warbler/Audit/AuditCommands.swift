@@ -12,7 +12,7 @@ struct AuditCommands: ParsableCommand {
         discussion:
             """
             The audit log records logins, account changes and administrative actions. Searching \
-            or exporting the audit log is also recorded. Specs/Explanation/AuditLogAndPrivacy.md \
+            or exporting the audit log is also recorded. `warbler guide AuditLogAndPrivacy` \
             describes the contents and the retention periods.
             """,
         subcommands: [

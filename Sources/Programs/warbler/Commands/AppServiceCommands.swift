@@ -8,7 +8,7 @@ struct AppServiceCommands: ParsableCommand {
         commandName: "appservice",
         abstract: "Add and test application services, such as bridges, and rotate their tokens.",
         discussion: """
-            Use `warbler integration` to list, pause and remove them. See Specs/HowTo/AddBridge.md.
+            Use `warbler integration` to list, pause and remove them. See `warbler guide AddBridge`.
             """,
         subcommands: [AppServiceAdd.self, AppServiceRotate.self, AppServicePing.self]
     )

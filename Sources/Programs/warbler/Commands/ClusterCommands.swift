@@ -88,7 +88,7 @@ struct ClusterAdd: ParsableCommand {
             to reach the port.
 
             The command is refused if `cluster.seeds` is set. In that case, add the address of the \
-            new node to the list of seeds instead. See Specs/HowTo/BootstrapWithSeeds.md.
+            new node to the list of seeds instead. See `warbler guide BootstrapWithSeeds`.
             """
     )
 
@@ -137,7 +137,7 @@ struct ClusterPlacement: ParsableCommand {
             With the goal `region`, the voters are in at least three regions. The loss of any one \
             region loses no acknowledged write, but every write waits for a second region.
 
-            Every node stores all data under either goal. See Specs/Explanation/MultiRegion.md.
+            Every node stores all data under either goal. See `warbler guide MultiRegion`.
             """
     )
 
@@ -238,12 +238,12 @@ struct ClusterRemove: ParsableCommand {
 
             If `cluster.seeds` is set, delete the address of the node from the list of seeds and \
             stop the node instead. A removed node that is still listed joins again at its next \
-            start. See Specs/HowTo/BootstrapWithSeeds.md.
+            start. See `warbler guide BootstrapWithSeeds`.
 
             If an attacker may have the node's disk and root key, pass --compromised, even if the \
             node is already removed or is a seed. The command then replaces the server keys, signs \
             out all users, pauses all integrations and reissues the recovery file. If it is \
-            interrupted, repeat it. See Specs/HowTo/RespondToStolenNode.md.
+            interrupted, repeat it. See `warbler guide RespondToStolenNode`.
             """
     )
 

@@ -17,11 +17,11 @@ struct DoctorCommand: ParsableCommand {
             The command changes nothing on the server. Run it on each node, because many checks \
             examine one machine. If the local node is not running, the command runs the checks \
             that need only its files, and reports the others as skipped. \
-            Specs/HowTo/RunDoctor.md lists the checks.
+            `warbler guide RunDoctor` lists the checks.
 
             With --advisories, the command runs no other check and contacts no node. It compares \
             the software bill of materials (SBOM) with the security advisories in the file. See \
-            Specs/HowTo/CheckAdvisories.md.
+            `warbler guide CheckAdvisories`.
 
             The exit status follows the convention of monitoring plugins:
               0  There are no findings.
@@ -135,7 +135,7 @@ struct DoctorCommand: ParsableCommand {
         throw Outcome.fail(
             "Cannot use \(path): \(reason). Specify a JSON file of at most "
                 + "\(Self.documentBytesMax >> 20) MiB with \(option). See "
-                + "Specs/HowTo/CheckAdvisories.md.",
+                + "`warbler guide CheckAdvisories`.",
             Outcome.refused
         )
     }

@@ -9,7 +9,7 @@ struct IntegrationCommands: ParsableCommand {
         abstract: "List, pause, resume and remove bridges, webhooks and assistants.",
         discussion: """
             To create an integration, run `warbler appservice add`, `warbler webhook add` or \
-            `warbler assistant add`. See Specs/HowTo/ManageIntegrations.md.
+            `warbler assistant add`. See `warbler guide ManageIntegrations`.
             """,
         subcommands: [
             IntegrationList.self, IntegrationShow.self, IntegrationPause.self,
@@ -186,7 +186,7 @@ struct AgentCommands: ParsableCommand {
         abstract: "Stop, resume and revoke AI agents.",
         discussion: """
             The agents are the assistants and the programs that users have connected through MCP. \
-            See Specs/HowTo/ManageIntegrations.md.
+            See `warbler guide ManageIntegrations`.
             """,
         subcommands: [AgentStop.self, AgentResume.self, AgentRevoke.self]
     )

@@ -28,7 +28,7 @@ struct LDAPCheckCommand: ParsableCommand {
     func run() throws {
         let response = try node.call(\.ldapCheck)
         let note =
-            "An entry is not imported if its name is taken or invalid. See Specs/HowTo/SyncGroups.md."
+            "An entry is not imported if its name is taken or invalid. See `warbler guide SyncGroups`."
         node.show(response, note: response.notImported?.isEmpty == false ? note : nil)
     }
 }

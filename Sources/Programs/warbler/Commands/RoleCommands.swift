@@ -20,7 +20,7 @@ struct RoleCommands: ParsableCommand {
 
             A role's permissions apply only after `warbler login`, never in a Matrix client. No \
             role can start a backup, export a snapshot, add a node or recover from data or quorum \
-            loss; run those commands on a node. Specs/Reference/Permissions.md lists the \
+            loss; run those commands on a node. `warbler guide Permissions` lists the \
             permissions of each role.
             """,
         subcommands: [RoleAssign.self, RoleList.self]
@@ -102,7 +102,7 @@ struct AccessExplain: ParsableCommand {
         help: ArgumentHelp(
             """
             A command (such as user lock) or a permission (such as users.erase). \
-            Specs/Reference/Permissions.md lists the permissions.
+            `warbler guide Permissions` lists the permissions.
             """,
             valueName: "command-or-permission"
         )

@@ -8,7 +8,7 @@ struct WebhookCommands: ParsableCommand {
         abstract: "Add incoming and outgoing webhooks, and rotate their secrets.",
         discussion: """
             To list, pause or remove webhooks, use `warbler integration`. See \
-            Specs/HowTo/UseWebhooks.md.
+            `warbler guide UseWebhooks`.
             """,
         subcommands: [WebhookAdd.self, WebhookRotate.self]
     )

@@ -20,7 +20,7 @@ struct SetupCommand: ParsableCommand {
             If the program has changed, each running node is upgraded behind `warbler cluster \
             can-stop --wait` and `warbler cluster check`. If a node fails the check, the command \
             exits with status 1. For programs that were built from source, it first rolls back to \
-            the previous programs. See Specs/HowTo/Upgrade.md.
+            the previous programs. See `warbler guide Upgrade`.
 
             If root runs the command, the server runs as the user `warbler`, under systemd where \
             available, with its files in /etc/warbler and /var/lib/warbler. For any other user, it \

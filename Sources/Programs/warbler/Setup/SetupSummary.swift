@@ -55,7 +55,7 @@ struct SetupSummary {
         return """
             \(advice)
             Warning: the root key and the data are on the same file system, so a stolen disk exposes both.
-            Before production use, move the key as described in Specs/HowTo/HardenServer.md.
+            Before production use, move the key as described in `warbler guide HardenServer`.
             """
     }
 
