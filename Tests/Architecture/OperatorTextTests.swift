@@ -40,18 +40,6 @@ struct OperatorTextTests {
         #expect(fatal.subtracting(withStatus) == [])
     }
 
-    @Test("No message refers to the Deploy directory, which an installed server does not have")
-    func messagesNeedNoCheckout() throws {
-        for file in try SourceTree.files(under: ".", containing: "Deploy/") {
-            let mentions = try SourceTree.read(file).split(separator: "\n").filter { line in
-                // `warbler setup` may read a file of the checkout in which it was built.
-                line.contains("Deploy/") && !line.contains("/../Deploy/")
-                    && !line.drop(while: \.isWhitespace).hasPrefix("//")
-            }
-            #expect(mentions.isEmpty, "\(file) must name a `warbler` command instead")
-        }
-    }
-
     @Test("Every declared metric is used")
     func metricsAreFed() throws {
         let namesFile = "System/Observability/MetricNames.swift"

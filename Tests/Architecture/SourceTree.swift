@@ -28,10 +28,18 @@ enum SourceTree {
 
     /// Returns the sorted paths of the Swift files in a directory, relative to `Sources`.
     static func swiftFiles(under directory: String) -> [String] {
+        entries(under: directory).filter { $0.hasSuffix(".swift") }
+    }
+
+    /// Returns the sorted paths of the text files in a directory, relative to `Sources`.
+    static func textFiles(under directory: String) -> [String] {
+        entries(under: directory).filter { (try? read($0)) != nil }
+    }
+
+    private static func entries(under directory: String) -> [String] {
         let base = sources.appendingPathComponent(directory)
         guard let walk = FileManager.default.enumerator(atPath: base.path) else { return [] }
-        return walk.compactMap { $0 as? String }.filter { $0.hasSuffix(".swift") }.sorted()
-            .map { "\(directory)/\($0)" }
+        return walk.compactMap { $0 as? String }.sorted().map { "\(directory)/\($0)" }
     }
 
     /// Returns the sorted paths of the Swift files in a directory that contain `text`.

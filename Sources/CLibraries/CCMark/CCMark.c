@@ -46,3 +46,7 @@ char *WMD_html(const char *text, size_t count) {
     cmark_node_free(document);
     return html;
 }
+
+char *WMD_document(const char *text, size_t count) {
+    return cmark_markdown_to_html(text, count, CMARK_OPT_VALIDATE_UTF8);
+}

@@ -57,6 +57,7 @@ struct Warbler: ParsableCommand {
             IntegrationCommands.self, AgentCommands.self,
             BackupCommands.self, SnapshotCommands.self, KeysCommands.self,
             LogCommands.self, RebuildCommand.self, ExplainCommand.self, ConfigCommands.self,
+            GuideCommand.self,
         ]
     )
 }

@@ -8,4 +8,9 @@
 /// Raw HTML is escaped. An image, and a link that does not use HTTP, HTTPS or mailto, is replaced
 /// by its text. Line breaks are preserved.
 char *_Nonnull WMD_html(const char *_Nonnull text, size_t count);
+
+/// Renders a page of the documentation as HTML and returns a string that the caller must free.
+///
+/// Relative links remain. Raw HTML and the targets of script links are omitted.
+char *_Nonnull WMD_document(const char *_Nonnull text, size_t count);
 #endif

@@ -32,9 +32,10 @@ extension ConsoleContext {
         actions: [HTML] = []
     ) -> HTML {
         let back: HTML = parent.map { "<a class=\"back\" href=\"\($0.url)\">\($0.label)</a>" } ?? ""
+        let help = ConsolePage.all.filter { $0.path == path }.map { link(guide: $0.guide) }
         return """
             <div class="page-header"><div>\(back)<h1>\(title)</h1>\(hint(subtitle))</div>\
-            \(buttons(actions))</div>
+            \(HTML(joining: help))\(buttons(actions))</div>
             """
     }
 
@@ -136,6 +137,11 @@ extension ConsoleContext {
 
     func link(_ text: String, _ url: String) -> HTML { "<a href=\"\(url)\">\(breakable(text))</a>" }
 
+    /// Returns a link to a guide or to one of its sections.
+    func link(guide: String) -> HTML {
+        "<a class=\"help\" href=\"\(guideURL(guide))\">\(Icon.help.html)\(t("Guide"))</a>"
+    }
+
     /// Returns an identifier in a fixed-width font.
     func code(_ text: String) -> HTML { "<code>\(breakable(text))</code>" }
 
@@ -160,11 +166,16 @@ extension ConsoleContext {
     /// Returns a command for the user to run on a node.
     func command(_ text: String) -> HTML { .command(text) }
 
-    /// Returns an English message of the server. Backticks in the message mark code.
+    /// Returns an English message of the server. Backticks in the message mark code, and a
+    /// citation of a guide becomes a link.
     func message(_ text: String) -> HTML {
         let parts = text.split(separator: "`", omittingEmptySubsequences: false).enumerated()
         let marked = parts.map { index, part -> HTML in
-            index % 2 == 0 ? "\(String(part))" : "<code>\(String(part))</code>"
+            guard index % 2 == 1 else { return "\(String(part))" }
+            let words = part.split(whereSeparator: \.isWhitespace).map(String.init)
+            let code: HTML = "<code>\(String(part))</code>"
+            guard words.dropLast() == ["warbler", "guide"] else { return code }
+            return "<a href=\"\(guideURL(words[2]))\">\(code)</a>"
         }
         return "<span lang=\"en\">\(HTML(joining: marked, separator: ""))</span>"
     }

@@ -15,6 +15,7 @@ enum Icon: String, Sendable {
     case policies = "M9 3h6v4H9zM9 5H5v16h14V5h-4M9 14l2 2 4-4"
     case settings =
         "M4 7h9M17 7h3M4 17h3M11 17h9M15 5a2 2 0 1 0 .01 0M9 15a2 2 0 1 0 .01 0"
+    case help = "M12 3a9 9 0 1 0 .01 0M9.5 9.5a2.5 2.5 0 1 1 3.7 2.2c-.8.5-1.2 1-1.2 1.8M12 17h.01"
     case good = "M12 3a9 9 0 1 0 .01 0M8 12.5l3 3 5-6"
     case warning = "M12 4l9.5 16h-19zM12 10v4M12 17h.01"
     case bad = "M12 3a9 9 0 1 0 .01 0M12 8v5M12 16h.01"

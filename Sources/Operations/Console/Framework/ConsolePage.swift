@@ -7,6 +7,8 @@ struct ConsolePage: Sendable {
     /// The path below `/console/`. Its first component selects the current entry of the sidebar.
     let path: String
     let title: Text
+    /// The name of the `Guide` that explains the page.
+    let guide: String
     /// The icon in the sidebar, or nil for a page that the sidebar does not list.
     let icon: Icon?
     /// Whether the browser updates the page by itself. An update cannot run an audited command.
@@ -20,13 +22,14 @@ struct ConsolePage: Sendable {
     init(
         _ path: String,
         _ title: Text,
+        guide: String,
         icon: Icon? = nil,
         isLive: Bool = false,
         isAllowed: @escaping @Sendable (ConsoleContext) -> Bool,
         render: @escaping @Sendable (ConsoleContext) throws -> HTML
     ) {
         (self.path, self.title, self.icon, self.isLive) = (path, title, icon, isLive)
-        (self.isAllowed, self.render) = (isAllowed, render)
+        (self.guide, self.isAllowed, self.render) = (guide, isAllowed, render)
     }
 
     func exporting(_ export: @escaping @Sendable (ConsoleContext) throws -> String) -> ConsolePage {

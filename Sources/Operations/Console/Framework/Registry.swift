@@ -8,7 +8,7 @@ extension ConsolePage {
         integrations,
         detections, ipRules, approvals, keys, serviceTokens,
         audit, auditEntry,
-        policies, settings,
+        policies, settings, help,
     ]
 }
 

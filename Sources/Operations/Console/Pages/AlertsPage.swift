@@ -1,4 +1,5 @@
 import AdminProtocol
+import Alerting
 import Homeserver
 import Localization
 import WebUI
@@ -8,6 +9,7 @@ extension ConsolePage {
     static let alerts = ConsolePage(
         "alerts",
         Text("Alerts"),
+        guide: "SetUpAlerts",
         icon: .alerts,
         isLive: true,
         isAllowed: { $0.can(\.alertList) },
@@ -99,7 +101,9 @@ extension ConsoleContext {
             }
             // The evidence of a detection names its kind, so the heading needs no ID.
             let target = AlertKind(rawValue: alert.kind) == .detection ? nil : alert.target
-            let remedy: HTML = "<p>\(t("Fix:")) \(fix(for: alert))</p>"
+            let rule = AlertKind(rawValue: alert.kind)?.definition.rules.first
+            let runbook = link(guide: "Runbook#" + Guide.anchor(of: rule?.name ?? "Index"))
+            let remedy: HTML = "<p>\(t("Fix:")) \(fix(for: alert)) \(runbook)</p>"
             return """
                 <li><div><p>\(severityBadge(isCritical: alert.isCritical))\
                 <strong>\(alertName(alert.kind, target))</strong></p>\

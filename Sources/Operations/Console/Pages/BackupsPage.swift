@@ -8,6 +8,7 @@ extension ConsolePage {
     static let backups = ConsolePage(
         "backups",
         Text("Backups"),
+        guide: "BackUp",
         icon: .backups,
         isAllowed: { $0.can(\.backupStatus) },
         render: { c in

@@ -8,6 +8,7 @@ extension ConsolePage {
     static let integrations = ConsolePage(
         "integrations",
         Text("Integrations"),
+        guide: "ManageIntegrations",
         icon: .integrations,
         isAllowed: { $0.can(\.integrationList) }
     ) { c in

@@ -8,6 +8,7 @@ extension ConsolePage {
     static let overview = ConsolePage(
         "overview",
         Text("Overview"),
+        guide: "UseConsole",
         icon: .overview,
         isLive: true,
         isAllowed: { $0.can(\.clusterStatus) },
@@ -167,6 +168,7 @@ private struct OverviewPage {
         return c.card(
             c.t("Installation checks"),
             subtitle,
+            actions: [c.link(guide: "RunDoctor")],
             body
         )
     }

@@ -8,6 +8,7 @@ extension ConsolePage {
     static let policies = ConsolePage(
         "policies",
         Text("Policies"),
+        guide: "SetPolicies",
         icon: .policies,
         isAllowed: { $0.can(\.policyList) }
     ) { c in

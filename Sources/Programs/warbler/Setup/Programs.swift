@@ -1,7 +1,8 @@
+import AdminProtocol
 import Glibc
 import Platform
 
-/// The installed copies of `warbler` and `warblerd`.
+/// The installed copies of `warbler`, `warblerd` and the guides.
 ///
 /// A server never runs from a checkout. The service user may have no access to it, and a later
 /// build must not upgrade the server by accident.
@@ -44,10 +45,11 @@ enum Programs {
     private static func copies(for installation: Installation) -> [String] {
         let target = directory(for: installation)
         guard target != "/usr/bin" else { return [] }
-        return names.map { "\(target)/\($0)" } + (installation.canUseSystemd ? [copiedUnit] : [])
+        return names.map { "\(target)/\($0)" } + [Guide.directory(forProgramsIn: target)]
+            + (installation.canUseSystemd ? [copiedUnit] : [])
     }
 
-    /// Copies the programs, and under systemd the unit, if they differ from the installed ones.
+    /// Copies the programs, the guides and, under systemd, the unit if they have changed.
     ///
     /// If `warblerd` changes, the installed files are kept as `NAME.previous`.
     ///
@@ -60,12 +62,14 @@ enum Programs {
             (try? runTool(["cmp", "--silent", origin + "/warblerd", target + "/warblerd"])) == nil
         {
             for path in copies(for: installation) where exists(path) {
-                try runTool(["ln", "--force", path, path + previousSuffix])
+                try removeTree(path + previousSuffix)
+                try runTool(["cp", "--archive", "--link", path, path + previousSuffix])
             }
         }
         for name in names {
             try runTool(["install", "--compare", "--mode=755", "\(origin)/\(name)", target])
         }
+        try installGuides(in: Guide.directory(forProgramsIn: target))
         let unit = readText(origin + "/../Deploy/Debian/warbler.service")
             .replacing("/usr/bin/warbler", with: target + "/warbler")
         guard installation.canUseSystemd, !unit.isEmpty,
@@ -76,10 +80,22 @@ enum Programs {
         try runTool(["systemctl", "daemon-reload"])
     }
 
+    private static func installGuides(in target: String) throws {
+        guard let source = resolvedPath(Guide.directory),
+            (try? runTool(["diff", "--recursive", "--brief", source, target])) == nil
+        else { return }
+        try removeTree(target)
+        try createDirectories(parent(of: target))
+        try runTool(["cp", "--recursive", source, target])
+        try runTool(["chmod", "--recursive", "u=rwX,go=rX", target])
+    }
+
     /// Puts back the files that `install` kept. Returns false if there are none.
     static func restorePrevious(for installation: Installation) throws -> Bool {
         let kept = copies(for: installation).filter { exists($0 + previousSuffix) }
         for path in kept {
+            // `rename` does not replace a directory that has content.
+            if exists(path + "/.") { try removeTree(path) }
             guard rename(path + previousSuffix, path) == 0 else {
                 throw SetupError(cannot: "restore \(path) from \(path + previousSuffix)")
             }

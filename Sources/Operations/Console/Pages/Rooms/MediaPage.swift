@@ -7,6 +7,7 @@ extension ConsolePage {
     static let media = ConsolePage(
         "rooms/media",
         Text("Files"),
+        guide: "ModerateContent",
         isAllowed: { $0.can(\.mediaList) }
     ) { c in
         let search = c.filterForm(

@@ -9,6 +9,7 @@ extension ConsolePage {
     static let rooms = ConsolePage(
         "rooms",
         Text("Rooms"),
+        guide: "ManageRooms",
         icon: .rooms,
         isAllowed: { $0.can(\.roomList) }
     ) { c in
@@ -52,6 +53,7 @@ extension ConsolePage {
     static let room = ConsolePage(
         "rooms/show",
         Text("Room"),
+        guide: "ManageRooms",
         isAllowed: { $0.can(\.roomShow) }
     ) { c in
         let room = try c.requestedRoom()

@@ -8,6 +8,7 @@ extension ConsolePage {
     static let approvals = ConsolePage(
         "security/approvals",
         Text("Approvals"),
+        guide: "ManageRoles",
         isAllowed: { $0.can(\.approvalList) }
     ) { c in
         let page = c.page(of: try c.run(\.approvalList).approvals)

@@ -7,6 +7,7 @@ extension ConsolePage {
     static let detections = ConsolePage(
         "security",
         Text("Security"),
+        guide: "RespondToAttacks",
         icon: .security,
         isAllowed: { $0.can(\.detectionList) }
     ) { c in

@@ -8,6 +8,7 @@ extension ConsolePage {
     static let groups = ConsolePage(
         "users/groups",
         Text("Groups"),
+        guide: "ManageGroups",
         isAllowed: { $0.can(\.groupList) }
     ) { c in
         let list = try c.run(\.groupList)
@@ -28,8 +29,12 @@ extension ConsolePage {
         return "\(c.usersHeader)\(c.heldRemovalsNotice(list.heldRemovals))\(card)"
     }
 
-    static let group = ConsolePage("users/group", Text("Group"), isAllowed: { $0.can(\.groupShow) })
-    { c in
+    static let group = ConsolePage(
+        "users/group",
+        Text("Group"),
+        guide: "ManageGroups",
+        isAllowed: { $0.can(\.groupShow) }
+    ) { c in
         let request = GroupShowRequest(
             group: try c.required("group"),
             after: c["after"],

@@ -9,6 +9,7 @@ extension ConsolePage {
     static let users = ConsolePage(
         "users",
         Text("Users"),
+        guide: "ManageUsers",
         icon: .users,
         isAllowed: { $0.can(\.userList) }
     ) { c in
@@ -46,6 +47,7 @@ extension ConsolePage {
     static let invitations = ConsolePage(
         "users/invitations",
         Text("Invitations"),
+        guide: "ManageUsers",
         isAllowed: { $0.can(\.invitationList) }
     ) { c in
         let page = c.page(of: try c.run(\.invitationList).invitations)
@@ -81,6 +83,7 @@ extension ConsolePage {
     static let roles = ConsolePage(
         "users/roles",
         Text("Roles"),
+        guide: "ManageRoles",
         isAllowed: { $0.can(\.roleList) }
     ) { c in
         let page = c.page(of: try c.run(\.roleList).roles)

@@ -1,0 +1,99 @@
+import AdminProtocol
+import CCMark
+import Glibc
+import Localization
+import WebUI
+
+extension ConsolePage {
+    /// The installed documentation. The parameter `guide` selects a page other than the index.
+    static let help = ConsolePage(
+        "help",
+        Text("Help"),
+        guide: "UseConsole",
+        icon: .help,
+        isAllowed: { _ in true },
+        render: { c in
+            let view = GuideView(c: c, guide: try Guide(named: c["guide"] ?? "README"))
+            let back: HTML =
+                c["guide"] == nil
+                ? "" : "<a class=\"back\" href=\"\(c.url("help"))\">\(c.t("All guides"))</a>"
+            let language = view.guide.folder == "zh-CN/" ? "zh" : "en"
+            return """
+                \(back)\(language == "en" ? c.englishOnlyHint : "")
+                <article class="card guide" lang="\(language)">\(view.html)</article>
+                """
+        }
+    )
+}
+
+extension ConsoleContext {
+    /// Returns the address of a guide or of a section, such as `BackUp` or `Runbook#index`.
+    func guideURL(_ reference: String, relativeTo folder: String = "") -> String {
+        let (name, anchor) = Guide.split(reference)
+        let page = name.isEmpty ? "" : url("help", ["guide": Guide.normalized(folder + name)])
+        return page + (anchor.map { "#" + GuideView.anchorPrefix + $0 } ?? "")
+    }
+}
+
+/// A guide as HTML. libcmark escapes the text and omits raw HTML. This type adds tables and
+/// heading anchors, which CommonMark lacks, and points relative links to the console.
+private struct GuideView {
+    /// The prefix that separates the IDs of headings from those that the console's script uses.
+    static let anchorPrefix = "section-"
+    /// A private-use character that replaces an escaped `|` until its row has been split.
+    private static let escapedBar = "\u{E000}"
+
+    let c: ConsoleContext
+    let guide: Guide
+
+    var html: HTML {
+        // The content security policy blocks images.
+        let source = lines(of: guide.markdown).filter { !$0.hasPrefix("![") }.map { line in
+            line.drop { $0 == " " }.hasPrefix("|")
+                ? line.replacing("\\|", with: Self.escapedBar) : line
+        }.joined(separator: "\n")
+        let rendered = WMD_document(source, source.utf8.count)
+        defer { free(rendered) }
+        var (output, rows) = ([String](), [String]())
+        for line in lines(of: String(cString: rendered)).map(resolvingLinks) {
+            // To libcmark, a table is a paragraph with one line for each row.
+            if line.hasPrefix("<p>|") || !rows.isEmpty {
+                rows.append(line)
+                guard line.hasSuffix("</p>") else { continue }
+                output.append(table(rows))
+                rows = []
+            } else if line.hasPrefix("<h"), !line.hasPrefix("<hr") {
+                let anchor = Guide.anchor(of: line.replacing(/<[^>]*>|&\w+;/, with: ""))
+                output.append(
+                    "\(line.prefix(3)) id=\"\(Self.anchorPrefix)\(anchor)\"\(line.dropFirst(3))"
+                )
+            } else {
+                output.append(line)
+            }
+        }
+        return HTML(stringLiteral: output.joined(separator: "\n"))
+    }
+
+    private func lines(of text: String) -> [String] {
+        text.split(separator: "\n", omittingEmptySubsequences: false).map(String.init)
+    }
+
+    private func resolvingLinks(in line: String) -> String {
+        guard line.contains("<a href") else { return line }
+        return line.replacing(/<a href="([^":]+)"/) { match -> String in
+            let url = c.guideURL(String(match.output.1), relativeTo: guide.folder)
+            return ("<a href=\"\(url)\"" as HTML).text
+        }
+    }
+
+    private func table(_ rows: [String]) -> String {
+        func row(_ line: String, _ tag: String) -> String {
+            let cells = line.split(separator: "|", omittingEmptySubsequences: false)
+                .dropFirst().dropLast().map { "<\(tag)>\($0)</\(tag)>" }
+            return "<tr>\(cells.joined().replacing(Self.escapedBar, with: "|"))</tr>"
+        }
+        let body = rows.dropFirst(2).map { row($0, "td") }.joined()
+        return
+            "<div class=\"scroll\" tabindex=\"0\"><table>\(row(rows[0], "th"))\(body)</table></div>"
+    }
+}
