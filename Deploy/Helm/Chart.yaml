@@ -2,7 +2,7 @@ apiVersion: v2
 name: warbler
 description: A replicated Matrix homeserver
 type: application
-# Deploy/package replaces both versions with the version of the programs.
+# Packaging replaces both versions with the version of the programs.
 version: 0.10.0
 appVersion: 0.10.0
 kubeVersion: ">=1.30.0-0"

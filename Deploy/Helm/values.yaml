@@ -13,7 +13,7 @@ replicas: 3
 locations: []
 
 image:
-  # The repository to which you pushed the image that Deploy/package builds.
+  # The repository to which you pushed the Warbler image.
   repository: localhost/warbler
   # Default: the version of the chart.
   tag: ""

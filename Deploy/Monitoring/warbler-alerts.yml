@@ -1,5 +1,5 @@
 # Prometheus alert rules for Warbler. `warbler guide Monitor` explains how to install them.
-# Tests/EndToEnd/Documentation/write-reference generates this file from AlertCatalogue.swift.
+# This file is generated from AlertCatalogue.swift.
 #
 # Use one scrape job per cluster, with a name that starts with "warbler". The rules group the nodes
 # of a cluster by the job label.

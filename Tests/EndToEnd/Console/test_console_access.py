@@ -23,7 +23,7 @@ PAGES = {
     "security": "security.read", "security/ip-rules": "access.read", "security/approvals": "approvals.read",
     "security/keys": "cluster.read", "security/tokens": "tokens.manage",
     "audit": "audit.read", "audit/show": "audit.read", "settings": "cluster.read", "policies": "cluster.read",
-    "integrations": "integrations.read",
+    "integrations": "integrations.read", "help": None,
 }  # fmt: skip
 #: Action → (permission, the command that the audit log names), in an order in which all actions succeed.
 ACTIONS = {
@@ -107,7 +107,7 @@ MENUS = {
 
 
 def _has(role, permission):
-    return PERMISSIONS[permission][0].split()[ROLES.index(role)] != "-"
+    return permission is None or PERMISSIONS[permission][0].split()[ROLES.index(role)] != "-"
 
 
 def _registered(kind):
@@ -232,7 +232,7 @@ def test_each_role_sees_and_can_do_exactly_what_the_permission_table_says(contex
         eventually(lambda: "Test alert" in sessions["owner"].get("alerts", node=console.node).text, "the alert is open")
         window, offered[role] = console.window(session, ""), set()
         menu = window.run("[...document.querySelectorAll('.sidebar a:not(.count)')].map(each => each.innerText)")
-        assert ", ".join(menu) == MENUS[role], role
+        assert ", ".join(menu) == f"{MENUS[role]}, Help", role
         assert "Access denied" not in window.text, f"the start page of {role}"
         for path, permission in PAGES.items():
             window.open(f"{CONSOLE}/{objects['owner'].parameters(path)[0]}")

@@ -126,6 +126,7 @@ def test_one_node_needs_only_a_server_name_and_survives_down_and_a_restore(conte
     status = single.exec("warbler", "cat", "/proc/1/status", "/proc/1/mounts").stdout
     assert "Uid:\t991\t" in status and "CapBnd:\t0000000000000000" in status and "NoNewPrivs:\t1" in status
     assert re.search(r"^\S+ / \S+ ro,", status, re.M), status
+    assert "warbler backup start" in single.exec("warbler", "warbler", "guide", "BackUp").stdout
     _check_first_owner(single, "warbler")
     ben, room = _user_with_room(single, "warbler")
     ben.send(room, "1", "first")

@@ -64,6 +64,10 @@ def test_packages_unit_and_sbom_are_valid(context):
     for name in ("warbler-alerts.yml", "Dashboards/overview.json"):
         shipped = root / "usr/share/warbler/monitoring" / name
         assert shipped.read_text() == (REPOSITORY / "Deploy/Monitoring" / name).read_text()
+    _run("diff", "--recursive", REPOSITORY / "Specs", root / "usr/share/doc/warbler-cli/guides")
+    # Minimal Debian systems do not install this directory.
+    _run("rm", "--recursive", root / "usr/share/doc")
+    assert "warbler backup start" in _run(root / "usr/bin/warbler", "guide", "BackUp")
     _check_unit(context, root)
     sbom = root / "usr/share/warbler/sbom/warbler.cdx.json"
     assert sbom.read_text() == next(output.glob("*.cdx.json")).read_text()

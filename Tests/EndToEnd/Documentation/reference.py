@@ -41,13 +41,17 @@ def _descendants(command):
         yield from _descendants(sub)
 
 
+def _guide_link(citation):
+    (page,) = DIRECTORY.parent.glob(f"[A-Z]*/{citation[1]}.md")
+    return f"[{page.stem}](../{page.parent.name}/{page.name}{citation[2] or ''})"
+
+
 def _inline(text):
-    """Converts help text to one line of Markdown. Code spans stay as they are, and page paths become links."""
+    """Converts help text to one line of Markdown. Code spans stay as they are, and cited guides become links."""
     parts = re.split(r"(`[^`]*`)", " ".join(text.split()))
     for index in range(0, len(parts), 2):
-        escaped = re.sub(r"[<*]", r"\\\g<0>", parts[index])
-        parts[index] = re.sub(r"\bSpecs/([\w/-]+\.md)", r"[\g<0>](../\1)", escaped)
-    return "".join(parts)
+        parts[index] = re.sub(r"[<*]", r"\\\g<0>", parts[index])
+    return re.sub(r"`warbler guide (\w+)(#[\w-]+)?`", _guide_link, "".join(parts))
 
 
 def _wrap(text, first="", rest=""):
@@ -248,9 +252,9 @@ def _duration(minutes):
 
 def _alert_rules():
     rules = [rule for alert in data()["alerts"] for rule in alert["rules"]] + data()["prometheus_only"]
-    text = f"""\
-# Prometheus alert rules for Warbler. Specs/HowTo/Monitor.md explains how to install them.
-# {COMMAND} generates this file from AlertCatalogue.swift.
+    text = """\
+# Prometheus alert rules for Warbler. `warbler guide Monitor` explains how to install them.
+# This file is generated from AlertCatalogue.swift.
 #
 # Use one scrape job per cluster, with a name that starts with "warbler". The rules group the nodes
 # of a cluster by the job label.
@@ -267,7 +271,7 @@ groups:
                 f"  labels: {{severity: {rule['severity']}}}",
                 "  annotations:",
                 f"    summary: {rule['summary']}",
-                f"    runbook: Specs/Reference/Runbook.md#{rule['name'].lower()}",
+                f"    runbook: warbler guide Runbook#{rule['name'].lower()}",
             ]
             text += textwrap.indent("\n".join(lines), " " * 6) + "\n\n"
     return text.removesuffix("\n")

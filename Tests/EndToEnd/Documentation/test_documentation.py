@@ -54,6 +54,14 @@ def test_every_link_resolves():
     ])  # fmt: skip
 
 
+def test_guides_link_only_to_files_that_the_packages_contain():
+    guides = ROOT / "Specs"
+    _assert_none([
+        (page, str(target)) for page in guides.rglob("*.md") for target, _ in pages.links(page)
+        if not target.is_relative_to(guides)
+    ])  # fmt: skip
+
+
 def test_every_page_is_reachable_from_the_readme():
     reached = {ROOT / "README.md"}
     for _ in range(2):

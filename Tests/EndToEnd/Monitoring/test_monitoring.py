@@ -45,7 +45,7 @@ def test_every_alert_rule_has_a_passing_unit_test_and_a_runbook_entry():
     entries = re.findall(r"^### (\w+)\n\n\*\*(\w+)\.\*\*", (REPOSITORY / runbook).read_text(), re.MULTILINE)
     assert sorted(entries) == sorted((rule["alert"], rule["labels"]["severity"].capitalize()) for rule in RULES)
     for rule in RULES:
-        assert rule["annotations"]["runbook"] == f"{runbook}#{rule['alert'].lower()}"
+        assert rule["annotations"]["runbook"] == f"warbler guide Runbook#{rule['alert'].lower()}"
 
     # The unit tests supply their own series, so they would not notice a renamed metric.
     definitions = (REPOSITORY / "Sources/System/Observability/MetricNames.swift").read_text()

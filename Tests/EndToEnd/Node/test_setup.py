@@ -57,6 +57,7 @@ def test_owner_link_is_printed_until_the_server_has_an_owner(checkout):
 
 def test_logs_option_follows_no_link(checkout):
     _succeeds(checkout.run("--listen", f"127.0.0.1:{free_port()}"))
+    assert "warbler backup start" in checkout.cli("guide", "BackUp")
     (log,) = checkout.home.rglob("warbler*.log")
     (checkout.home / "private").write_text("a private file\n")
     log.unlink()

@@ -56,6 +56,7 @@ def test_broken_build_is_rolled_back_at_the_first_node_and_a_good_build_replaces
             client.get("/_matrix/client/versions")
 
     # The next run must not take the node of an interrupted upgrade for a healthy one.
+    (checkout.root / "Specs/README.md").write_text("The next index")
     command = [*checkout.as_user, checkout.root / "Deploy/run"]
     with subprocess.Popen(command, stdin=subprocess.DEVNULL, stderr=subprocess.PIPE, text=True) as interrupted:
         assert any("has just become ready" in line for line in interrupted.stderr)
@@ -64,8 +65,11 @@ def test_broken_build_is_rolled_back_at_the_first_node_and_a_good_build_replaces
     assert processes()[1:] == before[1:]
     await_version(version)
 
+    assert checkout.cli("guide").startswith("# Warbler documentation")
+
     build_in_checkout(checkout, Release.NEXT)
     assert run("--observe", "2").count("Upgrading the node") == size
+    assert checkout.cli("guide") == "The next index\n"
     await_version("0.10.1-test")
     assert filecmp.cmp(installed.with_suffix(".previous"), binary("warblerd"), shallow=False)
     run("--uninstall")

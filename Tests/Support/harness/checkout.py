@@ -16,7 +16,8 @@ def create_checkout(root):
     root.mkdir(mode=0o700)
     for name in ("Sources", ".build-server"):
         (root / name).mkdir()
-    shutil.copytree(ROOT / "Deploy", root / "Deploy")
+    for name in ("Deploy", "Specs"):
+        shutil.copytree(ROOT / name, root / name)
     (root / "Package.swift").touch()
     for name in ("warblerd", "warbler"):
         # The user may have no access to the real checkout, so a symbolic link would not work.
