@@ -203,7 +203,7 @@ let package = Package(
         // MARK: Network
         effectful(
             "Network/Egress",
-            ["Configuration", "NIOCore", "NIOHTTP1", "NIOPosix", "NIOSSL"]
+            ["CCurl", "Configuration", "NIOCore", "NIOHTTP1", "NIOPosix", "NIOSSL"]
         ),
         effectful(
             "Network/HTTPService",
@@ -297,6 +297,7 @@ let package = Package(
         library("CLibraries/CBuildInfo"),
         library("CLibraries/CCMark", linking: ["cmark"]),
         library("CLibraries/CCipher", linking: ["crypto", "argon2"]),
+        library("CLibraries/CCurl", linking: ["curl"]),
         library("CLibraries/CFido", linking: ["fido2", "crypto"]),
         library("CLibraries/CICU", linking: ["icuuc", "icui18n"]),
         library("CLibraries/CLDAP", linking: ["ldap", "lber"]),

@@ -37,6 +37,10 @@ package struct GatewaySettings: Sendable {
     package var allowsPrivatePushGateways: Bool
     /// The proxy and the allowlist for outbound requests.
     package var outbound: EgressPolicy
+    /// The client of the SMTP server, or nil if email is not configured.
+    package var smtp: SMTPClient?
+    /// The language tag of email to users whose language is unknown.
+    package var emailLanguage: String
 
     /// The OIDC providers with which users can log in.
     package var openIDProviders: [OpenIDProvider]
@@ -97,6 +101,8 @@ package struct GatewaySettings: Sendable {
             )
         }
         outbound = EgressPolicy(configuration.outbound)
+        smtp = SMTPClient(configuration)
+        emailLanguage = configuration.email.language
         allowsPrivatePushGateways = !configuration.push.allowedPrivateNetworks.isEmpty
         passwordCost = PasswordCost(
             passes: UInt32(configuration.passwords.passes),

@@ -4,6 +4,7 @@ extension Configuration {
     package struct Alerts: Sendable, Equatable {
         package var webhookURL: Secret?
         package var heartbeatURL: Secret?
+        package var emailAddresses: [String] = []
         /// The localparts of the members of the alerts room.
         package var roomMembers: [String] = []
     }
@@ -34,6 +35,14 @@ extension ConfigurationSchema {
                 One node sends a GET request every minute while the cluster has a quorum. The URL
                 may have a private address, and the outbound settings apply. With null, no requests
                 are sent.
+                """
+            ),
+            .texts(
+                "alerts.email_addresses",
+                \.alerts.emailAddresses,
+                """
+                Up to 20 addresses that receive an email when an alert fires or resolves. These
+                messages require `email.smtp_url`, and are sent even without a quorum.
                 """
             ),
             Setting<Configuration>(

@@ -41,8 +41,8 @@ extension ConfigurationSchema {
         name: "outbound",
         documentation: """
             HTTP requests from this node to push gateways, OIDC providers, backup storage and
-            previewed websites. A host in these lists is a name, an IP address, or a wildcard such
-            as "*.example.org".
+            previewed websites, and connections to the SMTP server. A host in these lists is a name,
+            an IP address, or a wildcard such as "*.example.org".
             """,
         settings: [
             .optionalText(
@@ -52,7 +52,8 @@ extension ConfigurationSchema {
                 The URL of an HTTP proxy, such as http://proxy.example.org:3128. With null, the
                 node connects directly. To prevent requests to private addresses, the node resolves
                 each host and gives the proxy an IP address. The proxy receives only the names of
-                OIDC issuers and the names that `outbound.allowed_hosts` lists without a wildcard.
+                OIDC issuers and of the SMTP server, and the names that `outbound.allowed_hosts`
+                lists without a wildcard.
                 """,
                 check: checkProxy
             ),
@@ -73,7 +74,8 @@ extension ConfigurationSchema {
                 "outbound.allowed_hosts",
                 \.outbound.allowedHosts,
                 """
-                The only push gateways, OIDC hosts and previewed websites that the node contacts.
+                The only push gateways, OIDC hosts, SMTP servers and previewed websites that the
+                node contacts.
                 With an empty list, users can register a push gateway on any public host. The list
                 does not permit private addresses, and it does not restrict backup targets.
                 """

@@ -31,7 +31,7 @@ extension Configuration {
             [
                 server.registrationTokenFile, calls.turnSecretFile, ldap.bindPasswordFile,
                 audit.syslogIdentityFile, cluster.joinSecretFile, outbound.proxyCredentialsFile,
-                logging.syslogIdentityFile,
+                logging.syslogIdentityFile, email.passwordFile,
             ] + listen.map(\.tlsKeyFile) + openIDProviders.map(\.clientSecretFile)
         return [data.directory, keys.path] + optional.compactMap { $0 }
     }

@@ -12,6 +12,7 @@ extension Configuration {
             "server.refresh_token_grace_seconds", "server.max_session_age_seconds",
             "server.session_idle_timeout_seconds",
             "cluster.max_auth_staleness_seconds", "outbound.allowed_hosts",
+            "email.smtp_url", "email.from", "email.language",
             "ldap.base", "ldap.filter", "ldap.username_attribute", "ldap.id_attribute",
             "ldap.group_filter", "ldap.group_base",
             "ldap.roles", "branding.name", "cluster.auto_finalize",

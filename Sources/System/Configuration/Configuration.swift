@@ -13,6 +13,7 @@ package struct Configuration: Sendable, Equatable {
     package var network = Network()
     package var outbound = Outbound()
     package var push = Push()
+    package var email = Email()
     package var data = DataSection()
     package var keys = Keys()
     package var partitions = Partitions()

@@ -278,6 +278,7 @@ struct ConfigurationLoader {
         checkSeeds()
         checkProviders()
         checkLDAP()
+        checkEmail()
         checkLogin()
         checkListeners()
         checkKeys()
@@ -324,6 +325,8 @@ struct ConfigurationLoader {
         )
         configuration.outbound.proxyCredentialsFile =
             configuration.outbound.proxyCredentialsFile.map(resolved)
+        configuration.email.authorityFile = configuration.email.authorityFile.map(resolved)
+        configuration.email.passwordFile = configuration.email.passwordFile.map(resolved)
         configuration.ldap.authorityFile = configuration.ldap.authorityFile.map(resolved)
         configuration.ldap.bindPasswordFile = configuration.ldap.bindPasswordFile.map(resolved)
         for index in configuration.listen.indices {

@@ -15,7 +15,7 @@ package enum ConfigurationSchema {
     package static let sections: [Section] = [
         server, branding, permissions, network, outbound, push, data, keys, partitions, cluster,
         storage, login, passwords,
-        ldap, audit, approvals, detection, alerts,
+        ldap, audit, approvals, detection, email, alerts,
         limits, rateLimits, calls, media, search, mcp, logging, metrics, admin,
     ]
 
