@@ -11,6 +11,10 @@ package struct Branding: Sendable {
     package let logoPath: String
     /// The email address or URL at which users get help.
     package let supportContact: String?
+    /// The URL of the landing page, without scheme and host. It ends with a slash.
+    package let homePath: String
+    /// The URL of the organisation's web client.
+    package let chatURL: String?
 
     /// Whether `supportContact` is a URL.
     package var hasSupportPage: Bool { supportContact?.hasPrefix("https://") == true }
@@ -23,6 +27,8 @@ package struct Branding: Sendable {
         logo = branding.logo.map { Logo(bytes: $0.bytes, mediaType: $0.mediaType) } ?? .warbler
         logoPath = "\(base)/_matrix/client/unstable/warbler/logo?v=\(logo.version)"
         supportContact = branding.supportContact
+        homePath = "\(base)/"
+        chatURL = configuration.webClient.url
     }
 
     /// An image and its media type.

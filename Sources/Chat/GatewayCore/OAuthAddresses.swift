@@ -1,4 +1,7 @@
+import Homeserver
 package import MatrixModel
+import Primitives
+import Queries
 
 /// The URLs of the OAuth endpoints. They are all below `/_matrix/client`, which every reverse proxy
 /// already forwards.
@@ -22,6 +25,26 @@ extension GatewaySettings {
     /// The OAuth URLs, or nil if OAuth is not advertised or the server has no public base URL.
     package var oauth: OAuthAddresses? {
         isOAuthAdvertised ? publicBaseURL.map { OAuthAddresses(base: $0) } : nil
+    }
+
+    /// A link that opens Element on a phone, or its app store page, with this server selected. It
+    /// is nil if other machines cannot reach this server.
+    package var phoneLink: String? {
+        guard publicBaseURL?.hasPrefix("https://") == true else { return nil }
+        return "https://mobile.element.io/element/?account_provider=\(serverName)"
+    }
+}
+
+extension Gateway {
+    /// Whether links may use short paths such as `/account`, which release 0.9.0 does not serve.
+    package var hasShortPaths: Bool {
+        ((try? reading.localIntegrations().featureLevel()) ?? .first) >= .integrations
+    }
+
+    /// Returns the URL of a page below `APIPrefixes.pages`, or nil if the login pages are disabled.
+    package func pageURL(_ page: String) -> String? {
+        guard let oauth = settings.oauth, let base = settings.publicBaseURL else { return nil }
+        return (hasShortPaths ? base + "/" : oauth.issuer) + page
     }
 }
 

@@ -32,6 +32,14 @@ extension Call {
 }
 
 extension GatewaySettings {
+    /// Throws `M_INVALID_PARAM` unless a display name from a form or a file is one line of text.
+    package func checkAssignedName(_ name: String) throws(MatrixError) {
+        try checkProfile(displayName: name)
+        guard !name.isEmpty,
+            !name.unicodeScalars.contains(where: { $0.properties.generalCategory == .control })
+        else { throw .invalidParam("A display name must be one line of text.") }
+    }
+
     /// Throws `M_INVALID_PARAM` if a display name or an avatar URL exceeds its size limit, or if
     /// the URL is neither empty nor an `mxc://` URI.
     package func checkProfile(

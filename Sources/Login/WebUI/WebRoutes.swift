@@ -28,6 +28,6 @@ extension Endpoint {
     fileprivate static let pages: [Endpoint] = [
         loginPage, loginForm, registrationForm, singleSignOn, namedSingleSignOn, legacyLoginPage,
         confirmationPage, confirmPage, accountPage, accountForm, accountLink, accountLinkForm,
-        toProvider, fromProvider, afterProvider, providerLogout, landingPage, logo,
+        invitationLink, toProvider, fromProvider, afterProvider, providerLogout, landingPage, logo,
     ]
 }

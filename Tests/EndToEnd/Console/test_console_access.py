@@ -39,6 +39,7 @@ ACTIONS = {
     "users/kind": ("users.manage", "user.edit"),
     "users/link": ("users.manage", "user.link"),
     "users/import": ("users.manage", "user.import"),
+    "users/email-links": ("users.manage", "user.sign-in-links"),
     "users/sign-in-links": ("users.manage", "user.sign-in-links"),
     "users/role": ("roles.assign", "role.assign"),
     "users/reset": ("users.support", "user.recover"),
@@ -161,6 +162,8 @@ class Objects:
             "users/link": ({"name": user}, {"provider": "none", "subject": "1"}),
             "users/import": ({}, {"csv": f"username\nimported-{self.name}"}),
             "users/sign-in-links": ({}, {}),
+            # Email is off, so a permitted role receives status 400.
+            "users/email-links": ({}, {}),
             "users/role": ({"name": user}, {"role": "bot"}),
             "users/deactivate": ({"name": user}, {"confirmation": user}),
             "users/group": ({"group": "all-staff"}, {}),
@@ -255,7 +258,8 @@ def test_each_role_sees_and_can_do_exactly_what_the_permission_table_says(contex
                 expected = 403, 403
                 denials.add((session.user, command))
             else:
-                expected = 200, {"cluster/remove": 202, "rooms/lift-hold": 202, "rooms/appoint": 202, "rooms/redact": 202,
+                expected = 200, {"users/email-links": 400,
+                                 "cluster/remove": 202, "rooms/lift-hold": 202, "rooms/appoint": 202, "rooms/redact": 202,
                                  "integrations/revoke-agent": 404, "users/link": 400}.get(path, 200)
             if (form.status, result.status) != expected:
                 mismatches.append(f"{role} at {path}: {form.status}, {result.status}: {result.text}")

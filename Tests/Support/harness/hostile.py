@@ -203,7 +203,7 @@ _FORMS = {
     ],
     "POST /warbler/login": [{"login": "LOGIN", "user": "a", "password": "a", "answer": "", "code": "", "recovery": ""}],
     "POST /warbler/register": [{"login": "LOGIN", "answer": "register", "user": "a", "password": "a", "token": "a"}],
-    "POST /warbler/link": [{"token": "a", "password": "a"}],
+    "POST /warbler/link": [{"token": "a", "password": "a", "display_name": "a"}],
     "POST /warbler/device": [{"client_id": "warbler"}],
     "POST /warbler/revoke": [{"token": "a"}],
     "POST /warbler/logout/{provider}": [{"logout_token": "a"}],
@@ -235,7 +235,7 @@ def valid_requests():
         known = [by_path[endpoint.method, path] for path in endpoint.templates if (endpoint.method, path) in by_path]
         template = known[0].path.strip() if known else endpoint.templates[-1]
         name = f"{endpoint.method} {endpoint.path}"
-        if "/org.matrix." in template:
+        if "/org.matrix." in template or "/unstable/warbler/" in template:
             name = f"{endpoint.method} {template.partition('/unstable')[2]}"
         query = known[0].query if known else _PAGE_FIELDS if "/warbler/" in template else ["pos", "from", "access_token"]
         sample = known[0].body if known else None

@@ -1,9 +1,11 @@
-import Configuration
 import Accounts
+import Configuration
 import GatewayCore
 import GatewayTestSupport
 import Homeserver
 import MatrixModel
+import Primitives
+import Queries
 import Testing
 
 /// Tests of account locking, invitation and recovery links, legacy SSO login and registration on
@@ -65,6 +67,34 @@ struct AccessTests {
             browser.page.expect(400)
             try await browser.open(["token": String(text.dropLast()) + "A"], at: "link")
             browser.page.expect(400)
+        }
+    }
+
+    @Test("Only the chosen password completes an invitation that was interrupted, and only once")
+    func interruptedInvitation() async throws {
+        try await TestServer.run { server in
+            let accounts = AccountAdministration(server.accounts)
+            let link = try await accounts.invite("carol", email: "carol@corp.example")
+            let text = String(link.drop { $0 != "=" }.dropFirst())
+            let (user, row) = try #require(try await accounts.invitations().first)
+            let fields = ["token": text, "password": "horse battery staple"]
+            var browser = Browser(server)
+            try await browser.open(["token": text], at: "link")
+            try await browser.send(fields, to: "link")
+            // These commands leave the state of a crash directly after the account's creation.
+            let invitation = SetInvitation(InvitationSet(userID: user, row: row))
+            _ = try await server.gateway.perform(.setInvitation(invitation), in: .control)
+            try await EmailDirectory(server.accounts).set(nil, of: accounts.find("carol"))
+            try await browser.send(
+                ["token": text, "password": "another long password"],
+                to: "link"
+            )
+            browser.page.expect(403)
+            for status in [303, 400] {
+                try await browser.send(fields, to: "link")
+                browser.page.expect(status)
+            }
+            #expect(try await accounts.find("carol").email() == "carol@corp.example")
         }
     }
 

@@ -234,7 +234,7 @@ struct AuthorizationCodeTests {
         let purposes: [PageLogin.Purpose] = [
             .client(name: "Pigeon", try request()),
             .legacyClient(try #require(RedirectAddress(legacyClient: "element://vector/"))),
-            .account(.crossSigningReset),
+            .account(.crossSigningReset), .account(.welcome),
             .account(.proposal(id: "0a")),
             .console,
             .confirmation(.init(userID: "@a:t", name: [1], action: "POST /a")),

@@ -15,7 +15,7 @@ struct LandingPageTests {
             #expect(page.text.contains("<code>https://chat.example.org/&lt;b&gt;</code>"))
             #expect(!page.text.contains("<b>"))
             #expect(page.text.contains("<svg"))
-            #expect(page.text.contains("/warbler/account"))
+            #expect(page.text.contains("/account\""))
             let head = page.head.lowercased()
             #expect(head.contains("default-src 'none'"))
             #expect(head.contains("frame-ancestors 'none'"))
@@ -34,7 +34,7 @@ struct LandingPageTests {
             page.expect(200)
             #expect(page.text.contains("<code>http://chat.example.org</code>"))
             #expect(page.text.contains("ask the administrator"))
-            #expect(!page.text.contains("/warbler/account"))
+            #expect(!page.text.contains("/account\""))
         }
     }
 

@@ -20,6 +20,8 @@ extension AccountAdministration {
         _ name: String,
         role: Role = .user,
         kind: AccountKind? = nil,
+        email: String? = nil,
+        groups: [UserGroupID] = [],
         by creator: UserID? = nil,
         serviceToken: String? = nil
     ) async throws -> String {
@@ -34,6 +36,13 @@ extension AccountAdministration {
             throw MatrixError(.userInUse, "User \(user) already exists.\(remedy)")
         }
         if role.invitationLevel > .first { try checkFinalized("An invitation with this role") }
+        guard groups.count <= AccountLink.groupsMax else {
+            throw MatrixError.invalidParam("Specify at most \(AccountLink.groupsMax) groups.")
+        }
+        var address: EmailAddress?
+        if let email {
+            address = try await AccountProvisioning(as: roles).unusedAddress(email, for: user)
+        }
         let lifetime = UInt64(Self.invitationDays) * 24 * Self.hour
         var row = InvitationRow(
             serial: gateway.node.random(7).reduce(0) { $0 << 8 | UInt64($1) },
@@ -49,7 +58,9 @@ extension AccountAdministration {
                 invitedRole: role,
                 passwordVersion: row.serial,
                 creator: creator,
-                serviceToken: serviceToken
+                serviceToken: serviceToken,
+                email: address,
+                groups: groups
             ),
             for: lifetime
         )
@@ -59,8 +70,51 @@ extension AccountAdministration {
         return text
     }
 
-    /// Assigns the role of a verified invitation to the account that the invitation has created.
-    package func assignRole(of link: AccountLink) async throws {
+    /// Gives an account its display name and the address, groups and role of its verified link.
+    ///
+    /// The invitation is deleted last, so that its user can repeat an interrupted setup. An address
+    /// that another account has taken in the meantime and deleted groups are skipped.
+    package func completeSetup(by link: AccountLink, displayName: String) async throws {
+        let user = link.userID
+        if !displayName.isEmpty { try await accounts.setDisplayName(displayName, of: user) }
+        guard link.kind == .invitation else { return }
+        do {
+            if let text = link.email?.raw,
+                let address = try await AccountProvisioning(as: roles).unusedAddress(
+                    text,
+                    for: user
+                )
+            {
+                try await EmailDirectory(accounts).set(address, of: find(user.raw))
+            }
+        } catch let error as MatrixError where error.code == .userInUse {}
+        if !link.groups.isEmpty {
+            let groups = try await gateway.reading.latestGroups().groups().filter {
+                $0.source == .local && link.groups.contains($0.id)
+            }
+            let event = AuditEvent("group.add", actor: link.creator, subject: user)
+            try await AuditScope.recording(event) {
+                try await GroupAdministration(gateway).commit(
+                    adding: groups.map { (user, $0) },
+                    removing: []
+                )
+            }
+        }
+        try await assignRole(of: link)
+        _ = try await AuditScope.recording(nil) { try await deleteInvitation(of: user) }
+    }
+
+    /// Returns false if there was no invitation.
+    private func deleteInvitation(of user: UserID) async throws -> Bool {
+        do {
+            try await setInvitation(of: user, to: nil)
+            return true
+        } catch let error as MatrixError where error.code == .notFound {
+            return false
+        }
+    }
+
+    private func assignRole(of link: AccountLink) async throws {
         guard let role = link.invitedRole, role != .user, role != .owner else { return }
         let event = AuditEvent("role.assign", actor: link.creator, subject: link.userID)
         try await gateway.retryingOnConflict {
@@ -85,13 +139,14 @@ extension AccountAdministration {
     /// Makes the invitation link for `name` invalid, and returns the user ID.
     package func revokeInvitation(_ name: String) async throws -> UserID {
         let user = try userID(name)
-        try await setInvitation(of: user, to: nil)
+        let existed = try await deleteInvitation(of: user)
         guard try await gateway.account(user) == nil else {
             throw MatrixError(
                 .userInUse,
                 "User \(user) already exists. To block the account, run `warbler user lock`."
             )
         }
+        guard existed else { throw MatrixError.notFound("There is no invitation for \(user).") }
         return user
     }
 
@@ -270,7 +325,8 @@ extension AccountAdministration {
         _ link: AccountLink,
         for milliseconds: UInt64
     ) async throws -> String {
-        guard let oauth = gateway.settings.oauth else {
+        let page = link.kind != .recovery && gateway.hasShortPaths ? "invite" : "link"
+        guard let url = gateway.pageURL(page) else {
             throw MatrixError.invalidParam(
                 """
                 Cannot create the link, because the server has no login page. Set \
@@ -290,6 +346,6 @@ extension AccountAdministration {
         )
         let hash = CredentialHash(.accountLink, of: link.userID, text.utf8)
         try await IssuedCredentials(gateway.commands).recordIssue(of: hash, until: end)
-        return oauth.issuer + "link?token=" + text
+        return url + "?token=" + text
     }
 }

@@ -16,6 +16,13 @@ package struct AccountLink: Sendable, Hashable {
         case firstSignIn = 3
     }
 
+    /// The relative URL of the page "Your account is ready".
+    package static let welcomePage = "account?view=welcome"
+    /// The maximum number of groups in an invitation.
+    package static let groupsMax = 20
+    /// The bit of the kind's byte that marks a link with an address and groups (feature level 2).
+    private static let detailsFlag: UInt8 = 0x80
+
     package let kind: Kind
     package let userID: UserID
     /// The role that the link grants, or nil if it is not an invitation.
@@ -31,6 +38,10 @@ package struct AccountLink: Sendable, Hashable {
     /// The ID of the service token that created the link. The link works only while that token is
     /// valid and its role permits the link.
     package var serviceToken: String?
+    /// The address that an invited account receives.
+    package var email: EmailAddress?
+    /// The local groups that an invited account joins.
+    package var groups: [UserGroupID] = []
 
     package func sealed(
         by codec: EncryptedTokenCodec,
@@ -38,10 +49,16 @@ package struct AccountLink: Sendable, Hashable {
         nonce: [UInt8]
     ) -> String {
         var writer = ByteWriter(reserving: 128)
-        writer.u8(kind.rawValue)
+        let hasDetails = email != nil || !groups.isEmpty
+        writer.u8(kind.rawValue | (hasDetails ? Self.detailsFlag : 0))
         writer.string(userID)
         writer.u8((invitedRole ?? .user).invitationNumber)
         writer.varint(passwordVersion)
+        if hasDetails {
+            writer.string(email?.raw ?? "")
+            writer.u8(UInt8(groups.count))
+            for group in groups { writer.string(group) }
+        }
         if let creator {
             writer.string(creator)
             writer.varint(creatorRevocations)
@@ -55,11 +72,23 @@ package struct AccountLink: Sendable, Hashable {
     {
         guard let token = codec.open(text.utf8, now: now) else { return nil }
         var reader = ByteReader(token.content)
-        guard let number = try? reader.u8(), let kind = Kind(rawValue: number),
+        guard let number = try? reader.u8(), let kind = Kind(rawValue: number & ~detailsFlag),
             let userID: UserID = try? reader.string(),
             let role = try? Role(invitationNumber: reader.u8()),
             let version = try? reader.varint()
         else { return nil }
+        var email: EmailAddress?
+        var groups: [UserGroupID] = []
+        if number & detailsFlag != 0 {
+            guard let address: String = try? reader.string(), let count = try? reader.u8() else {
+                return nil
+            }
+            email = EmailAddress(address)
+            for _ in 0..<count {
+                guard let group: UserGroupID = try? reader.string() else { return nil }
+                groups.append(group)
+            }
+        }
         return Self(
             kind: kind,
             userID: userID,
@@ -67,7 +96,9 @@ package struct AccountLink: Sendable, Hashable {
             passwordVersion: version,
             creator: try? reader.string(),
             creatorRevocations: (try? reader.varint()) ?? 0,
-            serviceToken: try? reader.string()
+            serviceToken: try? reader.string(),
+            email: email,
+            groups: groups
         )
     }
 }

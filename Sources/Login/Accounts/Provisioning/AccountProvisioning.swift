@@ -76,10 +76,7 @@ package struct AccountProvisioning: Sendable {
         }
         var change = AccountChange(userID: user, isNew: account == nil)
         if let name = details.displayName, try name != account?.profile().displayName {
-            try gateway.settings.checkProfile(displayName: name)
-            guard !name.isEmpty,
-                !name.unicodeScalars.contains(where: { $0.properties.generalCategory == .control })
-            else { throw MatrixError.invalidParam("A display name must be one line of text.") }
+            try gateway.settings.checkAssignedName(name)
             change.displayName = name
         }
         if let text = details.email {
@@ -181,7 +178,7 @@ package struct AccountProvisioning: Sendable {
     }
 
     /// Parses an address that no other account has. Returns nil if `user` already has it.
-    private func unusedAddress(_ text: String, for user: UserID) async throws -> EmailAddress? {
+    func unusedAddress(_ text: String, for user: UserID) async throws -> EmailAddress? {
         guard let address = EmailAddress(text) else {
             throw MatrixError.invalidParam(
                 "The email address is not valid. Use the form name@example.org, in ASCII."
@@ -227,8 +224,10 @@ package struct AccountProvisioning: Sendable {
         try administration.checkFinalized("A sign-in link")
         let account = try await administration.find(user.raw)
         guard try account.awaitsFirstSignIn else { return nil }
-        if let oauth = gateway.settings.oauth, try !account.factors().identities.isEmpty {
-            return oauth.issuer + "account"
+        if let url = gateway.pageURL(AccountLink.welcomePage),
+            try !account.factors().identities.isEmpty
+        {
+            return url
         }
         let holder = try await RoleDirectory(gateway).holder(user)
         try await roles.require(.manageUsers, on: holder)

@@ -29,6 +29,8 @@ package struct PageLogin: Sendable, Hashable {
     package enum Account: Sendable, Hashable {
         case everything
         case crossSigningReset
+        /// The page "Your account is ready". Release 0.9.0 reads it as `everything`.
+        case welcome
         /// The approval page for a message that an agent has proposed.
         case proposal(id: String)
     }
@@ -149,7 +151,7 @@ extension PageLogin.Purpose {
             writer.string(id)
         case .account(let section):
             writer.u8(3)
-            writer.u8(section == .crossSigningReset ? 1 : 0)
+            writer.u8(section == .crossSigningReset ? 1 : section == .welcome ? 2 : 0)
         case .confirmation(let confirmation):
             writer.u8(4)
             writer.string(confirmation.userID)
@@ -171,7 +173,11 @@ extension PageLogin.Purpose {
                 throw DecodeError.invalid("invalid redirect URI")
             }
             self = .legacyClient(address)
-        case 3: self = .account(try reader.u8() == 1 ? .crossSigningReset : .everything)
+        case 3:
+            let section = try reader.u8()
+            self = .account(
+                section == 1 ? .crossSigningReset : section == 2 ? .welcome : .everything
+            )
         case 16: self = .account(.proposal(id: try reader.string()))
         case 4:
             self = .confirmation(

@@ -47,6 +47,20 @@ extension Branding {
         "<span class=\"brand\"><img src=\"\(logoPath)\" alt=\"\"><span>\(name)</span></span>"
     }
 
+    /// Returns the button that opens the web client, if there is one.
+    func chatButton(in language: PageLanguage) -> HTML {
+        guard let chatURL else { return "" }
+        return "<a class=\"button\" href=\"\(chatURL)\">\(language.t("Open chat"))</a>"
+    }
+
+    /// Returns the links below every card, which ensure that no page is a dead end.
+    func footer(in language: PageLanguage) -> HTML {
+        """
+        <footer><p class="small"><a href="\(homePath)">\(language.t("Home page"))</a></p>\
+        \(supportLink(in: language))</footer>
+        """
+    }
+
     /// Returns the link to the support contact, if there is one.
     func supportLink(in language: PageLanguage) -> HTML {
         guard let contact = supportContact else { return "" }

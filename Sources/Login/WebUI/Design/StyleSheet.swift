@@ -99,6 +99,9 @@ package struct StyleSheet: Sendable {
         border-radius:.5rem;user-select:all}
         footer{margin-top:1.5rem;padding-top:.5rem;border-top:1px solid var(--rule)}
         footer>:last-child{margin-bottom:0}
+        body>footer{display:flex;flex-wrap:wrap;gap:.5rem 1.5rem;justify-content:center;\
+        margin-top:.75rem;border:0;overflow-wrap:anywhere}
+        body>footer p{margin:0}
         summary{margin-top:1rem}
         code{font-size:1rem}
         pre{padding:.75rem;background:var(--tint);border-radius:.5rem;white-space:break-spaces;\

@@ -66,13 +66,13 @@ package struct Page: Sendable {
 
     /// The complete document with its security headers.
     package var response: HTTPResponse {
-        let support: HTML = branding?.supportLink(in: language) ?? ""
+        let footer: HTML = branding?.footer(in: language) ?? ""
         let (style, body): (StyleSheet, HTML) =
             switch layout {
             case .form:
                 (
                     .form,
-                    "<header>\(branding?.html ?? "")</header><main>\n\(content)\n\(support)</main>"
+                    "<header>\(branding?.html ?? "")</header><main>\n\(content)\n</main>\(footer)"
                 )
             case .custom(let style): (style, content)
             }
@@ -221,11 +221,20 @@ enum PageError: Error, Sendable {
             case .badRequest(let details):
                 "<p>\(language.t("The app sent an invalid or unsupported request. Send these details to your administrator or the developer of the app:"))</p><p lang=\"en\"><code>\(details)</code></p>"
             }
+        let account =
+            (Branding.current?.homePath ?? "/") + "_matrix/client/unstable/warbler/account"
+        let next: HTML =
+            switch self {
+            case .stale, .linkExpired:
+                "<a class=\"button\" href=\"\(account)\">\(language.t("Sign in"))</a>"
+            case .noRole: "<a class=\"button\" href=\"\(account)\">\(language.t("My account"))</a>"
+            case .busy, .locked, .addressNotAllowed, .pagesDisabled, .badRequest: ""
+            }
         return Page(
             title: language.t("Unable to continue"),
             status: status,
             language: language,
-            content: "<h1>\(language.t("Unable to continue"))</h1>\(text)"
+            content: "<h1>\(language.t("Unable to continue"))</h1>\(text)\(next)"
         ).response
     }
 }

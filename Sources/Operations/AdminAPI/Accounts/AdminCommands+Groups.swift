@@ -257,7 +257,7 @@ extension AdminCommands {
         }
     }
 
-    private func editableGroup(
+    func editableGroup(
         _ name: String,
         from sources: [UserGroupRow.Source]
     ) throws(AdminFailure) -> UserGroupRow {

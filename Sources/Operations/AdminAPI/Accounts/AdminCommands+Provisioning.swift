@@ -2,6 +2,7 @@ import Accounts
 import AdminProtocol
 import GatewayCore
 import Homeserver
+import Localization
 import MatrixModel
 import Primitives
 import Projections
@@ -172,6 +173,15 @@ extension AdminCommands {
         }
     }
 
+    func invitationMailer(language tag: String?) throws(AdminFailure) -> InvitationMailer {
+        let language = tag.flatMap { PageLanguage(tag: $0) }
+        guard tag == nil || language != nil else {
+            let tags = PageLanguage.allCases.map(\.rawValue).joined(separator: ", ")
+            throw .badArgument("Specify one of these languages: \(tags).")
+        }
+        return InvitationMailer(accountService, language: language)
+    }
+
     func signInLinks(
         _ request: SignInLinksRequest,
         by caller: AdminCaller,
@@ -185,6 +195,30 @@ extension AdminCommands {
         let (provisioning, token) = (
             AccountProvisioning(as: roles(caller)), caller.serviceToken?.id
         )
+        let days = Int64(AccountAdministration.invitationDays)
+        if request.send == true {
+            try waiting { try Mailer(accountService).checkAvailable() }
+            let mailer = try invitationMailer(language: request.language)
+            let again = request.resend == true || request.name != nil
+            let outcomes = try inBatches(candidates, name: \.userID.raw, step: "sending", progress)
+            { account in
+                try await mailer.sendSignInLink(to: account, again: again) {
+                    try await provisioning.signInLink(of: account.userID, serviceToken: token)
+                }
+            }
+            guard request.name == nil || outcomes == [.queued] else {
+                throw .badArgument(
+                    "The account has no email address, is locked or is in use. See `warbler user show`."
+                )
+            }
+            var response = SignInLinksResponse(validDays: days, links: [])
+            response.emailed = Int64(outcomes.count { $0 == .queued })
+            response.alreadyEmailed = Int64(outcomes.count { $0 == .alreadySent })
+            response.notEmailed = zip(candidates, outcomes).filter { $0.1 == .skipped }.map {
+                $0.0.userID.raw
+            }
+            return response
+        }
         let links = try inBatches(candidates, name: \.userID.raw, step: "creating links", progress)
         {
             account -> SignInLink? in
@@ -206,10 +240,7 @@ extension AdminCommands {
                 "This account is not waiting for its first sign-in. Use `warbler user recover`."
             )
         }
-        return SignInLinksResponse(
-            validDays: Int64(AccountAdministration.invitationDays),
-            links: links
-        )
+        return SignInLinksResponse(validDays: days, links: links)
     }
 
     /// Runs `body` for all items with limited concurrency, and returns the results in order.

@@ -80,7 +80,7 @@ extension AdminCommands {
         return AccountResponse(
             userID: user,
             password: request.generatePassword ? password : nil,
-            phoneLink: phoneLink
+            phoneLink: gateway.settings.phoneLink
         )
     }
 
@@ -91,15 +91,6 @@ extension AdminCommands {
             throw .badArgument("Specify exactly one of these roles: \(names).")
         }
         return role
-    }
-
-    /// A link that opens Element on a phone, or its app store page, with this server selected. It
-    /// is nil if other machines cannot reach this server.
-    private var phoneLink: String? {
-        guard let url = configuration.server.publicBaseURL, url.hasPrefix("https://") else {
-            return nil
-        }
-        return "https://mobile.element.io/element/?account_provider=\(configuration.server.name)"
     }
 
     func resetPassword(
@@ -182,19 +173,34 @@ extension AdminCommands {
         let name = request.name
         let role = try initialRole(request.role, isOwner: request.admin)
         let kind = try AccountKind.parse(request.kind, expires: request.expires)
-        let link = try waiting { [accounts = administration(by: caller)] in
+        let mailer = try invitationMailer(language: request.language)
+        var groups: [UserGroupID] = []
+        for group in (request.groups ?? []).prefix(AccountLink.groupsMax + 1) {
+            groups.append(try editableGroup(group, from: [.local]).id)
+        }
+        let link = try waiting { [accounts = administration(by: caller), groups] in
             try await accounts.invite(
                 name,
                 role: role,
                 kind: kind,
+                email: request.email,
+                groups: groups,
                 by: caller.remoteUser,
                 serviceToken: caller.serviceToken?.id
             )
         }
-        return InvitationResponse(
+        var response = InvitationResponse(
             link: link,
             validDays: Int64(AccountAdministration.invitationDays)
         )
+        guard let text = request.email, let address = EmailAddress(text) else { return response }
+        response.emailed = Mailer(accountService).isAvailable
+        if response.emailed == true {
+            try waiting { [accounts] in
+                try await mailer.sendInvitation(link, to: address, for: accounts.userID(name))
+            }
+        }
+        return response
     }
 
     func listInvitations() throws(AdminFailure) -> InvitationListResponse {

@@ -108,6 +108,9 @@ struct ConsoleLayout {
             isLive
             ? "<span class=\"live\">\(c.t("Page refreshes automatically"))</span>"
             : ""
+        let chat: HTML? = call.policies.branding.chatURL.map {
+            "<a href=\"\($0)\">\(c.t("Open chat"))</a>"
+        }
         let (user, menu) = (c.holder.userID.raw, c.t("Menu"))
         return """
             <aside class="top" aria-label="\(c.t("Account and language"))">
@@ -117,6 +120,7 @@ struct ConsoleLayout {
             <div>\(HTML(joining: languages))</div></details>
             <details class="menu" name="menu" id="user-menu"><summary>\(Icon.account.html)<span>\(user)</span></summary>
             <div><p><strong>\(user)</strong><br><span class="small">\(c.name(of: c.holder.role))</span></p>
+            \(chat ?? "")
             <a href="\(call.accountPath)?ui_locales=\(c.language.rawValue)">\(c.t("My account"))</a>
             <form method="post" action="\(c.url("sign-out"))">\
             <input type="hidden" name="csrf" value="\(c.formToken)">\

@@ -17,7 +17,7 @@ extension ConsoleAction {
         silenceAlert, unsilenceAlert, drainNode, undrainNode, removeNode, runDrill,
         inviteUser, revokeInvitation, assignRole, recoverUser, endSessions, lockUser, unlockUser,
         suspendUser, unsuspendUser, deactivateUser, reactivateUser,
-        editUser, changeKind, linkUser, importUsers, signInLinks,
+        editUser, changeKind, linkUser, importUsers, signInLinks, emailSignInLinks,
         closeReport, quarantineFile, releaseFile, placeHold, liftHold, changeRetention,
         createGroup, renameGroup, deleteGroup, addGroupMembers, removeGroupMember, linkGroup,
         saveGroupLink, unlinkGroup, confirmRemovals, discardLocks,

@@ -81,7 +81,7 @@ private struct OverviewPage {
                 c.t("Open the chat"),
                 c.t("Users sign in to \(c.serverName) with a Matrix app such as Element."),
                 isDone: false,
-                [c.button(.signInLinks)]
+                [c.button(.emailSignInLinks), c.button(.signInLinks)]
             ),
         ]
         return c.card(c.t("First steps"), c.items(steps))

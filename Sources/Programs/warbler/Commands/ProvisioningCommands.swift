@@ -79,22 +79,43 @@ struct UserImport: ParsableCommand {
 struct UserSignInLinks: ParsableCommand {
     static let configuration = CommandConfiguration(
         commandName: "sign-in-links",
-        abstract: "Print the links with which imported users sign in for the first time.",
+        abstract: "Print or email the links with which imported users sign in for the first time.",
         discussion: """
             The output is a CSV file for a mail merge. It covers every account that has no \
             password and no administrative role, and has never signed in. A link lets its holder \
             choose the password, works once and expires after seven days. For an account with \
             single sign-on, the link only opens the login page. To revoke a user's links, run \
             `warbler user logout`.
+
+            With --send, the server emails the links instead. It skips the users whose earlier \
+            email has not expired, so you can repeat the command after an interruption or a \
+            further import.
             """
     )
 
-    @Argument(help: "Print only the link of this user.") var name: String?
+    @Argument(help: "Cover only this user.") var name: String?
+    @Flag(help: "Send each link to its user by email.") var send = false
+    @Flag(help: "Like --send, but include the users who have already been sent a link.")
+    var resend = false
+    @Option(help: "The language of the email, such as de. The default is `email.language`.")
+    var language: String?
     @OptionGroup var node: NodeOptions
 
     func run() throws {
-        let response = try node.call(\.userSignInLinks, SignInLinksRequest(name: name))
+        var request = SignInLinksRequest(name: name)
+        if send || resend {
+            (request.send, request.resend, request.language) = (true, resend, language)
+        }
+        let response = try node.call(\.userSignInLinks, request)
         guard !node.json, case .completed(let result) = response else { return node.show(response) }
-        Terminal.show(CSVWriter.text(result.table))
+        guard let emailed = result.emailed else {
+            return Terminal.show(CSVWriter.text(result.table))
+        }
+        Terminal.show(
+            "Emails queued: \(emailed). Already invited: \(result.alreadyEmailed ?? 0).\n"
+        )
+        for user in result.notEmailed ?? [] {
+            Terminal.note("Skipped \(user): the account has no email address or is locked.\n")
+        }
     }
 }

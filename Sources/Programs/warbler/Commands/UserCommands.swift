@@ -232,9 +232,9 @@ struct UserReactivate: ParsableCommand {
 struct UserInvite: ParsableCommand {
     static let configuration = CommandConfiguration(
         commandName: "invite",
-        abstract: "Print an invitation link with which a new user creates an account.",
+        abstract: "Print or email an invitation link with which a new user creates an account.",
         discussion: """
-            The user opens the link and chooses a password. The link is valid for seven days and \
+            The user enters a name and a password. The link is valid for seven days and \
             can be used once, only for this user name. Send it over a private channel, because \
             the link is all that is needed to create the account. The link works even if \
             registration is closed. The command requires the login page (see \
@@ -249,15 +249,30 @@ struct UserInvite: ParsableCommand {
     ) var name: String
     @OptionGroup var initial: RoleOptions
     @OptionGroup var kind: KindOptions
+    @Option(help: "The address of the account. It receives the link if the server can send email.")
+    var email: String?
+    @Option(help: "The language of the email, such as de. The default is `email.language`.")
+    var language: String?
+    @Option(help: "A local group that the account joins. Repeat the option for several groups.")
+    var group: [String] = []
     @OptionGroup var node: NodeOptions
 
     func run() throws {
+        // Release 0.9.0 would ignore these options. It has no groups.
+        if email != nil || !group.isEmpty { _ = try node.call(\.groupList) }
         var request = UserInviteRequest(name: name, admin: initial.admin, role: initial.role)
         (request.kind, request.expires) = try kind.arguments(for: node)
+        (request.email, request.language) = (email, language)
+        request.groups = group.isEmpty ? nil : group
         let response = try node.call(\.userInvite, request)
         node.show(response)
         guard !node.json, case .completed(let invitation) = response else { return }
-        Terminal.endWithQRCode(of: invitation.link)
+        if invitation.emailed == false {
+            Terminal.note(
+                "Email is off, so send the link yourself. See `warbler guide SendEmail`.\n"
+            )
+        }
+        if invitation.emailed != true { Terminal.endWithQRCode(of: invitation.link) }
     }
 }
 

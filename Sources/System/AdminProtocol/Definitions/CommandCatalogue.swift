@@ -43,7 +43,8 @@ package struct CommandCatalogue: Sendable {
     package let userInvite = AdminCommand<UserInviteRequest, Approvable<InvitationResponse>>(
         "user.invite", .manageUsers, .atomicWrite(Text("Invite user")),
         effect: .sensitive(.roleChange, when: { $0.assignsRole }), about: [.user("name")],
-        audited: ["admin", "role", "kind", "expires"], opens: .new)
+        audited: ["admin", "role", "kind", "expires", "groups", "language"], concealed: ["email"],
+        opens: .new)
     package let userEdit = AdminCommand<UserEditRequest, Approvable<UserEditResponse>>(
         "user.edit", .manageUsers, .atomicWrite(Text("Edit user")),
         effect: .sensitive(.passwordReset, when: { $0.has("email") }), about: [.user("name")],
@@ -54,9 +55,9 @@ package struct CommandCatalogue: Sendable {
         about: [.fixed("users")], audited: ["provider", "dry_run", "sign_in_changes"],
         concealed: ["csv"], opens: .existing, uploadBytesMax: UserImportRequest.encodedBytesMax)
     package let userSignInLinks = AdminCommand<SignInLinksRequest, Approvable<SignInLinksResponse>>(
-        "user.sign-in-links", .manageUsers, .write(Text("Download sign-in links")),
+        "user.sign-in-links", .manageUsers, .write(Text("Create sign-in links")),
         effect: .sensitive(.passwordReset), about: [.user("name"), .fixed("users")],
-        opens: .existing)
+        audited: ["send", "resend", "language"], opens: .existing)
     package let userLink = AdminCommand<UserLinkRequest, Approvable<UserLinkResponse>>(
         "user.link", .manageUsers, .atomicWrite(Text("Link identity")),
         effect: .sensitive(.passwordReset), about: [.user("name")],

@@ -79,6 +79,12 @@ package struct UserImportResponse: Codable, Sendable {
 /// The arguments of `user.sign-in-links`. Without `name`, the command covers all accounts.
 package struct SignInLinksRequest: Codable, Sendable {
     package let name: String?
+    /// Whether to send the links by email instead of returning them.
+    package var send: Bool?
+    /// Whether to include the users whose earlier email has not expired.
+    package var resend: Bool?
+    /// The language tag of the emails.
+    package var language: String?
     package init(name: String?) { self.name = name }
 }
 
@@ -97,6 +103,11 @@ package struct SignInLink: Codable, Sendable {
 package struct SignInLinksResponse: Codable, Sendable {
     package let validDays: Int64
     package let links: [SignInLink]
+    /// The number of queued emails. Only a request with `send` has this field and the next two.
+    package var emailed: Int64?
+    package var alreadyEmailed: Int64?
+    /// The users who have no address or are locked.
+    package var notEmailed: [String]?
     package init(validDays: Int64, links: [SignInLink]) {
         (self.validDays, self.links) = (validDays, links)
     }

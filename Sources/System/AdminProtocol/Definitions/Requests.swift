@@ -75,6 +75,12 @@ package struct UserInviteRequest: Codable, Sendable {
     package var kind: UserKind?
     /// The date or time at which an external account expires. It implies the kind `external`.
     package var expires: String?
+    /// The address of the new account. It receives the link if the server can send email.
+    package var email: String?
+    /// The language tag of the email.
+    package var language: String?
+    /// The names of the local groups that the new account joins.
+    package var groups: [String]?
     package init(name: String, admin: Bool = false, role: String? = nil) {
         (self.name, self.admin, self.role) = (name, admin, role)
     }

@@ -17,6 +17,8 @@ package struct AccountResponse: Codable, Sendable {
 package struct InvitationResponse: Codable, Sendable {
     package let link: String
     package let validDays: Int64
+    /// Whether an email was queued. It is absent if the request has no address.
+    package var emailed: Bool?
     package init(link: String, validDays: Int64) {
         (self.link, self.validDays) = (link, validDays)
     }

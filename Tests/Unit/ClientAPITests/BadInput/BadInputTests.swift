@@ -265,7 +265,8 @@ private func run(
             guard response.status >= 400 else { continue }
             let error = try? JSONValue(parsing: response.body)
             let isPage =
-                ["/warbler/", "/login/sso/", "/fallback/"].contains { attempt.path.contains($0) }
+                (["/warbler/", "/login/sso/", "/fallback/"].contains { attempt.path.contains($0) }
+                    || !attempt.path.hasPrefix("/_") && !attempt.path.hasPrefix("/."))
                 && response.body.starts(with: Array("<!doctype html>".utf8))
             let isMatrixError = error?["errcode"]?.string != nil && error?["error"]?.string != nil
             let isChallenge = response.status == 401 && error?["flows"] != nil

@@ -72,7 +72,9 @@ struct RejectedProposalTests {
 
     /// Returns the path without a prefix such as `/_matrix/client/r0`.
     private func short(_ template: String) -> String {
-        template.split(separator: "/", maxSplits: 3).last.map { "/" + $0 } ?? template
+        // The short path of a page has the same request as its long path.
+        guard template.hasPrefix("/_") else { return "/warbler" + template }
+        return template.split(separator: "/", maxSplits: 3).last.map { "/" + $0 } ?? template
     }
 
     /// Runs `body` on a server with an OIDC provider, because some requests come from the provider.

@@ -15,8 +15,8 @@ import Queries
 extension Endpoint {
     static let accountPage = Endpoint(
         .get,
-        "/warbler/account",
-        prefixes: ["/_matrix/client/unstable"],
+        "/account",
+        prefixes: APIPrefixes.pages,
         byHolderOf: .browserSession,
         counts: .request,
         work: .page { call in
@@ -24,6 +24,7 @@ extension Endpoint {
             let action = fields["action"].flatMap { AccountAction(rawValue: $0) }
             let language = PageLanguage(call, requested: fields["ui_locales"])
             if let id = fields["proposal"] { return try await call.proposalPage(id, in: language) }
+            if fields["view"] == "welcome" { return try await call.welcomePage(in: language) }
             guard let owner = try? call.base.credential(AccountOwner.self) else {
                 let place = action == .reset ? PageLogin.Account.crossSigningReset : .everything
                 var page = try await call.beginLogin(
@@ -42,8 +43,8 @@ extension Endpoint {
 
     static let accountForm = Endpoint(
         .post,
-        "/warbler/account",
-        prefixes: ["/_matrix/client/unstable"],
+        "/account",
+        prefixes: APIPrefixes.pages,
         byHolderOf: .browserSession,
         counts: .request,
         body: .filter,

@@ -57,7 +57,9 @@ struct AccountPages: Sendable {
                 <main>
                 <div class="title"><h1>\(language.t("My account"))</h1>
                 <p>\(language.t("Signed in as \(owner.authenticatedUser.userID.raw)"))\
-                \(console ?? "")</p>\(Branding.current?.supportLink(in: language) ?? "")</div>
+                \(console ?? "") · <a href="\(AccountLink.welcomePage)">\(language.t("Get the apps"))</a></p>
+                \(Branding.current?.supportLink(in: language) ?? "")
+                \(Branding.current?.chatButton(in: language) ?? "")</div>
                 <nav aria-label="\(language.t("My account"))">\(HTML(joining: links))</nav>
                 <div>\(message)
                 \(HTML(joining: cards))</div>

@@ -124,7 +124,9 @@ extension AccountCall {
     }
 
     /// The address of My account without scheme and host.
-    package var accountPath: String { basePath + "/_matrix/client/unstable/warbler/account" }
+    package var accountPath: String {
+        basePath + (gateway.hasShortPaths ? "" : "/_matrix/client/unstable/warbler") + "/account"
+    }
 
     /// Ends the browser session on all nodes, and returns the redirect to the login page.
     package func signOutOfConsole() async throws -> HTTPResponse {

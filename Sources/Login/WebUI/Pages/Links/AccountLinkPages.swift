@@ -14,23 +14,26 @@ import Queries
 extension Endpoint {
     static let accountLink = Endpoint(
         .get,
-        "/warbler/link",
-        prefixes: ["/_matrix/client/unstable"],
+        "/link",
+        prefixes: APIPrefixes.pages,
         by: .anyone,
         counts: .request,
-        work: .page { call in
-            let text = try OAuthFields(call.request.queryItems).requiredValue("token")
-            let link = try await call.link(text)
-            var page = call.page(of: link, text)
-            page.headers.append(call.browserSecret().header)
-            return page
-        }
+        work: .page { try await $0.linkPage() }
+    )
+
+    static let invitationLink = Endpoint(
+        .get,
+        "/invite",
+        prefixes: [""],
+        by: .anyone,
+        counts: .request,
+        work: .page { try await $0.linkPage() }
     )
 
     static let accountLinkForm = Endpoint(
         .post,
-        "/warbler/link",
-        prefixes: ["/_matrix/client/unstable"],
+        "/link",
+        prefixes: APIPrefixes.pages,
         by: .anyone,
         counts: .request,
         rate: .loginPerAddress,
@@ -41,21 +44,25 @@ extension Endpoint {
                 throw PageError.stale
             }
             let text = fields["token"] ?? ""
-            let link = try await call.link(text)
+            guard let link = try await call.link(text) else { return call.usedLinkPage() }
+            let name = call.mayChooseName(link) ? fields["display_name"] ?? "" : ""
             call.gateway.chargeLogin(call.request, to: link.userID)
             let authenticatedUser: AuthenticatedUser
             do {
                 authenticatedUser = try await call.redeem(
                     link,
                     text,
+                    name: name,
                     password: fields["password"] ?? ""
                 )
+            } catch PageError.linkExpired {
+                return call.usedLinkPage()
             } catch {
                 let problem = call.gateway.matrixError(of: error, call.request.template)
-                return call.page(of: link, text, problem: problem)
+                return call.page(of: link, text, name: name, problem: problem)
             }
-            // Continue to My account or, for an administrator, to the console. Both ask for a second
-            // factor or set one up.
+            // An administrator continues to the console. The login sets up a second factor if the
+            // account requires one.
             let role = link.invitedRole ?? .user
             let opensConsole =
                 role.isPrivileged
@@ -63,7 +70,8 @@ extension Endpoint {
             var login = PageLogin(
                 in: BrowserSession.digest(secret),
                 language: PageLanguage(call).rawValue,
-                for: opensConsole ? .console : .account(.everything)
+                for: opensConsole
+                    ? .console : .account(link.kind == .recovery ? .everything : .welcome)
             )
             try await call.authenticate(&login, as: authenticatedUser)
             return try await call.nextPage(of: login)
@@ -72,40 +80,80 @@ extension Endpoint {
 }
 
 extension AccountCall {
-    /// Decrypts a link and checks that it is still valid.
-    fileprivate func link(_ text: String) async throws -> AccountLink {
+    /// Returns the form of a link. It changes nothing, because mail scanners open links too.
+    fileprivate func linkPage() async throws -> HTTPResponse {
+        let text = try OAuthFields(request.queryItems)["token"] ?? ""
+        guard let link = try await self.link(text) else { return usedLinkPage() }
+        let name = try await gateway.account(link.userID)?.profile().displayName
+        var response = page(of: link, text, name: name ?? "")
+        response.headers.append(browserSecret().header)
+        return response
+    }
+
+    /// Returns the login page, which is the same for used, expired, revoked and forged links.
+    fileprivate func usedLinkPage() -> HTTPResponse {
+        let (language, secret) = (PageLanguage(self), browserSecret())
+        let login = PageLogin(
+            in: secret.digest,
+            language: language.rawValue,
+            for: .account(.welcome)
+        )
+        let text = language.t(
+            "This link has expired or has already been used. If you have chosen your password, sign in. Otherwise, ask your administrator for a new link."
+        )
+        let notice: HTML = "<p class=\"note\">\(text)</p>"
+        var response = form(of: login).password(name: "", problem: nil, notice: notice)
+        response.headers.append(secret.header)
+        return response
+    }
+
+    fileprivate func mayChooseName(_ link: AccountLink) -> Bool {
+        link.kind != .recovery && policies.configuration.permissions.changeNames == .all
+    }
+
+    /// Derives a command ID from a link, so that a retry after a lost response has the same result.
+    private func commandID(ofLink text: String) -> CommandID {
+        CommandID(of: Array("link \(text)".utf8))
+    }
+
+    /// Decrypts a link. Returns nil unless it is still valid.
+    fileprivate func link(_ text: String) async throws -> AccountLink? {
         let links = accounts.oauth.links
         guard let link = AccountLink.open(text, by: links, now: time),
             try await IssuedCredentials(gateway.commands).hasIssued(
                 CredentialHash(.accountLink, of: link.userID, text.utf8)
             )
         else {
-            throw PageError.linkExpired
+            return nil
         }
         try base.admit(gateway.role(of: link.userID), of: link.userID)
         let account = try await gateway.account(link.userID)
         switch link.kind {
         case .invitation:
             let current = try await gateway.reading.latestAccess().invitation(of: link.userID)
-            guard account == nil, current?.serial == link.passwordVersion else {
-                throw PageError.linkExpired
+            // Submitting the form again completes an interrupted setup.
+            let isRetry =
+                try request.method == .post
+                && account?.hasResult(to: commandID(ofLink: text)) == true
+            guard account == nil || isRetry, current?.serial == link.passwordVersion else {
+                return nil
             }
         case .firstSignIn:
             guard let account, account.passwordVersion == link.passwordVersion,
                 try account.awaitsFirstSignIn, try account.factors().identities.isEmpty
-            else { throw PageError.linkExpired }
+            else { return nil }
         case .recovery:
             guard let account, !account.isDeactivated,
                 account.passwordVersion == link.passwordVersion,
                 try LoginRules(gateway).mayResetPassword(of: account)
-            else { throw PageError.linkExpired }
+            else { return nil }
         }
         if let creator = link.creator {
             var holder = try await RoleDirectory(gateway).holder(creator).afterReauthentication
             if let id = link.serviceToken {
                 guard let token = try await gateway.reading.latestAccess().serviceToken(id),
                     try await ServiceTokenVerifier(gateway).state(of: token) != .ended
-                else { throw PageError.linkExpired }
+                else { return nil }
                 holder = holder.limited(to: token.role)
             }
             let decision = try await Access.decide(
@@ -117,7 +165,7 @@ extension AccountCall {
             guard decision.outcome == .yes,
                 try await gateway.account(creator)?.factors().revocationCount
                     == link.creatorRevocations
-            else { throw PageError.linkExpired }
+            else { return nil }
         }
         return link
     }
@@ -125,18 +173,28 @@ extension AccountCall {
     fileprivate func redeem(
         _ link: AccountLink,
         _ text: String,
+        name: String,
         password: String
     ) async throws -> AuthenticatedUser {
         try settings.checkNewPassword(password)
+        if !name.isEmpty, (try? settings.checkAssignedName(name)) == nil {
+            throw MatrixError.invalidParam(
+                PageLanguage(self).t("Enter a shorter name on one line.")
+            )
+        }
+        let id = commandID(ofLink: text)
         let hash = try await accounts.passwords.hash(password, from: site)
         let action: Command.Action
         switch link.kind {
         case .invitation:
             // The invitation may have been revoked while the password was being hashed.
-            _ = try await self.link(text)
-            guard let invitation = try gateway.reading.localAccess().invitation(of: link.userID),
+            guard try await self.link(text) != nil,
+                let invitation = try gateway.reading.localAccess().invitation(of: link.userID),
                 invitation.serial == link.passwordVersion
             else { throw PageError.linkExpired }
+            if let account = try await gateway.account(link.userID) {
+                try await checkRepeatedRegistration(id, of: account, password: password)
+            }
             action = .createAccount(
                 CreateAccount(
                     userID: link.userID,
@@ -155,15 +213,13 @@ extension AccountCall {
                 )
             )
         }
-        // The command ID is derived from the link, so a retry after a lost response has the same
-        // result.
         let command = Command(
-            id: CommandID(of: Array("link \(text)".utf8)),
+            id: id,
             resultLifetime: Command.generatedIDLifetime,
             action: action
         )
         _ = try await gateway.perform(command, in: partition(of: link.userID))
-        try await AccountAdministration(accounts).assignRole(of: link)
+        try await AccountAdministration(accounts).completeSetup(by: link, displayName: name)
         if link.kind == .recovery { notify(link.userID, .passwordChanged) }
         return AuthenticatedUser(
             userID: link.userID,
@@ -175,6 +231,7 @@ extension AccountCall {
     fileprivate func page(
         of link: AccountLink,
         _ text: String,
+        name: String,
         problem: MatrixError? = nil
     ) -> HTTPResponse {
         let language = PageLanguage(self)
@@ -182,20 +239,26 @@ extension AccountCall {
             link.kind != .recovery
             ? language.t("Set up your account") : language.t("Recover your account")
         let note = problem.map(language.alert) ?? ""
+        let asksForName = mayChooseName(link)
+        let focusesName = asksForName && name.isEmpty
+        let nameField: HTML = """
+            <label for="display_name">\(language.t("Your full name"))</label>
+            <input id="display_name" name="display_name" value="\(name)" autocomplete="name" required\
+            \(focusesName ? " autofocus" : "")>
+            """
         return Page(
             title: title,
             status: problem?.status ?? 200,
             language: language,
+            script: Page.showPasswordScript,
             content: """
                 <h1>\(title)</h1>
-                <p>\(language.t("Your Matrix ID is \(link.userID.raw). Choose a password for this account."))</p>
+                <p>\(language.t("Your username is \(String(link.userID.localpart)). Other users find you as \(link.userID.raw)."))</p>
                 <form method="post" action="link">
                 \(note)
+                \(asksForName ? nameField : "")
                 <input name="user" value="\(link.userID.raw)" autocomplete="username" hidden>
-                <label for="password">\(language.t("New password"))</label>
-                <input id="password" name="password" type="password" autocomplete="new-password" required autofocus \
-                aria-describedby="rule">
-                <p class="small" id="rule">\(language.t("Use at least \(settings.passwords.charactersMin) characters. Common passwords are not accepted."))</p>
+                \(newPasswordField(in: language, hasFocus: !focusesName))
                 <input type="hidden" name="token" value="\(text)">
                 <button>\(language.t("Continue"))</button>
                 </form>

@@ -52,6 +52,7 @@ extension AccountCall {
                 after: login
             )
         case .account(.proposal(let id)): response = Page.redirect(to: "account?proposal=" + id)
+        case .account(.welcome): response = Page.redirect(to: AccountLink.welcomePage)
         case .account(let place):
             let query = place == .crossSigningReset ? "?action=\(AccountAction.reset.rawValue)" : ""
             response = Page.redirect(to: "account" + query)

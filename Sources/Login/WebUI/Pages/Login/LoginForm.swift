@@ -20,7 +20,8 @@ struct LoginForm: Sendable {
     /// Returns the page that asks for a user name and password.
     ///
     /// - Parameter problem: The error in the previous submission, if any.
-    func password(name: String, problem: MatrixError?) -> HTTPResponse {
+    /// - Parameter notice: Explains why the user sees this page instead of the requested one.
+    func password(name: String, problem: MatrixError?, notice: HTML? = nil) -> HTTPResponse {
         let errorMarkup = errorMarkup(problem)
         // If the user name is filled in, focus the password field.
         let (first, second): (HTML, HTML) =
@@ -32,10 +33,10 @@ struct LoginForm: Sendable {
             """ : ""
         return page(
             language.t("Sign in"),
-            status: problem?.status ?? 200,
+            status: problem?.status ?? (notice == nil ? 200 : 400),
             """
             <h1>\(language.t("Sign in to \(server)"))</h1>
-            \(reason)
+            \(notice ?? reason)
             \(providerLinks)
             <form method="post" action="login">
             \(errorMarkup.note)

@@ -15,12 +15,14 @@ import Queries
 extension Endpoint {
     static let loginPage = Endpoint(
         .get,
-        "/warbler/login",
-        prefixes: ["/_matrix/client/unstable"],
+        "/login",
+        prefixes: APIPrefixes.pages,
         by: .anyone,
         from: .clientOrAdmin,
         counts: .request,
         work: .page { call in
+            // A browser that restores a tab requests the target of the last form.
+            guard !call.request.queryItems.isEmpty else { return Page.redirect(to: "account") }
             let fields = try OAuthFields(call.request.queryItems)
             let id = try fields.requiredValue("client_id")
             guard let client = call.accounts.oauth.clients.client(id) else {
@@ -53,8 +55,8 @@ extension Endpoint {
     /// Handles the forms of the login page.
     static let loginForm = Endpoint(
         .post,
-        "/warbler/login",
-        prefixes: ["/_matrix/client/unstable"],
+        "/login",
+        prefixes: APIPrefixes.pages,
         by: .anyone,
         from: .clientOrAdmin,
         counts: .request,

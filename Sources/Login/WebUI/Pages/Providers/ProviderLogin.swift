@@ -14,8 +14,8 @@ import Queries
 extension Endpoint {
     static let toProvider = Endpoint(
         .get,
-        "/warbler/provider/{provider}",
-        prefixes: ["/_matrix/client/unstable"],
+        "/provider/{provider}",
+        prefixes: APIPrefixes.pages,
         by: .anyone,
         from: .clientOrAdmin,
         counts: .request,
@@ -236,7 +236,7 @@ extension PageLogin {
     /// Whether the purpose of the login requires the user to authenticate now.
     fileprivate var needsFreshProof: Bool {
         switch purpose {
-        case .client, .legacyClient: false
+        case .client, .legacyClient, .account(.welcome): false
         case .account, .confirmation, .cliLogin, .console: true
         }
     }

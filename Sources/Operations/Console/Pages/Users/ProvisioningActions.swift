@@ -141,14 +141,50 @@ extension ConsoleAction {
             }
             let next =
                 result.dryRun
-                ? c.linkButton(c.t("Import users"), c.url("users/import"))
-                : c.linkButton(c.t("Download sign-in links"), c.url("users/sign-in-links"))
+                ? [c.linkButton(c.t("Import users"), c.url("users/import"))]
+                : [c.button(.emailSignInLinks), c.button(.signInLinks)]
             return .done(
                 result.dryRun
                     ? c.t("The file is valid. Nothing has been changed yet.")
                     : c.t("The file has been imported."),
                 details:
-                    "\(c.heldRemovalsNotice(result.heldRemovals ?? 0))\(c.facts(facts))\(c.buttons([next]))"
+                    "\(c.heldRemovalsNotice(result.heldRemovals ?? 0))\(c.facts(facts))\(c.buttons(next))"
+            )
+        }
+    }
+
+    static let emailSignInLinks = ConsoleAction(
+        "users/email-links",
+        Text("Email sign-in links"),
+        command: \.userSignInLinks,
+        back: toUser
+    ) { c in
+        let resend = c.checkbox(
+            "resend",
+            c.t("Include users who were invited in the last seven days")
+        )
+        return ActionForm(
+            summary: c.t(
+                "Users who have not signed in yet receive an email that leads them to the chat."
+            ),
+            details: c["name"] == nil ? "" : c.identity(of: try c.requestedUser().summary),
+            fields: [c.emailLanguageField, c["name"] == nil ? resend : ""]
+        )
+    } perform: { c in
+        var request = SignInLinksRequest(name: c["name"])
+        (request.send, request.resend, request.language) = (
+            true, c.isChecked("resend"), c["language"]
+        )
+        return try c.run(\.userSignInLinks, request).result { result in
+            var facts: [(String, HTML)] = [
+                (c.t("Already invited"), "\(c.number(result.alreadyEmailed ?? 0))")
+            ]
+            if let names = result.notEmailed, !names.isEmpty {
+                facts.append((c.t("Locked or without an address"), c.list(names)))
+            }
+            return .done(
+                c.t("Emails queued: \(c.number(result.emailed ?? 0))."),
+                details: c.facts(facts)
             )
         }
     }

@@ -12,7 +12,10 @@ extension ConsoleAction {
         command: \.userInvite,
         back: { $0.url("users/invitations") }
     ) { c in
-        ActionForm(
+        let groups = try c.run(\.groupList).groups.filter { $0.source == "local" }.map {
+            ($0.name, $0.name)
+        }
+        return ActionForm(
             summary: c.t(
                 "You receive a link to send to the new user, who opens it to choose a password."
             ),
@@ -25,6 +28,16 @@ extension ConsoleAction {
                     ),
                     isRequired: true
                 ),
+                c.textField(
+                    "email",
+                    c.t("Email address"),
+                    hint: c.t(
+                        "Optional. If email is set up, the server sends the link to this address."
+                    ),
+                    type: "email"
+                ),
+                c.emailLanguageField,
+                c.selectField("group", c.t("Group"), [("", c.t("No group"))] + groups),
                 c.selectField(
                     "role",
                     c.roleLabel,
@@ -40,11 +53,17 @@ extension ConsoleAction {
         // The default also suits bots, and works before an upgrade is finalized.
         if c.requestedKind != .staff { request.kind = c.requestedKind }
         request.expires = c.startOfDay("expires")
+        (request.email, request.language) = (c["email"], c["language"])
+        request.groups = c["group"].map { [$0] }
         return try c.run(\.userInvite, request).result {
             .secret(
-                c.t(
-                    "Send this link to \(name). It works once and expires in \($0.validDays) days."
-                ),
+                $0.emailed == true
+                    ? c.t(
+                        "The invitation is being sent to \(request.email ?? ""). You can also pass on this link yourself."
+                    )
+                    : c.t(
+                        "Send this link to \(name). It works once and expires in \($0.validDays) days."
+                    ),
                 label: c.t("Invitation link"),
                 value: $0.link
             )
@@ -160,6 +179,15 @@ extension ConsoleAction {
 }
 
 extension ConsoleContext {
+    var emailLanguageField: HTML {
+        let languages = PageLanguage.allCases.map { ($0.rawValue, $0.name) }
+        return selectField(
+            "language",
+            t("Language of the email"),
+            [("", t("Default language"))] + languages
+        )
+    }
+
     var ownAccountAdvice: String {
         t(
             "This is your own account. Change your password and two-factor authentication in My account. Only another administrator can reset or restrict it here."

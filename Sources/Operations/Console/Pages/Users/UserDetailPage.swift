@@ -81,6 +81,7 @@ private struct UserDetails {
             c.t("Sign-in"),
             actions: [
                 user.summary.status == .neverSignedIn ? button(.signInLinks) : "",
+                user.summary.status == .neverSignedIn ? button(.emailSignInLinks) : "",
                 button(.linkUser), c.isOwnAccount(user) ? "" : button(.recoverUser),
             ],
             c.facts([

@@ -122,7 +122,8 @@ extension ConsoleContext {
             ConsolePage.users.title[language],
             t("Find, invite and manage the accounts on this server."),
             actions: [
-                button(.signInLinks), button(.importUsers), button(.inviteUser, isPrimary: true),
+                button(.emailSignInLinks), button(.signInLinks), button(.importUsers),
+                button(.inviteUser, isPrimary: true),
             ]
         )
         return
