@@ -13,6 +13,7 @@ package struct GatewaySettings: Sendable {
     package var server: Configuration.Server
     package var network: Configuration.Network
     package var login: Configuration.Login
+    package var webClient: Configuration.WebClient
     package var passwords: Configuration.Passwords
     package var approvals: Configuration.Approvals
     package var limits: Configuration.Limits
@@ -74,6 +75,7 @@ package struct GatewaySettings: Sendable {
         server = configuration.server
         network = configuration.network
         login = configuration.login
+        webClient = configuration.webClient
         passwords = configuration.passwords
         approvals = configuration.approvals
         limits = configuration.limits

@@ -53,6 +53,9 @@ package struct HTTPSettings: Sendable {
     /// headers.
     package var commonHeaders: [HTTPHeader] = HTTPSettings.matrixCrossOriginHeaders
 
+    /// A host name in lower case, and the only routes that are served under that name.
+    package var virtualHost: (name: String, router: Router<HTTPRoute>)?
+
     /// The number of event loop threads.
     package var eventLoops = 2
     package var listenBacklog = 1024

@@ -89,7 +89,12 @@ final class ServiceCore: Sendable {
         let response: HTTPResponse
     }
 
-    private var router: Router<HTTPRoute> { lateRouter.load()?.value ?? firstRouter }
+    private func router(for request: HTTPRequest) -> Router<HTTPRoute> {
+        if let host = settings.virtualHost, request.isAddressed(to: host.name) {
+            return host.router
+        }
+        return lateRouter.load()?.value ?? firstRouter
+    }
 
     func serve(_ router: Router<HTTPRoute>) { _ = lateRouter.storeIfNil(SetOnce(router)) }
 
@@ -116,7 +121,7 @@ final class ServiceCore: Sendable {
         guard !request.hasTooManyCombiningMarks else {
             return .respond(response(to: .tooManyCombiningMarks), request)
         }
-        switch router.match(request.method, request.pathBytes) {
+        switch router(for: request).match(request.method, request.pathBytes) {
         case .found(let route, let template, let parameters):
             request.template = template
             request.parameters = parameters

@@ -30,6 +30,9 @@ final class HTTPFrontend: Sendable {
     /// The server of `metrics.listen`. It has its own thread and connection limit, so that busy
     /// client listeners cannot delay a probe.
     private let monitoring: HTTPServer?
+    /// The server of `network.http_redirect_port`.
+    private let redirect: HTTPServer?
+    private let webClient: WebClientSite?
 
     /// Listens on every configured address.
     init(
@@ -60,10 +63,12 @@ final class HTTPFrontend: Sendable {
         }
         certificateWatcher = Self.tls(configuration).map { CertificateWatcher($0, logger) }
         monitoring = try Self.makeMonitoringServer(configuration, probes, logger)
+        redirect = Self.startRedirectServer(configuration, logger)
+        webClient = configuration.webClient.directory.map { WebClientSite(directory: $0) }
         do {
             server = try HTTPServer(
                 listeners: listeners,
-                settings: HTTPSettings(configuration),
+                settings: Self.settings(configuration, serving: webClient),
                 tls: Self.tls(configuration),
                 router: router,
                 errorBody: { $0.matrixErrorBody },
@@ -74,8 +79,10 @@ final class HTTPFrontend: Sendable {
         } catch {
             throw StartFailure(.tls, "\(error)")
         }
-        try listen(on: server, logging: "listening")
-        if let monitoring { try listen(on: monitoring, logging: "serving metrics and probes") }
+        try Self.listen(on: server, logging: "listening", to: logger)
+        if let monitoring {
+            try Self.listen(on: monitoring, logging: "serving metrics and probes", to: logger)
+        }
         metrics.gauge(.httpConnections) { [server] in
             Double(server.statistics.connectionsOpen)
         }
@@ -87,12 +94,72 @@ final class HTTPFrontend: Sendable {
         }
     }
 
-    private static func makeMonitoringServer(
+    private static func settings(
         _ configuration: Configuration,
-        _ probes: Probes,
+        serving client: WebClientSite?
+    ) -> HTTPSettings {
+        var settings = HTTPSettings(configuration)
+        guard let client, let origin = configuration.webClient.servedOrigin else { return settings }
+        var router = Router<HTTPRoute>()
+        let route = HTTPRoute(bodyBytesMax: 0) { request, responder in
+            client.serve(request.parameters["webClientFile"] ?? "", to: request, responder)
+        }
+        router.add(.get, "/{webClientFile...}", for: .discover, route)
+        settings.virtualHost = (origin.host, router)
+        return settings
+    }
+
+    /// Starts redirecting plain HTTP. A failure does not stop the node, because clients use HTTPS.
+    private static func startRedirectServer(
+        _ configuration: Configuration,
         _ logger: Logger
-    ) throws -> HTTPServer? {
-        guard let (address, port) = configuration.metrics.listener else { return nil }
+    ) -> HTTPServer? {
+        guard let port = configuration.network.httpRedirectPort,
+            let origin = WebOrigin(url: configuration.server.publicBaseURL)
+        else { return nil }
+        let client = configuration.webClient.servedOrigin ?? origin
+        var router = Router<HTTPRoute>()
+        let redirect = HTTPRoute(bodyBytesMax: 0) { request, responder in
+            // The `Host` header only selects one of the configured origins.
+            let target = request.isAddressed(to: client.host) ? client : origin
+            let query = String(decoding: request.queryBytes, as: UTF8.self)
+            let location = "\(target)\(request.path)\(query.isEmpty ? "" : "?")\(query)"
+            responder.respond(
+                HTTPResponse(status: 301, headers: [HTTPHeader("Location", location)])
+            )
+        }
+        router.add(.get, "/{path...}", for: .discover, redirect)
+        if let webroot = configuration.network.acmeWebroot {
+            let path = "/.well-known/acme-challenge"
+            let files = StaticFiles(directory: webroot + path, requiresIndex: false)
+            let challenge = HTTPRoute(bodyBytesMax: 0) { request, responder in
+                files.serve(request.parameters["token"] ?? "", to: request, responder)
+            }
+            router.add(.get, path + "/{token}", for: .discover, challenge)
+        }
+        let addresses = Set(configuration.listen.filter(\.usesTLS).map(\.address))
+        do {
+            let server = try HTTPServer(
+                listeners: addresses.map { HTTPListener(host: $0, port: port) },
+                settings: auxiliarySettings,
+                router: router,
+                logger: logger
+            )
+            server.endKeepAlive()
+            try listen(on: server, logging: "redirecting to HTTPS", to: logger)
+            return server
+        } catch {
+            logger.log(
+                .warning,
+                "cannot redirect to HTTPS or answer ACME challenges; free the port and restart",
+                [.port: LogValue(port), .reason: LogValue("\(error)")]
+            )
+            return nil
+        }
+    }
+
+    /// The settings of the small servers that do not serve the API.
+    private static var auxiliarySettings: HTTPSettings {
         var settings = HTTPSettings()
         settings.eventLoops = 1
         settings.trustedProxies = []
@@ -100,9 +167,18 @@ final class HTTPFrontend: Sendable {
         settings.limits.connectionsPerAddress = 64
         // Without CORS headers, a web page cannot read the metrics through a visitor's browser.
         settings.commonHeaders = []
+        return settings
+    }
+
+    private static func makeMonitoringServer(
+        _ configuration: Configuration,
+        _ probes: Probes,
+        _ logger: Logger
+    ) throws -> HTTPServer? {
+        guard let (address, port) = configuration.metrics.listener else { return nil }
         return try HTTPServer(
             listeners: [HTTPListener(host: address, port: port)],
-            settings: settings,
+            settings: auxiliarySettings,
             router: probes.monitoringRouter(),
             logger: logger
         )
@@ -126,7 +202,11 @@ final class HTTPFrontend: Sendable {
         return TLSSettings(certificateChainPath: chain, privateKeyPath: key)
     }
 
-    private func listen(on server: HTTPServer, logging message: StaticString) throws {
+    private static func listen(
+        on server: HTTPServer,
+        logging message: StaticString,
+        to logger: Logger
+    ) throws {
         let started = DispatchSemaphore(value: 0)
         let outcome = Mutex<Result<[HTTPServer.Address], any Error>?>(nil)
         Task {
@@ -161,6 +241,7 @@ final class HTTPFrontend: Sendable {
         add(&router)
         let addresses = gateway.addresses
         server.connectionLimiter.classifyAddresses { addresses.kind(of: $0) }
+        webClient?.open(behind: gateway)
         server.serve(router)
         monitoring?.serve(probes.monitoringRouter(behind: gateway))
     }
@@ -176,7 +257,7 @@ final class HTTPFrontend: Sendable {
         )
         releaseWaiters()
         let done = DispatchSemaphore(value: 0)
-        Task { [server, monitoring] in
+        Task { [server, monitoring, redirect] in
             let began = ContinuousClock.now
             let limit = Duration.milliseconds(withinMilliseconds)
             while server.statistics.requestsInFlight > 0, ContinuousClock.now - began < limit {
@@ -187,6 +268,7 @@ final class HTTPFrontend: Sendable {
                 withinMilliseconds: max(0, Int(left.components.seconds * 1_000))
             )
             await monitoring?.stop(withinMilliseconds: 0)
+            await redirect?.stop(withinMilliseconds: 0)
             done.signal()
         }
         done.wait()

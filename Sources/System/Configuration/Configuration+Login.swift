@@ -62,7 +62,8 @@ extension ConfigurationSchema {
                 The only websites and apps to which the login page may return a login. Each item
                 is a website (https://HOST or https://HOST:PORT), the URL scheme of an app
                 (SCHEME:), or http://localhost for programs on the user's computer. An empty list
-                allows all clients. Example: ["https://app.element.io", "io.element.android:"]
+                allows all clients. The website of `web_client.url` is always allowed.
+                Example: ["https://app.element.io", "io.element.android:"]
                 """
             ),
             .texts(

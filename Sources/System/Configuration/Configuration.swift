@@ -9,6 +9,7 @@ package struct Configuration: Sendable, Equatable {
     /// The client listeners. The list is never empty after `load`.
     package var listen: [Listener] = [Listener()]
     package var branding = Branding()
+    package var webClient = WebClient()
     package var permissions = Permissions()
     package var network = Network()
     package var outbound = Outbound()
@@ -117,13 +118,15 @@ package struct Configuration: Sendable, Equatable {
         package var isLoopback: Bool { IPAddress.isLoopback(host: address) }
     }
 
-    /// The settings for reverse proxies and access tokens in URLs.
+    /// The settings for reverse proxies, plain HTTP and access tokens in URLs.
     package struct Network: Sendable, Equatable {
         /// The peers whose `X-Forwarded-For` header is trusted. If the proxy is not listed, all
         /// users share its address and its limits.
         package var trustedProxies = ["127.0.0.0/8", "::1"].compactMap { IPNetwork($0) }
         package var officeNetworks: [IPNetwork] = []
         package var tokenInQuery = false
+        package var httpRedirectPort: Int?
+        package var acmeWebroot: String?
     }
 
     /// The settings for push notifications.

@@ -281,6 +281,8 @@ struct ConfigurationLoader {
         checkEmail()
         checkLogin()
         checkListeners()
+        checkHTTPRedirect()
+        checkWebClient()
         checkKeys()
         checkSecuritySettings()
         let storage = configuration.storage
@@ -301,6 +303,8 @@ struct ConfigurationLoader {
         }
         configuration.data.directory = resolved(configuration.data.directory)
         configuration.branding.logoFile = configuration.branding.logoFile.map(resolved)
+        configuration.webClient.directory = configuration.webClient.directory.map(resolved)
+        configuration.network.acmeWebroot = configuration.network.acmeWebroot.map(resolved)
         configuration.keys.path = resolved(configuration.keys.path)
         configuration.logging.file = configuration.logging.file.map(resolved)
         configuration.logging.accessFile = configuration.logging.accessFile.map(resolved)

@@ -13,7 +13,8 @@ package enum ConfigurationSchema {
     }
 
     package static let sections: [Section] = [
-        server, branding, permissions, network, outbound, push, data, keys, partitions, cluster,
+        server, branding, webClient, permissions, network, outbound, push, data, keys, partitions,
+        cluster,
         storage, login, passwords,
         ldap, audit, approvals, detection, email, alerts,
         limits, rateLimits, calls, media, search, mcp, logging, metrics, admin,
@@ -298,6 +299,7 @@ package enum ConfigurationSchema {
                 """,
                 countMax: 100
             ),
+            httpRedirectPort, acmeWebroot,
             .flag(
                 "network.token_in_query",
                 \.network.tokenInQuery,

@@ -11,15 +11,16 @@ extension Gateway {
     /// Returns a suffix for the principal if another website made a browser send the request.
     ///
     /// Any web page can send logins from its visitors' networks. Separate limits keep such a page
-    /// from blocking the login page, native apps and the websites in `login.allowed_redirects`. All
-    /// other websites share one suffix, because a client can invent any number of origins.
+    /// from blocking the login page, native apps, the web client and the websites in
+    /// `login.allowed_redirects`. All other websites share one suffix, because a client can invent
+    /// any number of origins.
     package func originSuffix(of request: HTTPRequest) -> String {
         isFromAnotherWebsite(request) ? " cross-origin" : ""
     }
 
     private func isFromAnotherWebsite(_ request: HTTPRequest) -> Bool {
         if let origin = request.header("origin") {
-            return origin != settings.oauth?.origin
+            return origin != settings.oauth?.origin && !settings.webClient.owns(uri: origin)
                 && !settings.login.allowedRedirects.contains(origin)
         }
         // A request for an image or a frame has no origin. The navigation of a whole window is

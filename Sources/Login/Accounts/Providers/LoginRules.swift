@@ -94,7 +94,9 @@ extension AccountCall {
         to address: RedirectAddress,
         forAgent: Bool = false
     ) throws(OAuthError) {
-        guard !settings.login.allows(address, forAgent: forAgent) else { return }
+        guard !settings.login.allows(address, forAgent: forAgent),
+            !settings.webClient.owns(uri: address.text)
+        else { return }
         gateway.countDenial(
             "login",
             reason: "redirect not allowed",

@@ -18,8 +18,14 @@ package struct OAuthClient: Sendable, Hashable {
     ///
     /// - Parameter allowsAgents: Whether a client that has only loopback redirect URIs may omit
     ///   `client_uri`, as MCP clients do.
+    /// - Parameter isWebClient: Returns whether a URI belongs to the configured web client, which
+    ///   uses plain HTTP on the loopback interface during a trial.
     /// - SeeAlso: <https://spec.matrix.org/v1.19/client-server-api/#client-metadata>
-    package init(registering metadata: JSONView, allowsAgents: Bool = false) throws(OAuthError) {
+    package init(
+        registering metadata: JSONView,
+        allowsAgents: Bool = false,
+        isWebClient: (String) -> Bool = { _ in false }
+    ) throws(OAuthError) {
         func invalidMetadata(_ message: String) -> OAuthError {
             OAuthError(.invalidClientMetadata, message)
         }
@@ -41,7 +47,8 @@ package struct OAuthClient: Sendable, Hashable {
             allowsAgents && website == nil
             && (addresses ?? []).allSatisfy { RedirectAddress($0)?.target == .loopback }
         var host = ""
-        if !isLocalAgent {
+        let isOwnClient = isWebClient(website ?? "") && (addresses ?? []).allSatisfy(isWebClient)
+        if !isLocalAgent, !isOwnClient {
             guard let site = website.flatMap({ RedirectAddress($0) }), case .site = site.target
             else { throw invalidMetadata("client_uri must be an HTTPS URL") }
             host = site.host
@@ -66,7 +73,8 @@ package struct OAuthClient: Sendable, Hashable {
         var redirects: [RedirectAddress] = []
         for address in addresses {
             guard let redirect = RedirectAddress(address),
-                redirect.belongs(to: host, isNative: type == "native" || isLocalAgent)
+                isOwnClient
+                    || redirect.belongs(to: host, isNative: type == "native" || isLocalAgent)
             else {
                 throw OAuthError(
                     .invalidRedirectURI,

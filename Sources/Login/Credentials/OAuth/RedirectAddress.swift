@@ -69,7 +69,8 @@ package struct RedirectAddress: Sendable, Hashable {
         let end = text.index(rest.startIndex, offsetBy: 2 + authority.count)
         switch scheme {
         case "https": target = .site(host + port)
-        case "http" where ["localhost", "127.0.0.1", "[::1]"].contains(host): target = .loopback
+        case "http" where ["localhost", "app.localhost", "127.0.0.1", "[::1]"].contains(host):
+            target = .loopback
         default: return nil
         }
         self.host = host

@@ -19,7 +19,8 @@ extension Endpoint {
             let metadata = try call.body()
             let client = try OAuthClient(
                 registering: metadata,
-                allowsAgents: call.settings.mcp != nil
+                allowsAgents: call.settings.mcp != nil,
+                isWebClient: call.settings.webClient.owns(uri:)
             )
             // The redirect URI and the scope are not known yet, so each login is checked again.
             if !client.redirects.contains(where: { call.settings.login.allows($0, forAgent: true) })

@@ -57,6 +57,17 @@ package struct HTTPRequest: Sendable {
             .map { String(decoding: head[$0.value], as: UTF8.self) }
     }
 
+    /// Returns whether the `Host` header names a host, with any port. `host` must be in lower case.
+    package func isAddressed(to host: String) -> Bool {
+        guard let value = headerBytes("host") else { return false }
+        let name =
+            value.first == 0x5B
+            ? value.dropFirst().prefix { $0 != 0x5D } : value.prefix { $0 != 0x3A }
+        return name.dropLast(name.last == 0x2E ? 1 : 0).elementsEqual(host.utf8) {
+            lowercased($0) == $1
+        }
+    }
+
     /// The token of `Authorization: Bearer …`, or nil. The scheme is case-insensitive.
     package var bearerToken: String? {
         guard let value = headerBytes("authorization"), value.count > 7 else { return nil }

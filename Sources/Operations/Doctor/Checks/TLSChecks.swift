@@ -61,19 +61,18 @@ extension DoctorCheck {
             "The TLS certificate matches the public URL",
             fix: """
                 Obtain a certificate whose subject alternative names include the host, or correct \
-                `server.public_base_url`.
+                `server.public_base_url` or `web_client.url`.
                 """
         ) { snapshot in
-            guard case .readable(_, let names, let addresses) = try snapshot.certificate.get()
-            else { throw unreadableCertificate }
-            guard let url = try snapshot.configuration.get().server.publicBaseURL,
-                url.hasPrefix("https://"),
-                let host = HostAndPort.parse(String(url.dropFirst(8).prefix { $0 != "/" }))?.host
-            else { throw NotRun.notApplicable("The server has no public HTTPS URL.") }
-            let isCovered =
-                IPAddress(host: host).map { addresses.contains($0) }
-                ?? names.contains { certificateName($0, covers: host) }
-            return isCovered ? nil : "The certificate is not valid for \(host)."
+            let certificate = try snapshot.certificate.get()
+            guard case .readable = certificate else { throw unreadableCertificate }
+            let hosts = try snapshot.configuration.get().certificateHosts
+            guard !hosts.isEmpty else {
+                throw NotRun.notApplicable("The server has no public HTTPS URL.")
+            }
+            return hosts.first { !certificate.covers($0) }.map {
+                "The certificate is not valid for \($0)."
+            }
         },
         DoctorCheck(
             "network-trusted-proxies",
@@ -118,6 +117,15 @@ extension DoctorCheck {
         let (name, host) = (name.lowercased(), host.lowercased())
         guard name.hasPrefix("*.") else { return name == host }
         return host.drop { $0 != "." } == name.dropFirst()
+    }
+}
+
+extension DoctorSnapshot.Certificate {
+    /// Returns whether the certificate is valid for a DNS name or an IP address.
+    func covers(_ host: String) -> Bool {
+        guard case .readable(_, let names, let addresses) = self else { return false }
+        return IPAddress(host: host).map { addresses.contains($0) }
+            ?? names.contains { DoctorCheck.certificateName($0, covers: host) }
     }
 }
 

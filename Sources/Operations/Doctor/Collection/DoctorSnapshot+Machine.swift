@@ -87,6 +87,11 @@ extension DoctorSnapshot {
         return files
     }
 
+    /// Returns whether the TLS listeners have a certificate that is not valid for a host.
+    package static func certificate(of configuration: Configuration, lacks host: String) -> Bool {
+        (try? readCertificate(of: configuration).get())?.covers(host) == false
+    }
+
     private static func readCertificate(of configuration: Configuration) -> Collected<Certificate> {
         guard let path = configuration.listen.first(where: \.usesTLS)?.tlsCertificateFile else {
             return .failure(.notApplicable("No listener of this node uses TLS."))

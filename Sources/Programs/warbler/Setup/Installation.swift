@@ -23,6 +23,10 @@ struct Installation {
     var configurationFile: String { directory + "/warbler.yaml" }
     /// A file that exists from the first restart of an upgrade until it or its rollback is complete.
     var upgradeMarker: String { directory + "/upgrade-in-progress" }
+    /// The copy of the release that `--web-client` names.
+    var webClientDirectory: String {
+        isSystemWide ? "/usr/local/share/warbler-web-client" : directory + "/web-client"
+    }
     var isConfigured: Bool { exists(configurationFile) }
     var setupCommand: String { "warbler setup" + (isDefault ? "" : " --config-dir \(directory)") }
 
@@ -84,7 +88,8 @@ struct Installation {
         for name in try fileNames(in: data) where name != "lost+found" {
             try removeTree("\(data)/\(name)")
         }
-        if isSystemWide { try removeTree(Self.unitOverride) }
+        for path in [Self.unitOverride, Certbot.webroot] where isSystemWide { try removeTree(path) }
+        try removeTree(webClientDirectory)
         let logs = parent(of: logFile)
         let files = try fileNames(in: logs).map { "\(logs)/\($0)" }.filter { $0.hasPrefix(logFile) }
         for file in files + [configurationFile, configurationFile + ".before"] { unlink(file) }

@@ -1,4 +1,5 @@
 import Configuration
+import Doctor
 import Glibc
 import KeyFiles
 
@@ -31,7 +32,9 @@ struct Installer {
         }
         let name = source.isGiven ? nil : current?.server.name ?? options.serverName ?? "localhost"
         planned = try installation.configuration(
-            with: options.settings(changing: current, name: name).merging(fixed) { $1 }
+            with: options.settings(changing: current, name: name, in: installation).merging(fixed) {
+                $1
+            }
         )
     }
 
@@ -121,24 +124,44 @@ struct Installer {
 
     private var isJoiningAnew: Bool { source.join != nil && !exists(data + "/peers") }
 
+    /// Whether certbot must run, which it also does if the names of its certificate change.
+    private var needsCertificate: Bool {
+        options.acmeEmail != nil
+            || installation.isSystemWide && Certbot.isUsed(by: planned)
+                && planned.certificateHosts != current?.certificateHosts
+    }
+
     private var listenerProblems: [String?] {
         let listener = planned.listen[0]
         var problems: [String?] = []
-        let files = [options.tlsCert, options.tlsKey, source.restore, source.recoveryFile]
+        let files = [
+            options.tlsCert, options.tlsKey, source.restore, source.recoveryFile,
+            options.webClient.release?.path,
+        ]
         for case let file? in files where access(file, R_OK) != 0 {
             problems.append("Cannot read the file \(file).")
         }
-        if options.acmeEmail != nil { problems.append(Certbot.problem(installation, planned)) }
+        if needsCertificate {
+            problems.append(Certbot.problem(installation, planned))
+        } else if let host = planned.webClient.servedOrigin?.host,
+            options.tlsCert != nil || planned.certificateHosts != current?.certificateHosts,
+            DoctorSnapshot.certificate(of: planned, lacks: host)
+        {
+            problems.append(
+                "The TLS certificate is not valid for the web client at \(host). Add this name to "
+                    + "the certificate, or choose another name with --web-client-url."
+            )
+        }
         if installation.runningProcess == nil || current?.listen[0].port != listener.port {
-            problems.append(Self.bindProblem(listener))
+            problems.append(Self.bindProblem(listener.address, port: listener.port))
         }
         return problems
     }
 
-    private static func bindProblem(_ listener: Configuration.Listener) -> String? {
+    static func bindProblem(_ address: String, port: Int) -> String? {
         var found: UnsafeMutablePointer<addrinfo>?
-        guard getaddrinfo(listener.address, "\(listener.port)", nil, &found) == 0, let found else {
-            return "Cannot resolve the listen address \(listener.address)."
+        guard getaddrinfo(address, "\(port)", nil, &found) == 0, let found else {
+            return "Cannot resolve the listen address \(address)."
         }
         defer { freeaddrinfo(found) }
         let descriptor = socket(found.pointee.ai_family, Int32(SOCK_STREAM.rawValue), 0)
@@ -152,7 +175,7 @@ struct Installer {
             case EACCES: "only root can listen on a port below 1024"
             case let code: String(cString: strerror(code))
             }
-        return "Cannot listen on \(listener.address) port \(listener.port): \(reason). Choose "
+        return "Cannot listen on \(address) port \(port): \(reason). Choose "
             + "another address with --listen ADDRESS:PORT."
     }
 
@@ -177,8 +200,15 @@ struct Installer {
                 throw SetupError(cannot: "set the permissions of \(planned.keys.path)")
             }
         }
-        if let email = options.acmeEmail {
-            try Certbot.obtain(for: planned, email: email, server: options.acmeServer)
+        try options.webClient.release?.install(in: installation)
+        if planned.network.acmeWebroot == Certbot.webroot { try createDirectories(Certbot.webroot) }
+        if needsCertificate {
+            try Certbot.obtain(
+                for: planned.certificateHosts,
+                email: options.acmeEmail,
+                server: options.acmeServer,
+                webroot: installation.runningProcess == nil ? nil : current?.servedWebroot
+            )
         }
         for path in serverFiles + (current == nil ? [] : [file]) { try user?.checkCanRead(path) }
         try installation.createDirectory(data, for: .writing)
@@ -216,7 +246,9 @@ struct Installer {
             return planned
         }
         let (name, partitions) = try source.fetch(with: daemon)
-        var settings = options.settings(changing: current, name: name).merging(fixed) { $1 }
+        var settings = options.settings(changing: current, name: name, in: installation).merging(
+            fixed
+        ) { $1 }
         settings["partitions.count"] = "\(partitions)"
         return try installation.configuration(with: settings)
     }

@@ -1,6 +1,7 @@
 import ArgumentParser
 import Configuration
 import Glibc
+import Primitives
 
 /// The options of `warbler setup` that are saved in the configuration file.
 struct ServerOptions: ParsableArguments {
@@ -75,6 +76,8 @@ struct ServerOptions: ParsableArguments {
     @Option(help: ArgumentHelp("The zone of this node within its region.", valueName: "name"))
     var zone: String?
 
+    @OptionGroup var webClient: WebClientOptions
+
     private var tlsChoices: Int { [tlsCert != nil, acmeEmail != nil, behindProxy].count { $0 } }
 
     func validate() throws {
@@ -125,6 +128,22 @@ struct ServerOptions: ParsableArguments {
         }
     }
 
+    /// Offers on the terminal to serve Element's Debian package, if it is installed.
+    mutating func offerWebClient(in installation: Installation) throws {
+        let base = settings(changing: nil, name: serverName, in: installation)[
+            "server.public_base_url"
+        ]
+        guard webClient.path == nil, webClient.url == nil, WebClientRelease.packaged.hasIndex,
+            let url = WebClientOptions.defaultURL(for: base)
+        else { return }
+        Terminal.note(
+            "Element Web is installed. Warbler can serve it at \(url),\nif that name resolves to this server.\n"
+        )
+        if try ask("Serve Element Web?", default: "yes").lowercased().hasPrefix("y") {
+            webClient.path = WebClientRelease.packaged.path
+        }
+    }
+
     private func ask(_ question: String, default fallback: String? = nil) throws -> String {
         while true {
             Terminal.note(question + (fallback.map { " [\($0)]" } ?? "") + ": ")
@@ -143,7 +162,11 @@ struct ServerOptions: ParsableArguments {
     /// - Parameters:
     ///   - current: The existing configuration, or nil for a new installation.
     ///   - name: The server name, or nil until a join or restore has revealed it.
-    func settings(changing current: Configuration?, name: String?) -> Settings {
+    func settings(
+        changing current: Configuration?,
+        name: String?,
+        in installation: Installation
+    ) -> Settings {
         var settings: Settings = [:]
         settings["data.directory"] = data
         settings["cluster.region"] = region
@@ -183,7 +206,22 @@ struct ServerOptions: ParsableArguments {
         settings["server.name"] = name
         settings["server.public_base_url"] =
             url ?? (name == "localhost" ? Self.trialURL(port: port, usesTLS: usesTLS) : nil)
-        return settings
+        let base = settings["server.public_base_url"]
+        if !usesTLS {
+            settings["network.http_redirect_port"] = "null"
+            settings["network.acme_webroot"] = "null"
+        } else if acmeEmail != nil || tlsCert != nil && port == 443, installation.isSystemWide,
+            base?.hasPrefix("https://") == true, current?.network.httpRedirectPort == nil,
+            !IPAddress.isLoopback(host: host), !Certbot.hasOtherStandaloneCertificate,
+            Installer.bindProblem(host, port: 80) == nil
+        {
+            // Only a TLS option adds these settings, so that an upgrade can be rolled back.
+            settings["network.http_redirect_port"] = "80"
+            settings["network.acme_webroot"] = Certbot.webroot
+        }
+        return settings.merging(
+            webClient.settings(changing: current, publicURL: base, in: installation)
+        ) { $1 }
     }
 
     private static func trialURL(port: Int, usesTLS: Bool) -> String {

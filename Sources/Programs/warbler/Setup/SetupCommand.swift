@@ -2,6 +2,7 @@ import ArgumentParser
 import BackupFormat
 import Configuration
 import Glibc
+import Platform
 
 /// The `warbler setup` command, which installs and controls the server on this machine.
 struct SetupCommand: ParsableCommand {
@@ -156,6 +157,7 @@ struct SetupCommand: ParsableCommand {
         }
         if !installation.isConfigured, isatty(STDIN_FILENO) == 1 {
             try server.askForMissingValues(includingName: !source.isGiven)
+            try server.offerWebClient(in: installation)
         }
         let installer = try Installer(installation, server, source)
         try installer.checkRequirements()
@@ -164,13 +166,16 @@ struct SetupCommand: ParsableCommand {
         try installation.lock()
         try RollingUpgrade(cluster: cluster, observeSeconds: observe).run()
         let configuration = try installer.install()
+        let usesCertbot = installation.isSystemWide && Certbot.isUsed(by: configuration)
+        if usesCertbot { try Certbot.configureRenewal(for: configuration) }
         try installation.startOrRestart(configuration)
-        if server.behindProxy || server.tlsCert != nil,
-            !configuration.listen.contains(where: {
-                $0.tlsCertificateFile == Certbot.certificateFile
-            })
-        {
+        if server.behindProxy || server.tlsCert != nil, !usesCertbot {
             try Certbot.forget(installation)
+        }
+        if server.webClient.path != nil,
+            configuration.webClient.directory != installation.webClientDirectory
+        {
+            try removeTree(installation.webClientDirectory)
         }
         try cluster.start(size: nodes ?? regions?.nodesMin ?? 1, like: configuration)
         let choice = encryption ?? (source.isGiven ? nil : EncryptionChoice.ask(for: configuration))

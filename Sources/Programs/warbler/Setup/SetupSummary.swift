@@ -13,7 +13,7 @@ struct SetupSummary {
 
     func show(owner: String) {
         let paragraphs: [String?] = [
-            "\nWarbler is running.", fields, pathHint, keyWarning, nodes, proxyHint,
+            "\nWarbler is running.", fields, pathHint, keyWarning, nodes, proxyHint, webClientHint,
             link(forOwner: owner),
         ]
         Terminal.show(paragraphs.compactMap { $0 }.joined(separator: "\n\n"))
@@ -28,6 +28,7 @@ struct SetupSummary {
         let file = cluster.first.configurationFile
         let rows: [(String, String?)] = [
             ("Homeserver URL", url), ("Server name", configuration.server.name),
+            ("Web client", configuration.webClient.url),
             ("Configuration", file), ("Root key", keyFile), ("Data", configuration.data.directory),
             (
                 "Command",
@@ -74,6 +75,23 @@ struct SetupSummary {
         let listener = configuration.listen[0]
         guard url.hasPrefix("https://"), !listener.usesTLS else { return nil }
         return "Your reverse proxy must forward \(url) to \(listener.localURL)."
+            + (configuration.webClient.servedOrigin.map {
+                "\nIt must also forward \($0), and keep the Host header."
+            } ?? "")
+    }
+
+    private var webClientHint: String? {
+        let command = "\(cluster.first.setupCommand) --web-client"
+        if let directory = configuration.webClient.directory,
+            !WebClientRelease(path: directory).hasIndex
+        {
+            return "Warning: the web client is missing from \(directory). Run `\(command) PATH`."
+        }
+        guard configuration.webClient.url == nil, WebClientRelease.packaged.hasIndex else {
+            return nil
+        }
+        return
+            "Element Web is installed. To serve it, run:\n\n  \(command) \(WebClientRelease.packaged.path)"
     }
 
     private func link(forOwner name: String) -> String {

@@ -68,6 +68,8 @@ struct TrialCluster {
         )
         let settings = [
             "server.public_base_url": configuration.server.publicBaseURL ?? "null",
+            "web_client.url": configuration.webClient.url ?? "null",
+            "web_client.directory": configuration.webClient.directory ?? "null",
             "listen.0.address": listener.address,
             "listen.0.port": "\(listener.port + number - 1)",
             "listen.0.tls_certificate_file": listener.tlsCertificateFile ?? "null",
