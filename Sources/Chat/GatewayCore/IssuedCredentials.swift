@@ -13,7 +13,8 @@ import Queries
 package struct CredentialHash: Sendable {
     fileprivate let kind: CredentialKind
     fileprivate let userID: UserID
-    fileprivate let bytes: [UInt8]
+    /// The hash as it is stored.
+    package let bytes: [UInt8]
 
     /// Hashes a credential.
     ///

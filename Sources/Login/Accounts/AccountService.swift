@@ -19,6 +19,8 @@ package final class AccountService: Sendable {
     package let oauth: OAuthService
     package let deviceGrant: DeviceGrant
     package let networks: NetworkHasher
+    /// The number of self-service password resets that are in progress.
+    let runningResets = Atomic<Int>(0)
     let sharedState: SharedRoomState
     let notices: Mutex<NoticeQueue<PendingNotice>>
 

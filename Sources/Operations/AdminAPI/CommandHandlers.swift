@@ -1,3 +1,4 @@
+import Accounts
 import GatewayCore
 import Configuration
 package import AdminProtocol
@@ -51,6 +52,12 @@ package struct CommandHandlers: Sendable {
             .completed(try $0.server.signInLinks($1, by: $0.caller, $0.progress))
         }
         add(\.userRecover) { .completed(try $0.server.recoverAccount($1, by: $0.caller)) }
+        add(\.userRecoverPassword) {
+            .completed(try $0.server.resetLink(.password, $1, by: $0.caller))
+        }
+        add(\.userRecoverMFA) {
+            .completed(try $0.server.resetLink(.secondFactor, $1, by: $0.caller))
+        }
         add(\.userLock) { try $0.server.lock($1, true) }
         add(\.userUnlock) { try $0.server.lock($1, false) }
         add(\.userLink) { .completed(try $0.server.link($1, true, by: $0.caller)) }

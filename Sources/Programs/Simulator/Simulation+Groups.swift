@@ -154,7 +154,13 @@ extension Simulation {
                 state: .present,
                 attributes: Array(#"{"externalId":"\#(now)"}"#.utf8)
             )
-            return [(.setEmail(email), home), (.setSCIMUser(record), home)]
+            let link = ExpiringName([1], until: WallTime(milliseconds: 1 << 60))
+            let reset = ResetPassword(userID: user, passwordHash: "$r$", linkHash: link.name)
+            return [
+                (.recordCredential(RecordCredential(.resetLink, of: user, hash: link)), home),
+                (.resetPassword(reset), home), (.setEmail(email), home),
+                (.setSCIMUser(record), home),
+            ]
         case 6:
             let row = PolicyRow("branding.name", isSecurity: false, values: ["\(now)"])
             return [(.setPolicy(SetPolicy(row, replacing: nil)), .control)]

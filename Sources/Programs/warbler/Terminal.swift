@@ -5,6 +5,7 @@ import Platform
 /// The CLI's terminal input and output.
 enum Terminal {
     static var hasErrorTerminal: Bool { isatty(STDERR_FILENO) == 1 }
+    static var isInteractive: Bool { hasErrorTerminal && isatty(STDIN_FILENO) == 1 }
 
     static func printError(_ message: String) { write("warbler: \(message)\n", to: STDERR_FILENO) }
 

@@ -33,7 +33,8 @@ extension ConfigurationSchema {
                 path: "approvals.required_for",
                 documentation: """
                     Further actions that a second administrator must approve. The values are
-                    password_reset (the `warbler user` commands reset-password, recover, link and
+                    password_reset (the `warbler user` commands reset-password, recover,
+                    recover-password, recover-mfa, link and
                     sign-in-links, and changes of an email address or sign-on identifier),
                     role_change (`warbler role assign`, and creating or inviting a user with a
                     role), deactivation, backup_stop and node_removal. The value

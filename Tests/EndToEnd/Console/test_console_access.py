@@ -43,6 +43,8 @@ ACTIONS = {
     "users/sign-in-links": ("users.manage", "user.sign-in-links"),
     "users/role": ("roles.assign", "role.assign"),
     "users/reset": ("users.support", "user.recover"),
+    "users/recover-password": ("users.support", "user.recover-password"),
+    "users/recover-mfa": ("users.support", "user.recover-mfa"),
     "users/sign-out": ("users.support", "user.logout"),
     "users/create-group": ("users.manage", "group.create"),
     "users/rename-group": ("users.manage", "group.rename"),

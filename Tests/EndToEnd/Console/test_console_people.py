@@ -98,7 +98,7 @@ def test_invitations_roles_sessions_and_restrictions(context):
     change("Sign out all devices")
     assert refusal(laptop.get, WHOAMI).errcode == "M_UNKNOWN_TOKEN"
 
-    change("Reset password and two-factor")
+    change("Recover compromised account")
     assert refusal(Client.login, console.node.port, "mallory").status == 403
     guest.open(owner.secret)
     log_in(guest, "another long password")

@@ -204,6 +204,7 @@ _FORMS = {
     "POST /warbler/login": [{"login": "LOGIN", "user": "a", "password": "a", "answer": "", "code": "", "recovery": ""}],
     "POST /warbler/register": [{"login": "LOGIN", "answer": "register", "user": "a", "password": "a", "token": "a"}],
     "POST /warbler/link": [{"token": "a", "password": "a", "display_name": "a"}],
+    "POST /warbler/reset": [{"email": "a@example.org"}, {"login": "a", "password": "a", "code": "a"}],
     "POST /warbler/device": [{"client_id": "warbler"}],
     "POST /warbler/revoke": [{"token": "a"}],
     "POST /warbler/logout/{provider}": [{"logout_token": "a"}],

@@ -170,6 +170,12 @@ struct GoldenCommand: Sendable, CustomStringConvertible {
                 + "000000000000000000"
         ),
         GoldenCommand(
+            action: .resetPassword(
+                ResetPassword(userID: alice, passwordHash: "$h$", linkHash: [7])
+            ),
+            hex: "ce010440613a74032468240107"
+        ),
+        GoldenCommand(
             action: .changePassword(
                 ChangePassword(userID: alice, passwordHash: "$h$", isRehash: true)
             ),

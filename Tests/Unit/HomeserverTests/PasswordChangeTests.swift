@@ -21,6 +21,30 @@ struct PasswordChangeTests {
         .confirmed(Confirmed(userID: alice, passwordVersion: version, action: action))
     }
 
+    @Test(
+        "A reset link works once and keeps the devices, unless a lock or a new address revoked it",
+        arguments: ["nothing", "lock", "address"]
+    )
+    func reset(after event: String) throws {
+        var leader = try Leader(withAccount: alice)
+        leader.featureLevel = .integrations
+        let link = ExpiringName([1], until: 1_800_000_000_000)
+        _ = try leader.run(.addDevice(device("A")))
+        _ = try leader.run(.recordCredential(RecordCredential(.resetLink, of: alice, hash: link)))
+        for isLocked in [true, false] where event == "lock" {
+            let lock = LockAccount(userID: alice, for: .byAdministrator, isLocked: isLocked)
+            _ = try leader.run(.lockAccount(lock))
+        }
+        if event == "address" {
+            _ = try leader.run(.setEmail(SetEmail(of: alice, to: EmailAddress("a@t"))))
+        }
+        let reset = ResetPassword(userID: alice, passwordHash: "$i$", linkHash: link.name)
+        let first = try leader.run(.resetPassword(reset))
+        #expect((first.rejection == nil) == (event == "nothing"))
+        #expect(try leader.run(.resetPassword(reset)).rejection?.status == 403)
+        #expect(try leader.reader.devices(alice).map(\.deviceID) == ["A"])
+    }
+
     @Test("A command confirmed with the old password is rejected after a password change")
     func begunBefore() throws {
         var leader = try Leader(withAccount: alice)

@@ -187,7 +187,7 @@ extension Command.Action {
         switch self {
         case .changeFactors(let change) where change.device != nil: "app passwords of \(user)"
         case .addDevice, .changePassword, .revokeCredentials, .changeFactors, .removeDevices,
-            .deactivateAccount, .spendOnce:
+            .resetPassword, .deactivateAccount, .spendOnce:
             "access of \(user)"
         default: ByteString(user)
         }

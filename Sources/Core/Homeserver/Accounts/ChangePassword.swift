@@ -5,7 +5,7 @@ package import Primitives
 /// A command that sets a password without revoking devices or app passwords.
 ///
 /// Use this command only when the user opts out of revocation, or to rehash the current password.
-/// All other password changes use `RevokeCredentials`.
+/// All other password changes use `RevokeCredentials` or `ResetPassword`.
 package struct ChangePassword: UserCommand {
     package var userID: UserID
     /// An encoded Argon2id hash. The leader encrypts it.

@@ -11,6 +11,8 @@ package enum CredentialKind: UInt8, Sendable, CaseIterable {
     case consoleSession = 3
     case authorizationCode = 4
     case accountLink = 5
+    /// A lock or a new email address deletes the hashes of this kind.
+    case resetLink = 12
     case cliConfirmation = 6
     case agentToken = 7
     case holdExport = 8

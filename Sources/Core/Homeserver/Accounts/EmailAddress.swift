@@ -81,6 +81,7 @@ package struct EmailSet: FactPayload {
     package var encryptedItems: [[UInt8]] { ciphertext.isEmpty ? [] : [ciphertext] }
 
     package func apply(into rows: inout Projector, at position: FactPosition) throws {
+        rows.delete(rows.keys.credentialHashes(.resetLink, userID))
         let key = rows.keys.email(userID)
         guard !ciphertext.isEmpty else { return rows.delete(key) }
         rows.put(key, EncryptedRow(index: position.index, ciphertext: ciphertext))

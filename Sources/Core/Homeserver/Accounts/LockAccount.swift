@@ -111,6 +111,7 @@ package struct AccountLocked: FactPayload {
         try rows.change(rows.keys.account(userID)) { $0.restrictions = locks }
         if !locks.isEmpty { rows.delete(rows.keys.cliLogins(userID)) }
         if !locks.subtracting(.suspension).isEmpty { rows.delete(rows.keys.agentGrants(userID)) }
+        if !locks.isEmpty { rows.delete(rows.keys.credentialHashes(.resetLink, userID)) }
         rows.notify(.locked(userID: userID))
     }
 }

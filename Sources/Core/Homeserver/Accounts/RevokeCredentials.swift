@@ -2,8 +2,8 @@ import Encryption
 package import MatrixModel
 package import Primitives
 
-/// A command that revokes an account's credentials in one log entry. Every recovery action uses
-/// this command.
+/// A command that revokes an account's credentials in one log entry. The recovery of a
+/// compromised account uses this command.
 ///
 /// The command always revokes:
 ///

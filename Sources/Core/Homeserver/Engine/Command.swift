@@ -44,6 +44,7 @@ package struct Command: Hashable, Sendable {
         case createAccount(CreateAccount)
         case setAccountKind(SetAccountKind)
         case changePassword(ChangePassword)
+        case resetPassword(ResetPassword)
         case revokeCredentials(RevokeCredentials)
         case deactivateAccount(DeactivateAccount)
         case setEmail(SetEmail)
@@ -191,6 +192,7 @@ extension Command.Action {
         case .createAccount(let command): command
         case .setAccountKind(let command): command
         case .changePassword(let command): command
+        case .resetPassword(let command): command
         case .revokeCredentials(let command): command
         case .deactivateAccount(let command): command
         case .setEmail(let command): command
@@ -327,6 +329,7 @@ extension Command.Action {
         case SetBaseline.kind: self = .setBaseline(try .read(version, from: &reader))
         case SetAccountKind.kind: self = .setAccountKind(try .read(version, from: &reader))
         case CreateAccount.kind: self = .createAccount(try .read(version, from: &reader))
+        case ResetPassword.kind: self = .resetPassword(try .read(version, from: &reader))
         case ChangePassword.kind: self = .changePassword(try .read(version, from: &reader))
         case RevokeCredentials.kind:
             self = .revokeCredentials(try .read(version, from: &reader))

@@ -166,7 +166,7 @@ extension AccountAdministration {
     ) async throws -> String? {
         let account = try await findLoginAccount(name)
         try await resetCredentials(of: account, passwordHash: "")
-        accounts.notify(account.userID, .rescued)
+        await accounts.sendSecurityNotice(account.userID, .rescued)
         guard let oauth = gateway.settings.oauth else { return nil }
         let recovered = try await find(name)
         // The user of an SSO account sets no password, and signs in through the provider instead.

@@ -8,6 +8,8 @@ package enum AccountNotice: String, Sendable {
     /// The notice names the device.
     case newDevice
     case passwordChanged
+    /// An administrator created a `ResetLink`, or the user redeemed one.
+    case resetLinkMade, passwordReset, secondFactorReplaced
     case authenticatorAdded, authenticatorRemoved
     /// For passkeys and app passwords, the notice of an addition names the added item.
     case passkeyAdded, passkeyRemoved
@@ -38,7 +40,11 @@ package enum AccountNotice: String, Sendable {
             || self == .removalsHeld || self == .abuseReported
     }
 
-    var isByAdministrator: Bool { self == .passwordSet || self == .rescued }
+    var isByAdministrator: Bool {
+        [.passwordSet, .rescued, .resetLinkMade, .passwordReset, .secondFactorReplaced].contains(
+            self
+        )
+    }
 
     /// Whether the notice is sent even if the user has no devices. The event may have logged the
     /// user out everywhere, and the notice must be there at the next login.

@@ -69,6 +69,9 @@ extension AccountNotice {
         switch self {
         case .newDevice: Text("A new device signed in to your account")
         case .passwordChanged: Text("Your password was changed")
+        case .resetLinkMade: Text("An administrator created a recovery link for your account")
+        case .passwordReset: Text("Your password was reset with a recovery link")
+        case .secondFactorReplaced: Text("Your second factor was replaced through a recovery link")
         case .authenticatorAdded: Text("An authenticator app was added to your account")
         case .authenticatorRemoved: Text("The authenticator app was removed from your account")
         case .passkeyAdded: Text("A passkey was added to your account")

@@ -223,10 +223,13 @@ struct SCIMUsers: SCIMWriter {
         let isUnused = try await gateway.account(user)?.awaitsFirstSignIn != false
         // The identifier was fixed together with the account, so it replaces no other user's access.
         if record.state == .creating, !isPrivileged, isUnused { return (new, true) }
-        // An identity opens all rooms of the account. An address does so only through the link for
-        // the first sign-in, so it otherwise follows the rule of `warbler user edit`.
+        // An identity opens all rooms of the account. An address does so through the link for the
+        // first sign-in or a password reset, and otherwise follows the rule of `warbler user edit`.
+        let hasPassword = try await gateway.account(user).map {
+            try LoginRules(gateway).hasLocalPassword($0)
+        }
         let isGuarded =
-            change.identity != nil || isUnused
+            change.identity != nil || isUnused || (change.email != nil && hasPassword == true)
             || gateway.settings.approvals.requiredFor.contains(.passwordReset)
         if isNameMatch || (change.isRecovery && isGuarded) {
             try await useApproval(of: wanted, for: user, adopting: isNameMatch)

@@ -28,6 +28,8 @@ package struct PageLogin: Sendable, Hashable {
     /// The section of My account that the user requested.
     package enum Account: Sendable, Hashable {
         case everything
+        /// The replacement of a lost second factor, with the token of the link that permits it.
+        case newSecondFactor(token: String)
         case crossSigningReset
         /// The page "Your account is ready". Release 0.9.0 reads it as `everything`.
         case welcome
@@ -146,6 +148,9 @@ extension PageLogin.Purpose {
         case .legacyClient(let address):
             writer.u8(2)
             writer.string(address.text)
+        case .account(.newSecondFactor(let token)):
+            writer.u8(32)
+            writer.string(token)
         case .account(.proposal(let id)):
             writer.u8(16)
             writer.string(id)
@@ -188,6 +193,7 @@ extension PageLogin.Purpose {
                 )
             )
         case 5: self = .cliLogin(code: try reader.string())
+        case 32: self = .account(.newSecondFactor(token: try reader.string()))
         case 6: self = .console
         case let other: throw DecodeError.unknownKind(UInt64(other))
         }

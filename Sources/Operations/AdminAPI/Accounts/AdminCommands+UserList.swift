@@ -104,6 +104,8 @@ extension AdminCommands {
                 devices: devices,
                 roomsJoined: Int64(rooms.count)
             )
+            let backup = try gateway.reading.localView().keyBackup(of: account.userID, nil)
+            response.keyBackup = (backup?.row.count ?? 0) > 0
             if role.has(.moderateRooms) { response.rooms = joinedRooms(rooms) }
             return response
         }

@@ -234,6 +234,22 @@ extension AdminCommands {
         return UserSuspensionResponse(userID: account.userID, suspended: account.isSuspended)
     }
 
+    func resetLink(
+        _ kind: ResetLink.Kind,
+        _ request: NameRequest,
+        by caller: AdminCaller
+    ) throws(AdminFailure) -> ResetLinkResponse {
+        let link = try waiting { [roles = roles(caller)] in
+            try await ResetLinks(roles.accounts).create(
+                kind,
+                for: request.name,
+                as: roles,
+                serviceToken: caller.serviceToken?.id
+            )
+        }
+        return ResetLinkResponse(link: link)
+    }
+
     func recoverAccount(
         _ request: NameRequest,
         by caller: AdminCaller

@@ -16,6 +16,7 @@ extension ConsoleAction {
     static let all: [ConsoleAction] = [
         silenceAlert, unsilenceAlert, drainNode, undrainNode, removeNode, runDrill,
         inviteUser, revokeInvitation, assignRole, recoverUser, endSessions, lockUser, unlockUser,
+        recoverPassword, recoverSecondFactor,
         suspendUser, unsuspendUser, deactivateUser, reactivateUser,
         editUser, changeKind, linkUser, importUsers, signInLinks, emailSignInLinks,
         closeReport, quarantineFile, releaseFile, placeHold, liftHold, changeRetention,

@@ -16,6 +16,7 @@ struct UserCommands: ParsableCommand {
         subcommands: [
             UserCreate.self, UserInvite.self, UserList.self, UserShow.self,
             UserEdit.self, UserImport.self, UserSignInLinks.self,
+            UserRecoverPassword.self, UserRecoverMFA.self,
             UserResetPassword.self, UserRecover.self, UserLock.self, UserUnlock.self,
             UserSuspend.self, UserUnsuspend.self, UserLink.self, UserUnlink.self,
             UserLogout.self, UserDeactivate.self, UserReactivate.self,
@@ -155,15 +156,18 @@ struct UserResetPassword: ParsableCommand {
             This command logs out all devices and browsers. It removes app passwords, second \
             factors, recovery codes, and the single sign-on and LDAP identities that the user \
             linked. An identity that created the account, or that an administrator linked, stays \
-            linked. It prompts for the password, or reads it from standard input.
+            linked. It prompts for the password, or reads it from standard input. For a forgotten \
+            password, use `warbler user recover-password`, which keeps the devices.
             """
     )
 
     @Argument(help: "The user name (alice) or full user ID (@alice:example.org).") var name: String
     @OptionGroup var password: PasswordOptions
+    @Flag(help: "Do not ask for confirmation.") var yes = false
     @OptionGroup var node: NodeOptions
 
     func run() throws {
+        try node.warnOfHistoryLoss(of: name, asks: !yes)
         let request = PasswordResetRequest(
             name: name,
             password: try password.read(for: name),
@@ -279,7 +283,7 @@ struct UserInvite: ParsableCommand {
 struct UserRecover: ParsableCommand {
     static let configuration = CommandConfiguration(
         commandName: "recover",
-        abstract: "Recover an account that was compromised or whose user lost the second factor.",
+        abstract: "Recover a compromised account, and log out all of its devices.",
         discussion: """
             This command logs out all devices and browsers. It removes the password, app \
             passwords, second factors, recovery codes, and the single sign-on and LDAP identities \
@@ -288,14 +292,15 @@ struct UserRecover: ParsableCommand {
             the user sets a new password. If the server has no login page, it prints a new \
             password instead. An account that must use single sign-on gets no password, and its \
             link leads to the login page. Verify the user's identity first: the link gives full access to the \
-            account.
+            account. To keep the devices and their encrypted messages, use `warbler user \
+            recover-password` or `warbler user recover-mfa` instead.
             """
     )
 
     @Argument(help: "The user name (alice) or full user ID (@alice:example.org).") var name: String?
     @Flag(help: "Recover every account that `warbler user list --exposed` shows.")
     var exposed = false
-    @Flag(help: "With --exposed: do not ask for confirmation.") var yes = false
+    @Flag(help: "Do not ask for confirmation.") var yes = false
     @OptionGroup var node: NodeOptions
 
     func validate() throws {
@@ -305,7 +310,10 @@ struct UserRecover: ParsableCommand {
     }
 
     func run() throws {
-        if let name { return node.show(try node.call(\.userRecover, .init(name: name))) }
+        if let name {
+            try node.warnOfHistoryLoss(of: name, asks: !yes)
+            return node.show(try node.call(\.userRecover, .init(name: name)))
+        }
         let users = try node.users(UserListRequest(exposed: true)).map(\.userID.raw)
         guard !users.isEmpty else { return Terminal.note("No account is exposed.\n") }
         if !yes {

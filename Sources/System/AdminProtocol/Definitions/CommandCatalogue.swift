@@ -33,8 +33,14 @@ package struct CommandCatalogue: Sendable {
     package let userResetPassword = AdminCommand<PasswordResetRequest, Approvable<AccountResponse>>(
         "user.reset-password", .supportUsers, .atomicWrite(Text("Reset password")),
         effect: .sensitive(.passwordReset), about: [.user("name")], opens: .existing)
+    package let userRecoverPassword = AdminCommand<NameRequest, Approvable<ResetLinkResponse>>(
+        "user.recover-password", .supportUsers, .write(Text("Reset forgotten password")),
+        effect: .sensitive(.passwordReset), about: [.user("name")], opens: .existing)
+    package let userRecoverMFA = AdminCommand<NameRequest, Approvable<ResetLinkResponse>>(
+        "user.recover-mfa", .supportUsers, .write(Text("Replace lost second factor")),
+        effect: .sensitive(.passwordReset), about: [.user("name")], opens: .existing)
     package let userRecover = AdminCommand<NameRequest, Approvable<AccountRecoveryResponse>>(
-        "user.recover", .supportUsers, .atomicWrite(Text("Reset password and two-factor")),
+        "user.recover", .supportUsers, .atomicWrite(Text("Recover compromised account")),
         effect: .sensitive(.passwordReset), about: [.user("name")], opens: .existing)
     package let userCreate = AdminCommand<UserCreateRequest, Approvable<AccountResponse>>(
         "user.create", .manageUsers, .atomicWrite(Text("Create user")),

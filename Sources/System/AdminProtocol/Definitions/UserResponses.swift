@@ -79,6 +79,8 @@ package struct UserResponse: Codable, Sendable {
     package let appPasswords: [String]
     package let linkedIdentities: [String]
     package let roomsJoined: Int64
+    /// Whether the user has a key backup that contains keys. Release 0.9.0 omits the field.
+    package var keyBackup: Bool?
     /// The joined rooms, or nil if the caller lacks the permission `rooms.moderate`.
     package var rooms: [JoinedRoom]?
     package let devices: [DeviceSummary]
@@ -92,6 +94,9 @@ package struct UserResponse: Codable, Sendable {
         (self.appPasswords, self.linkedIdentities) = (appPasswords, linkedIdentities)
         (self.devices, self.roomsJoined) = (devices, roomsJoined)
     }
+
+    /// Whether a logout of all devices can delete the only copy of the user's message keys.
+    package var risksHistoryLoss: Bool { keyBackup == false && !devices.isEmpty }
 }
 
 /// The result of `user.recover`: a recovery link or, on a server without a login page, the user ID
@@ -103,6 +108,12 @@ package struct AccountRecoveryResponse: Codable, Sendable {
     package init(link: String? = nil, userID: UserID? = nil, password: String? = nil) {
         (self.link, self.userID, self.password) = (link, userID, password)
     }
+}
+
+/// The result of `user.recover-password` and `user.recover-mfa`.
+package struct ResetLinkResponse: Codable, Sendable {
+    package let link: String
+    package init(link: String) { self.link = link }
 }
 
 /// The result of `user.lock` and `user.unlock`.

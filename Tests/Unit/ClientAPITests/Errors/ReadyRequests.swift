@@ -150,6 +150,21 @@ enum ReadyRequests {
                 fields: ["Cookie: \(browser.cookie)"]
             )
         },
+        "POST /warbler/reset": { scene in
+            let roles = RoleAdministration(scene.server.accounts, by: nil)
+            let link = try await ResetLinks(roles.accounts).create(
+                .password,
+                for: "alice\(scene.number)",
+                as: roles
+            )
+            var browser = Browser(scene.server)
+            let token = String(link.drop { $0 != "=" }.dropFirst())
+            try await browser.open(["token": token], at: "reset")
+            return ReadyRequest(
+                body: form(["login": token, "password": "horse battery staple"]),
+                fields: ["Cookie: \(browser.cookie)"]
+            )
+        },
         "POST /warbler/logout/{provider}": { scene in
             let provider = scene.server.gateway.settings.openIDProviders[0]
             let accounts = AccountAdministration(scene.server.accounts)

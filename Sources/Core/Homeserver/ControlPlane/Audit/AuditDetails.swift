@@ -41,6 +41,8 @@ extension Command.Action {
         case .changePassword(let command):
             return command.isRehash
                 ? nil : AuditEvent("account.change-password", actor: command.userID)
+        case .resetPassword(let command):
+            return AuditEvent("account.reset-password", actor: command.userID)
         case .revokeCredentials(let command):
             guard command.passwordHash == nil else {
                 return AuditEvent("account.change-password", actor: command.userID)

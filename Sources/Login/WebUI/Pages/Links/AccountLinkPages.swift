@@ -149,23 +149,20 @@ extension AccountCall {
             else { return nil }
         }
         if let creator = link.creator {
-            var holder = try await RoleDirectory(gateway).holder(creator).afterReauthentication
-            if let id = link.serviceToken {
-                guard let token = try await gateway.reading.latestAccess().serviceToken(id),
-                    try await ServiceTokenVerifier(gateway).state(of: token) != .ended
-                else { return nil }
-                holder = holder.limited(to: token.role)
-            }
+            guard
+                let holder = try await accounts.linkCreator(
+                    creator,
+                    revocations: link.creatorRevocations,
+                    serviceToken: link.serviceToken
+                )
+            else { return nil }
             let decision = try await Access.decide(
                 .remoteCLI(holder),
                 link.kind == .recovery ? .supportUsers : .manageUsers,
                 on: RoleDirectory(gateway).holder(link.userID),
                 giving: link.invitedRole
             )
-            guard decision.outcome == .yes,
-                try await gateway.account(creator)?.factors().revocationCount
-                    == link.creatorRevocations
-            else { return nil }
+            guard decision.outcome == .yes else { return nil }
         }
         return link
     }

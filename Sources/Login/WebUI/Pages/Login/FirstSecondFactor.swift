@@ -19,9 +19,12 @@ extension AccountCall {
         of user: AuthenticatedUser,
         by fields: OAuthFields
     ) async throws(MatrixError) {
-        guard fields["keep_devices"] == nil,
-            let factors = try await latestAccount(of: user)?.factors(),
-            !factors.requiresSecondFactor
+        let factors = try await latestAccount(of: user)?.factors()
+        // Only a link for a lost second factor lets a user skip the existing one.
+        if let factors, factors.requiresSecondFactor, !user.hasSecondFactor {
+            return try await replaceSecondFactors(factors, of: user, with: changes)
+        }
+        guard fields["keep_devices"] == nil, let factors, !factors.requiresSecondFactor
         else { return try await change(user, changes) }
         if try gateway.reading.localIntegrations().featureLevel() >= .integrations {
             return try await change(user, changes + [.signOutDevices])
@@ -33,6 +36,19 @@ extension AccountCall {
         guard !devices.isEmpty else { return }
         let removal = RemoveDevices(userID: user.userID, deviceIDs: devices)
         try await perform(.removeDevices(removal), in: partition(of: user.userID))
+    }
+
+    /// Replaces the factors in one command, so that the password alone never suffices for a login.
+    private func replaceSecondFactors(
+        _ lost: Factors,
+        of user: AuthenticatedUser,
+        with changes: [FactorChange]
+    ) async throws(MatrixError) {
+        var removals = lost.passkeys.map { FactorChange.removePasskey($0.id) }
+        if lost.authenticator != nil { removals.append(.removeAuthenticator) }
+        let command = ChangeFactors(of: user.userID, removals + changes)
+        try await perform(.changeFactors(command), confirmedBy: user)
+        await sendSecurityNotice(user.userID, .secondFactorReplaced)
     }
 
     private func latestAccount(of user: AuthenticatedUser) async throws(MatrixError) -> AccountView?

@@ -14,6 +14,8 @@ struct LoginForm: Sendable {
     let server: String
     let canRegister: Bool
     var providers: [OpenIDProvider] = []
+    /// The page that receives the forms of the second-factor step.
+    var secondFactorTarget = "login"
 
     var language: PageLanguage { login.pageLanguage }
 
@@ -52,7 +54,7 @@ struct LoginForm: Sendable {
             \(register)
             <button name="answer" value="refuse" class="quiet" formnovalidate>\(language.t("Cancel"))</button>
             </form>
-            <footer><p class="small">\(language.t("Forgot your password? Ask your administrator for help."))</p></footer>
+            <p><a href="reset">\(language.t("Forgot password?"))</a></p>
             """
         )
     }
@@ -98,6 +100,8 @@ struct LoginForm: Sendable {
         switch login.purpose {
         case .client(let name, _): "<p>\(accessRequest(of: name))</p>"
         case .legacyClient: "<p>\(accessRequest(of: ""))</p>"
+        case .account(.newSecondFactor):
+            "<p>\(language.t("Sign in to replace your lost second factor. Your devices stay signed in."))</p>"
         case .account: ""
         case .console: "<p>\(language.t("Sign in to open the admin console."))</p>"
         case .cliLogin:

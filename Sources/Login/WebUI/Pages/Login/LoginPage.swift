@@ -205,13 +205,7 @@ extension AccountCall {
             switch step {
             case .credentials: form.password(name: name, problem: problem)
             case .secondFactor(let account, let factors):
-                form.secondFactor(
-                    factors,
-                    acceptsAuthenticator: acceptsAuthenticator(of: account, factors),
-                    isAuthenticatorExposed: LoginRules(gateway).isAuthenticatorExposed(factors),
-                    passkey: passkeyForm(of: factors, for: login),
-                    problem: problem
-                )
+                secondFactorPage(on: form, account, factors, problem: problem)
             case .setUp(let account):
                 form.setUp(
                     of: account,

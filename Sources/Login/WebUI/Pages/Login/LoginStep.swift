@@ -12,7 +12,7 @@ enum LoginStep: Sendable {
     case credentials
     /// The user presents a second factor.
     case secondFactor(AccountView, Factors)
-    /// The user must set up a second factor, because one is required and the account has none.
+    /// The user must set up a second factor, because a required one is missing or was lost.
     case setUp(AccountView)
     /// The user confirms the purpose of the login.
     case consent
@@ -41,6 +41,9 @@ extension AccountCall {
             throw PageError.noRole
         }
         guard !credentials.hasSecondFactor else { return .consent }
+        if try await mayReplaceSecondFactor(of: account.userID, during: login) {
+            return .setUp(account)
+        }
         let factors = try account.factors()
         if factors.requiresSecondFactor { return .secondFactor(account, factors) }
         // The remote CLI and the console always require a second factor, regardless of the setting

@@ -18,6 +18,19 @@ extension AccountCall {
         by fields: OAuthFields
     ) async throws {
         guard var authenticatedUser = login.user else { return }
+        try await useSecondFactor(in: fields, of: account, factors, during: login)
+        authenticatedUser.hasSecondFactor = true
+        try await authenticate(&login, as: authenticatedUser)
+    }
+
+    /// Records the use of the submitted factor. Throws if it is wrong or a limit on guesses applies.
+    func useSecondFactor(
+        in fields: OAuthFields,
+        of account: AccountView,
+        _ factors: Factors,
+        during login: PageLogin
+    ) async throws {
+        guard let authenticatedUser = login.user else { throw PageError.stale }
         // Passkeys and recovery codes cannot be guessed, so they have a separate limit. The owner
         // can then log in while an attacker exhausts the limit for six-digit codes.
         let isUnguessable = fields["passkey"] != nil || fields["recovery"] != nil
@@ -32,8 +45,21 @@ extension AccountCall {
         }
         try await change(authenticatedUser, [use])
         gateway.refund(guess)
-        authenticatedUser.hasSecondFactor = true
-        try await authenticate(&login, as: authenticatedUser)
+    }
+
+    func secondFactorPage(
+        on form: LoginForm,
+        _ account: AccountView,
+        _ factors: Factors,
+        problem: MatrixError?
+    ) -> HTTPResponse {
+        form.secondFactor(
+            factors,
+            acceptsAuthenticator: acceptsAuthenticator(of: account, factors),
+            isAuthenticatorExposed: LoginRules(gateway).isAuthenticatorExposed(factors),
+            passkey: passkeyForm(of: factors, for: form.login),
+            problem: problem
+        )
     }
 
     /// Returns the change that records the use of the submitted factor, or nil if the factor is
@@ -137,7 +163,7 @@ extension LoginForm {
             !acceptsAuthenticator
             ? ""
             : """
-            <form method="post" action="login">
+            <form method="post" action="\(secondFactorTarget)">
             <label for="code">\(language.t("6-digit code from your authenticator app"))</label>
             <input id="code" name="code" inputmode="numeric" autocomplete="one-time-code" required autofocus\
             \(wrong.field)>
@@ -157,7 +183,7 @@ extension LoginForm {
             \(code)
             <details>
             <summary>\(language.t("Use a recovery code"))</summary>
-            <form method="post" action="login">
+            <form method="post" action="\(secondFactorTarget)">
             <label for="recovery">\(language.t("Recovery code"))</label>
             <input id="recovery" name="recovery" autocomplete="off" autocapitalize="none" spellcheck="false" required>
             \(stateField)
@@ -165,7 +191,7 @@ extension LoginForm {
             </form>
             <p class="small">\(language.t("If you have also lost your recovery codes, ask your administrator to recover your account."))</p>
             </details>
-            <form method="post" action="login">
+            <form method="post" action="\(secondFactorTarget)">
             \(stateField)
             <button name="answer" value="refuse" class="quiet">\(language.t("Cancel"))</button>
             </form>

@@ -149,7 +149,11 @@ extension LoginForm {
     /// Returns the part of the second-factor page for users who have a passkey.
     func passkeyPart(_ form: PasskeyForm?, of factors: Factors) -> HTML {
         guard !factors.passkeys.isEmpty else { return "" }
-        return form?.html(language.t("Use a passkey or security key"), to: "login", stateField)
+        return form?.html(
+            language.t("Use a passkey or security key"),
+            to: secondFactorTarget,
+            stateField
+        )
             ?? "<p>\(language.t("Passkeys are not available on this server. They require an HTTPS address with a domain name."))</p>"
     }
 

@@ -11,6 +11,8 @@ extension ConsoleContext {
         case "token.reuse": t("Reuse of a refresh token")
         case "account.register": t("Register")
         case "account.change-password": t("Change own password")
+        case "account.request-password-reset": t("Request password reset")
+        case "account.reset-password": t("Use password reset link")
         case "account.change-credentials": t("Change own sign-in methods")
         case "account.deactivate": t("Deactivate own account")
         case "account.request-erasure": t("Request own erasure")

@@ -119,32 +119,6 @@ extension ConsoleAction {
         }
     }
 
-    static let recoverUser = ConsoleAction(
-        "users/reset",
-        Text("Reset password and two-factor"),
-        command: \.userRecover,
-        isDestructive: true,
-        back: toUser
-    ) { c in
-        let user = try c.otherUser()
-        return ActionForm(
-            summary: c.t(
-                "\(user.userID) will lose their password and two-factor authentication, and will be signed out everywhere. You receive a link with which the user signs in again."
-            ),
-            details: c.identity(of: user)
-        )
-    } perform: { c in
-        let name = try c.otherUser().userID.raw
-        // The console requires the login pages, and with them the response always has a link.
-        return try c.run(\.userRecover, NameRequest(name: name)).result {
-            .secret(
-                c.t("Verify the identity of \(name), then send this link. It expires in one hour."),
-                label: c.t("Recovery link"),
-                value: $0.link ?? ""
-            )
-        }
-    }
-
     static let endSessions = ConsoleAction(
         "users/sign-out",
         Text("Sign out user"),
@@ -197,11 +171,13 @@ extension ConsoleContext {
     /// Returns the requested account, for an action that would lock users out of their own account.
     ///
     /// - Throws: `AdminFailure` if the account is the user's own.
-    func otherUser() throws -> UserSummary {
+    func otherUserDetails() throws -> UserResponse {
         let user = try requestedUser()
         guard !isOwnAccount(user) else { throw AdminFailure.badArgument(ownAccountAdvice) }
-        return user.summary
+        return user
     }
+
+    func otherUser() throws -> UserSummary { try otherUserDetails().summary }
 
     /// Returns the facts by which an administrator recognises an account on a confirmation page.
     func identity(of user: UserSummary) -> HTML {

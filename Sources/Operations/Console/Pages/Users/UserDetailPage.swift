@@ -21,7 +21,7 @@ extension ConsolePage {
             actions: view.links
         )
         return
-            "\(header)\(c.columns([view.account, view.signIn]))\(view.rooms)\(view.devices)\(view.restrictions)"
+            "\(header)\(c.columns([view.account, view.signIn]))\(view.recovery)\(view.rooms)\(view.devices)\(view.restrictions)"
     }
 }
 
@@ -82,7 +82,7 @@ private struct UserDetails {
             actions: [
                 user.summary.status == .neverSignedIn ? button(.signInLinks) : "",
                 user.summary.status == .neverSignedIn ? button(.emailSignInLinks) : "",
-                button(.linkUser), c.isOwnAccount(user) ? "" : button(.recoverUser),
+                button(.linkUser),
             ],
             c.facts([
                 (c.t("Single sign-on"), c.list(user.linkedIdentities)),
@@ -97,7 +97,21 @@ private struct UserDetails {
                     "\(c.number(user.recoveryCodes))"
                 ),
                 (c.t("App passwords"), c.list(user.appPasswords)),
+                (c.t("Key backup"), c.yesOrNo(user.keyBackup == true)),
             ])
+        )
+    }
+
+    var recovery: HTML {
+        let buttons = c.buttons([
+            button(.recoverPassword), user.summary.mfaEnabled ? button(.recoverSecondFactor) : "",
+            button(.recoverUser),
+        ])
+        guard !c.isOwnAccount(user), !buttons.text.isEmpty else { return "" }
+        return c.card(
+            c.t("Account recovery"),
+            c.t("Only the recovery of a compromised account signs out the user’s devices."),
+            buttons
         )
     }
 
