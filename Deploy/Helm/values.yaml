@@ -58,12 +58,18 @@ service:
   type: ClusterIP
   annotations: {}
 
-# An Ingress for the host name in `publicUrl`.
+# Runs the web client Element Web from Element's own image, if `url` is set.
+element:
+  # The URL of the client, with a host name of its own, for example https://app.example.org.
+  url: ""
+  image: ghcr.io/element-hq/element-web:v1.12.35
+
+# An Ingress for the host names in `publicUrl` and `element.url`.
 ingress:
   enabled: false
   className: ""
   annotations: {}
-  # The Secret with the TLS certificate. Default: the controller's default certificate.
+  # The Secret with the TLS certificate for these names. Default: the controller's default certificate.
   tlsSecret: ""
 
 # Restricts incoming connections. Only the nodes of this release can reach the cluster port.

@@ -55,5 +55,8 @@ app.kubernetes.io/managed-by: {{ .Release.Service }}
 {{- with .Values.trustedProxies -}}
 {{- $_ := set $settings "network" (dict "trusted_proxies" .) -}}
 {{- end -}}
+{{- with .Values.element.url -}}
+{{- $_ := set $settings "web_client" (dict "url" .) -}}
+{{- end -}}
 {{- mergeOverwrite (deepCopy .Values.config) $settings | toYaml -}}
 {{- end }}

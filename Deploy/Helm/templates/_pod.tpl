@@ -18,14 +18,7 @@ spec:
   # Service links are environment variables that would begin with WARBLER_, like settings.
   enableServiceLinks: false
   terminationGracePeriodSeconds: 60
-  securityContext:
-    {{- toYaml .Values.podSecurityContext | nindent 4 }}
-  {{- with .Values.image.pullSecrets }}
-  imagePullSecrets:
-    {{- range . }}
-    - name: {{ quote . }}
-    {{- end }}
-  {{- end }}
+  {{- include "warbler.podOptions" . | nindent 2 }}
   affinity:
     {{- with .Values.affinity }}
     {{- toYaml . | nindent 4 }}
@@ -41,11 +34,6 @@ spec:
                 {{- include "warbler.selector" $ | nindent 16 }}
         {{- end }}
     {{- end }}
-  {{- range $key, $value := pick .Values "nodeSelector" "tolerations" "priorityClassName" }}
-  {{- if $value }}
-  {{- dict $key $value | toYaml | nindent 2 }}
-  {{- end }}
-  {{- end }}
   {{- if .Values.restore.recoverySecret }}
   initContainers:
     - name: restore
@@ -193,4 +181,21 @@ volumeMounts:
   {{- with .Values.extraVolumeMounts }}
   {{- toYaml . | nindent 2 }}
   {{- end }}
+{{- end }}
+
+{{/* The fields that the pods of the nodes and of Element Web share. */}}
+{{- define "warbler.podOptions" -}}
+securityContext:
+  {{- toYaml .Values.podSecurityContext | nindent 2 }}
+{{- with .Values.image.pullSecrets }}
+imagePullSecrets:
+  {{- range . }}
+  - name: {{ quote . }}
+  {{- end }}
+{{- end }}
+{{- range $key, $value := pick .Values "nodeSelector" "tolerations" "priorityClassName" }}
+{{- if $value }}
+{{- dict $key $value | toYaml | nindent 0 }}
+{{- end }}
+{{- end }}
 {{- end }}

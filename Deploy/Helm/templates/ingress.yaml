@@ -2,7 +2,10 @@
 {{- if not .Values.trustedProxies }}
 {{- fail "ingress.enabled requires trustedProxies, because all users would otherwise share the rate limits of one address. Set it to the address ranges of the ingress controller's pods." }}
 {{- end }}
-{{- $host := (include "warbler.publicUrl" . | urlParse).hostname -}}
+{{- $services := dict (include "warbler.publicUrl" . | urlParse).hostname (include "warbler.name" .) }}
+{{- with .Values.element.url }}
+{{- $_ := set $services (urlParse .).hostname (print (include "warbler.name" $) "-element") }}
+{{- end -}}
 apiVersion: networking.k8s.io/v1
 kind: Ingress
 metadata:
@@ -19,11 +22,12 @@ spec:
   ingressClassName: {{ quote . }}
   {{- end }}
   tls:
-    - hosts: [{{ quote $host }}]
+    - hosts: {{ keys $services | sortAlpha | toJson }}
       {{- with .Values.ingress.tlsSecret }}
       secretName: {{ quote . }}
       {{- end }}
   rules:
+    {{- range $host, $service := $services }}
     - host: {{ quote $host }}
       http:
         paths:
@@ -31,6 +35,7 @@ spec:
             pathType: Prefix
             backend:
               service:
-                name: {{ include "warbler.name" . }}
+                name: {{ $service }}
                 port: {name: client}
+    {{- end }}
 {{- end }}

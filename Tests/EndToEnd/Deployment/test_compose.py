@@ -3,7 +3,9 @@
 import json
 import re
 import shlex
+import shutil
 import subprocess
+import textwrap
 
 import pytest
 
@@ -13,7 +15,7 @@ from harness.container import Podman, Project
 from harness.debian import REPOSITORY
 from harness.eventually import eventually
 from harness.matrix import Client
-from harness.prerequisites import not_installed, program
+from harness.prerequisites import not_installed, program, unpacked_file
 from harness.wire import Connection, is_listening
 
 # The first test may have to build the image.
@@ -245,6 +247,55 @@ def test_documented_upgrade_stops_a_broken_release_at_the_first_node(cluster, al
     assert _messages(ben, room) == ["first"]
 
 
+def _example(heading, language):
+    """Returns the first code block in a language below a heading of the guide."""
+    page = (REPOSITORY / "Specs/HowTo/InstallWithCompose.md").read_text()
+    return textwrap.dedent(re.search(rf"(?s)## {heading}\n.*?```{language}\n(.*?)```", page)[1])
+
+
+def _add_element(directory):
+    subprocess.run(["sh", "-ec", _example("Run Element Web", "sh")], cwd=directory, check=True)
+
+
+def _create_element_image(context, podman, image):
+    """Creates an image that has nginx and a page in /app, like Element's image, and returns its name."""
+    root = context.scratch / "element"
+    for name in ("app/index.html", "app/config.json", "app/bundles/1/bundle.js", "usr/sbin/nginx", "etc/nginx/mime.types"):
+        (root / name).parent.mkdir(parents=True, exist_ok=True)
+        if name.startswith("app/"):
+            (root / name).write_text(name)
+        else:
+            shutil.copy(unpacked_file(name, "nginx"), root / name)
+    container = podman("create", image.name).stdout.strip()
+    podman.inside("cp", "-R", f"{root}/.", podman("mount", container).stdout.strip())
+    podman("commit", "--format=docker", container, "localhost/element")
+    return "localhost/element"
+
+
+def test_element_and_the_smtp_password_work_as_the_guide_describes(context, podman, image, single):
+    _up(single, "warbler")
+    single(*shlex.split(_example("Send email", "sh"))[2:-2], input=PASSWORD)
+    single("down")
+    _add_element(single.directory)
+    with (single.directory / ".env").open("a") as settings:
+        settings.write(f"{_example('Send email', 'ini')}ELEMENT_IMAGE={_create_element_image(context, podman, image)}\n")
+    _up(single, "warbler")
+    with Connection(PORT) as connection:
+        assert b'href="https://app.example.org' in connection.request("GET", "/").body
+    assert "Uid:\t101\t" in single.exec("element", "cat", "/proc/1/status").stdout
+    assert single.exec("element", "getent", "hosts", "warbler", check=False).returncode == 2
+
+    eventually(lambda: is_listening(8080), "nginx listens")
+    with Connection(8080) as connection:
+        page, settings, bundle = (connection.request("GET", path) for path in ("/", "/config.json", "/bundles/1/bundle.js"))
+        assert connection.request("GET", "/nginx.conf").status == 404
+    assert page.body == b"app/index.html" and "frame-ancestors 'self'" in page.headers["content-security-policy"]
+    server = json.loads(settings.body)["default_server_config"]["m.homeserver"]
+    assert server == {"base_url": f"http://localhost:{PORT}", "server_name": "example.org"}
+    assert page.headers["cache-control"] == settings.headers["cache-control"] == "no-cache"
+    assert "immutable" in bundle.headers["cache-control"] and bundle.headers["x-content-type-options"] == "nosniff"
+
+
 @pytest.mark.parametrize("kind", ["Single", "Cluster"])
 def test_docker_compose_accepts_the_files_and_publishes_only_on_loopback(context, kind):
     parser = REPOSITORY / ".build-cache/kubernetes/bin/docker-compose"
@@ -263,6 +314,11 @@ def test_docker_compose_accepts_the_files_and_publishes_only_on_loopback(context
     assert all(service["read_only"] and service["cap_drop"] == ["ALL"] for service in services)
     (build,) = (service["build"] for service in services if "build" in service)
     assert build["context"] == str(context.scratch) and (context.scratch / build["dockerfile"]).is_file()
+
+    _add_element(directory)
+    element = json.loads(parse().stdout)["services"]["element"]
+    assert [port["host_ip"] for port in element["ports"]] == ["127.0.0.1"] and list(element["networks"]) == ["element"]
+    assert element["volumes"][0]["source"] == str(context.scratch / "Deploy/Helm/files/element.sh")
 
     (directory / ".env").write_text("")
     result = parse()

@@ -1,6 +1,7 @@
 """Checks of the Helm chart that need no Kubernetes cluster."""
 
 import os
+import re
 import subprocess
 import sys
 from pathlib import Path
@@ -9,7 +10,7 @@ import pytest
 import yaml
 
 from harness.cluster import Cluster
-from harness.debian import package
+from harness.debian import REPOSITORY, package
 from harness.kubernetes import kubernetes_program
 from harness.node import binary
 
@@ -18,6 +19,10 @@ _PROXY = {"namespaceSelector": {"matchLabels": {"kubernetes.io/metadata.name": "
 _LOCATIONS = [
     {"region": "eu", "zone": "eu-1"}, {"region": "us"}, {"region": "asia"}, {"region": "eu", "zone": "2"}, {"region": "us"},
 ]  # fmt: skip
+_EMAIL = {
+    "smtp_url": "smtp://mail.example.org:587", "from": "chat@example.org", "username": "chat",
+    "password_file": "/run/secrets/smtp/password",
+}  # fmt: skip
 _EVERYTHING = {
     **_MINIMAL,
     "publicUrl": "https://chat.example.org:8443",
@@ -25,8 +30,9 @@ _EVERYTHING = {
     "locations": _LOCATIONS,
     "image": {"repository": "registry.example.org/warbler", "tag": "1", "pullSecrets": ["registry"]},
     "persistence": {"size": "1Ti", "storageClass": "fast"},
-    "config": {"server": {"encrypt_new_rooms": "off"}, "media": {"max_total_bytes": 2**41}},
-    "extraSecrets": ["turn"],
+    "config": {"server": {"encrypt_new_rooms": "off"}, "media": {"max_total_bytes": 2**41}, "email": _EMAIL},
+    "extraSecrets": ["turn", "smtp"],
+    "element": {"url": "https://app.example.org"},
     "extraEnv": [{"name": "TZ", "value": "UTC"}],
     "extraVolumes": [{"name": "authority", "configMap": {"name": "authority"}}],
     "extraVolumeMounts": [{"name": "authority", "mountPath": "/etc/authority"}],
@@ -78,9 +84,10 @@ def test_chart_passes_the_linter_and_the_schemas_of_kubernetes(chart, values, tm
 
 def test_server_accepts_the_rendered_configuration(chart, tmp_path):
     text = _render(chart, _EVERYTHING)["ConfigMap", "warbler"]["data"]["warbler-4.yaml"]
-    (tmp_path / "warbler.yaml").write_text(text.replace("/run/secrets/warbler-keys", str(tmp_path)))
-    (tmp_path / "join.secret").touch(0o600)
-    (tmp_path / "join.secret").write_text("x" * 44)
+    (tmp_path / "warbler.yaml").write_text(re.sub("/run/secrets/(warbler-keys|smtp)", str(tmp_path), text))
+    for name in ("join.secret", "password"):
+        (tmp_path / name).touch(0o600)
+        (tmp_path / name).write_text("x" * 44)
     result = subprocess.run(
         [binary("warbler"), "config", "check", tmp_path / "warbler.yaml"],
         env={"WARBLER_CLUSTER__ADVERTISE_ADDRESS": "warbler-4.warbler-peers.default.svc"},
@@ -95,7 +102,7 @@ def test_server_accepts_the_rendered_configuration(chart, tmp_path):
 
 
 def test_selectors_and_ports_match_the_pods_and_services(chart):
-    manifests = _render(chart, {**_EVERYTHING, "affinity": {}})
+    manifests = _render(chart, {**_EVERYTHING, "affinity": {}, "element": {}})
     spec = {kind: one.get("spec") for (kind, name), one in manifests.items() if name == "warbler"}
     pod, peers = spec["StatefulSet"]["template"], manifests["Service", "warbler-peers"]
     ports = {port["name"]: port["containerPort"] for port in pod["spec"]["containers"][0]["ports"]}
@@ -116,6 +123,29 @@ def test_selectors_and_ports_match_the_pods_and_services(chart):
     # The headless Service also lists the pods that are not ready.
     assert spec["ServiceMonitor"]["selector"]["matchLabels"].items() <= peers["metadata"]["labels"].items()
     assert spec["ServiceMonitor"]["endpoints"][0]["port"] in [port["name"] for port in peers["spec"]["ports"]]
+
+
+def test_element_is_optional_and_has_its_own_host_and_pods(chart):
+    assert not [name for _, name in _render(chart, _MINIMAL) if "element" in name]
+    manifests = _render(chart, _EVERYTHING)
+    ingress = manifests["Ingress", "warbler"]["spec"]
+    routes = {
+        (rule["host"], path["path"], path["pathType"]): path["backend"]["service"]["name"]
+        for rule in ingress["rules"] for path in rule["http"]["paths"]
+    }  # fmt: skip
+    assert routes == {("app.example.org", "/", "Prefix"): "warbler-element", ("chat.example.org", "/", "Prefix"): "warbler"}
+    assert ingress["tls"][0]["hosts"] == ["app.example.org", "chat.example.org"]
+    settings = yaml.safe_load(manifests["ConfigMap", "warbler"]["data"]["warbler.yaml"])
+    assert settings["web_client"] == {"url": "https://app.example.org"}
+
+    pod = manifests["Deployment", "warbler-element"]["spec"]["template"]
+    selectors = {name: one["spec"]["selector"] for (kind, name), one in manifests.items() if kind == "Service"}
+    assert [name for name in selectors if selectors[name].items() <= pod["metadata"]["labels"].items()] == ["warbler-element"]
+    assert pod["spec"]["securityContext"]["runAsNonRoot"] and pod["spec"]["nodeSelector"] == {"disk": "ssd"}
+    # The Compose tests run this script.
+    (container,) = pod["spec"]["containers"]
+    assert container["command"][-1] == (REPOSITORY / "Deploy/Helm/files/element.sh").read_text()
+    assert container["image"] in (REPOSITORY / "Deploy/Container/element.yaml").read_text()
 
 
 def test_each_pod_reads_the_common_settings_with_its_own_location(chart):
@@ -201,6 +231,7 @@ def test_restore_runs_once_and_refuses_other_options_afterwards(chart, tmp_path)
     [
         ({"existingSecret": ""}, "each run would replace the key"),
         ({"serverName": ""}, "serverName"),
+        ({"element": {"url": "https://example.org:8443"}}, "a host name of its own"),
         ({"replicas": 2}, "replicas"),
         ({"locations": _LOCATIONS[:2]}, "an entry for each of the 3 replicas"),
         ({"locations": [{"region": "EU"}] * 3}, "/locations/0/region"),

@@ -161,6 +161,7 @@ class Project:
         self.directory = directory / "Deploy/Container" / kind
         self.name = {"Single": "warbler", "Cluster": "warbler-cluster"}[kind]
         shutil.copytree(REPOSITORY / "Deploy/Container", self.directory.parent, ignore=shutil.ignore_patterns(".env"))
+        shutil.copytree(REPOSITORY / "Deploy/Helm", directory / "Deploy/Helm")
         (self.directory / ".env").write_text("WARBLER_SERVER__NAME=example.org\n")
 
     def __enter__(self):
