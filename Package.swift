@@ -272,7 +272,7 @@ let package = Package(
         effectful("Operations/BackupService", ["ClusterService"]),
         effectful(
             "Operations/Monitoring",
-            ["Alerting", "AuditTrail", "ClusterService", "Detectors", "GatewayCore"]
+            ["Accounts", "Alerting", "AuditTrail", "ClusterService", "Detectors"]
         ),
         effectful(
             "Operations/AdminAPI",

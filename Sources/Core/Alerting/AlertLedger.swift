@@ -5,7 +5,7 @@ package import Primitives
 ///
 /// The ledger is not in the Raft log, because it must change without a quorum. Nodes exchange and
 /// merge their ledgers instead. See `Specs/Reference/Formats/Alerts.md`.
-package struct AlertLedger: Versioned {
+package struct AlertLedger: AlertFormat {
     package static let recordsMax = 400
     private static let resolvedMax = 100
     /// A record that no node has updated for this long is deleted. Until then, a resolved record
@@ -61,14 +61,14 @@ package struct AlertLedger: Versioned {
         }
     }
 
-    package func encode(into writer: inout ByteWriter) {
+    package func encode(into writer: inout ByteWriter, version: UInt8) {
         writer.varint(byID.count)
-        for record in records { record.encode(into: &writer) }
+        for record in records { record.encode(into: &writer, version: version) }
     }
 
-    package init(from reader: inout ByteReader) throws(DecodeError) {
+    package init(from reader: inout ByteReader, version: UInt8) throws(DecodeError) {
         for _ in 0..<(try reader.count(limit: Self.recordsMax)) {
-            add(try AlertRecord(from: &reader))
+            add(try AlertRecord(from: &reader, version: version))
         }
     }
 }

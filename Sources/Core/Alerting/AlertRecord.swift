@@ -4,7 +4,12 @@ package import Primitives
 
 /// A destination of notifications.
 package enum AlertChannel: String, Sendable, CaseIterable {
-    case webhook, room
+    case webhook, room, email
+
+    /// Returns the channels that a version of the ledger and of the report contains.
+    static func all(inVersion version: UInt8) -> [AlertChannel] {
+        version == 1 ? [.webhook, .room] : allCases
+    }
 }
 
 /// A stage in the life of an alert. An alert only moves forward, and every stage that it reaches
@@ -85,17 +90,19 @@ package struct AlertRecord: Hashable, Sendable {
         delivered.merge(other.delivered) { max($0, $1) }
     }
 
-    func encode(into writer: inout ByteWriter) {
+    func encode(into writer: inout ByteWriter, version: UInt8) {
         key.encode(into: &writer)
         writer.varint(id.startedAt)
         writer.bool(isCritical)
         writer.string(evidence)
         writer.varint(updatedAt)
         writer.varint(resolvedAt ?? .zero)
-        for channel in AlertChannel.allCases { writer.u8(delivered[channel]?.rawValue ?? 0) }
+        for channel in AlertChannel.all(inVersion: version) {
+            writer.u8(delivered[channel]?.rawValue ?? 0)
+        }
     }
 
-    init(from reader: inout ByteReader) throws(DecodeError) {
+    init(from reader: inout ByteReader, version: UInt8) throws(DecodeError) {
         let key = try AlertKey(from: &reader)
         id = ID(key: key, startedAt: try reader.wallTime())
         isCritical = try reader.bool()
@@ -106,11 +113,13 @@ package struct AlertRecord: Hashable, Sendable {
         updatedAt = try reader.wallTime()
         let end = try reader.wallTime()
         resolvedAt = end == .zero ? nil : end
-        for channel in AlertChannel.allCases {
+        for channel in AlertChannel.all(inVersion: version) {
             let raw = try reader.u8()
             delivered[channel] = AlertStage(rawValue: raw)
             guard raw == 0 || delivered[channel] != nil else { throw .unknownKind(UInt64(raw)) }
         }
+        // An alert that ended before the upgrade was finalized needs no email.
+        if version == 1, resolvedAt != nil { delivered[.email] = .resolved }
     }
 }
 

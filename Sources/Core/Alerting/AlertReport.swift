@@ -1,7 +1,7 @@
 package import Primitives
 
 /// The message that every node sends to all other nodes once per second.
-package struct AlertReport: Versioned {
+package struct AlertReport: AlertFormat {
     /// The ability of a node to be the notifying node. Nodes prefer the highest value.
     package enum Readiness: UInt8, Sendable {
         /// The node has just started and may not have received the ledger yet.
@@ -33,22 +33,22 @@ package struct AlertReport: Versioned {
         self.ledger = ledger
     }
 
-    package func encode(into writer: inout ByteWriter) {
+    package func encode(into writer: inout ByteWriter, version: UInt8) {
         writer.u8(readiness.rawValue)
         writer.u32(notifier?.raw ?? 0)
-        for channel in AlertChannel.allCases { writer.optional(errors[channel]) }
-        ledger.encode(into: &writer)
+        for channel in AlertChannel.all(inVersion: version) { writer.optional(errors[channel]) }
+        ledger.encode(into: &writer, version: version)
     }
 
-    package init(from reader: inout ByteReader) throws(DecodeError) {
+    package init(from reader: inout ByteReader, version: UInt8) throws(DecodeError) {
         let raw = try reader.u8()
         guard let readiness = Readiness(rawValue: raw) else { throw .unknownKind(UInt64(raw)) }
         let node = try reader.u32()
         self.init(readiness, notifier: node == 0 ? nil : NodeID(node))
-        for channel in AlertChannel.allCases {
+        for channel in AlertChannel.all(inVersion: version) {
             let text: String? = try reader.optionalString()
             errors[channel] = text.map { shortened($0, bytesMax: Self.errorBytesMax) }
         }
-        ledger = try AlertLedger(from: &reader)
+        ledger = try AlertLedger(from: &reader, version: version)
     }
 }

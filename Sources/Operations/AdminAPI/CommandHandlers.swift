@@ -161,6 +161,7 @@ package struct CommandHandlers: Sendable {
         add(\.auditWitness) { try $0.server.auditEntryHashes($1) }
         add(\.auditStatus) { try $0.server.reading($0.server.audit.status) }
         add(\.auditKeep) { .completed(try $0.server.setAuditRetention($1)) }
+        add(\.emailTest) { try $0.testEmail($1) }
         add(\.alertSilence) { try $0.server.silence($1, as: $0.role) }
         add(\.alertUnsilence) { try $0.server.unsilence($1, as: $0.role) }
         add(\.alertTest) { try $0.dispatcher.alerts.raiseTest($0.view, $0.dispatcher.health) }

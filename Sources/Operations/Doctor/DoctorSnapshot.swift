@@ -32,6 +32,8 @@ package struct DoctorSnapshot: Sendable {
     package var backups: Collected<[Backup]>
     /// The number of integrations that are failing or have events that are set aside.
     package var failingIntegrations: Collected<Int>
+    /// The reason why the SMTP server was unusable in the last attempt, or nil if it was usable.
+    package var smtpProblem: Collected<String?>
 
     struct DataDirectory: Sendable {
         /// The absolute path without symbolic links.

@@ -48,7 +48,7 @@ struct Warbler: ParsableCommand {
             HealthCommand.self,
             DoctorCommand.self,
             ClusterCommands.self, RetentionCommands.self, HoldCommands.self,
-            AlertCommands.self, PolicyCommands.self,
+            AlertCommands.self, EmailCommands.self, PolicyCommands.self,
             InvitationCommands.self, RoleCommands.self, AccessCommands.self, ApprovalCommands.self,
             DetectionCommands.self,
             ServiceTokenCommands.self,

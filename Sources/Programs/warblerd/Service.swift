@@ -16,6 +16,7 @@ import HTTPService
 import Homeserver
 import KeyFiles
 import KeyValue
+import Localization
 import Logging
 import Media
 import Monitoring
@@ -64,6 +65,13 @@ final class Service: Sendable {
         _ mode: StoreMode,
         reread: @escaping @Sendable () throws -> Configuration
     ) throws {
+        // `Configuration` does not depend on the catalogues, so it cannot check the language.
+        // The first comparison avoids parsing them at every start.
+        let language = configuration.email.language
+        guard language == "en" || PageLanguage(rawValue: language) != nil else {
+            let tags = PageLanguage.allCases.map(\.rawValue).joined(separator: ", ")
+            throw StartFailure(.config, "`email.language` must be one of \(tags).")
+        }
         self.configuration = configuration
         self.mode = mode
         self.reread = reread

@@ -29,6 +29,7 @@ PAGES = {
 ACTIONS = {
     "alerts/silence": ("alerts.manage", "alert.silence"),
     "alerts/unsilence": ("alerts.manage", "alert.unsilence"),
+    "alerts/test-email": ("alerts.manage", "email.test"),
     "cluster/drain": ("cluster.manage", "cluster.drain"),
     "cluster/undrain": ("cluster.manage", "cluster.undrain"),
     "cluster/remove": ("cluster.manage", "cluster.remove"),
@@ -150,6 +151,8 @@ class Objects:
         query, fields = {
             "alerts/silence": ({"kind": "test"}, {"duration": "1h"}),
             "alerts/unsilence": ({"kind": "test"}, {}),
+            # No SMTP server is configured, so a permitted role receives status 400.
+            "alerts/test-email": ({}, {"address": "it@example.org"}),
             "policies/change": ({"name": "branding.name"}, {"value": "Northwind"}),
             "policies/reset": ({"name": "branding.name"}, {}),
             "cluster/drain": ({"name": "c"}, {}),
@@ -262,7 +265,7 @@ def test_each_role_sees_and_can_do_exactly_what_the_permission_table_says(contex
             else:
                 expected = 200, {"users/email-links": 400,
                                  "cluster/remove": 202, "rooms/lift-hold": 202, "rooms/appoint": 202, "rooms/redact": 202,
-                                 "integrations/revoke-agent": 404, "users/link": 400}.get(path, 200)
+                                 "integrations/revoke-agent": 404, "users/link": 400, "alerts/test-email": 400}.get(path, 200)
             if (form.status, result.status) != expected:
                 mismatches.append(f"{role} at {path}: {form.status}, {result.status}: {result.text}")
             if path == "security/create-token":

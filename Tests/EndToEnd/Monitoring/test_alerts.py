@@ -161,7 +161,7 @@ def test_lost_quorum_reaches_the_webhook_at_once_and_the_room_afterwards(context
         watched.expect("firing", "quorum_lost")
         (alert,) = alert_list(survivor)["alerts"]
         assert f"Unreachable nodes: {watched.first}, b." in alert["evidence"]
-        eventually(lambda: [one["pending"] for one in alert_list(survivor)["channels"]] == [0, 1], "only the room waits")
+        eventually(lambda: [one["pending"] for one in alert_list(survivor)["channels"]] == [0, 1, 0], "only the room waits")
 
         # A node that restarts without a quorum still knows the alert, and does not repeat it.
         survivor.stop()

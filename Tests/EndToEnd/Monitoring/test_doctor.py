@@ -453,7 +453,7 @@ def test_every_check_is_seeded_and_documented(context):
     report = run_doctor(context.node())
     titles = {one["id"]: one["title"] for section in SECTIONS for one in report[section]}
     assert titles == {check: title for check, (_, title) in DOCUMENTED.items()}
-    elsewhere = ["upgrade-finalized", "file-authentication", "integration-delivery", "backup-protection"]
+    elsewhere = ["upgrade-finalized", "file-authentication", "integration-delivery", "email-server", "backup-protection"]
     assert sorted([*NODE_SEEDS, *CLUSTER_SEEDS, *elsewhere]) == sorted(titles)
 
 

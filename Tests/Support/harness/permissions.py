@@ -14,7 +14,7 @@ PERMISSIONS = {
                                         "cluster drain, cluster undrain, cluster transfer-leadership, cluster remove, "
                                         "cluster stop-lease, cluster release-lease, "
                                         "cluster address, cluster token revoke, cluster placement set, cluster finalize"),
-    "alerts.manage":    ("✓ ✓ ✓ - - -", "alert silence, alert unsilence, alert test"),
+    "alerts.manage":    ("✓ ✓ ✓ - - -", "alert silence, alert unsilence, alert test, email test"),
     "backups.stop":     ("✓ - - - - -", "backup stop, backup preview, backup keep"),
     "data.export":      ("- - - - - -", "backup start, snapshot export, cluster add, cluster recover, log accept-loss, "
                                         "keys rotate-root, keys rotate-join-secret, backup note-drill, backup fetch-files, messages sample"),

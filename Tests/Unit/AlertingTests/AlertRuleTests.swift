@@ -128,19 +128,37 @@ struct AlertRuleTests {
     @Test("A ledger and a report match their golden bytes")
     func goldenBytes() throws {
         let ledger = "01" + "04746573740161" + "ac02" + "01" + "0165" + "ac02" + "00" + "0000"
-        #expect(hexadecimal(AlertLedger([record]).withVersion()) == "01" + ledger)
+        #expect(hexadecimal(AlertLedger([record]).encoded(at: .first)) == "01" + ledger)
         let report = AlertReport(
             .ready,
             notifier: NodeID(3),
             errors: [.room: "x"],
             ledger: AlertLedger([record])
         )
-        let bytes = report.withVersion()
+        let bytes = report.encoded(at: .first)
         #expect(hexadecimal(bytes) == "01" + "02" + "00000003" + "00" + "010178" + ledger)
         #expect(try AlertReport(versioned: bytes[...]) == report)
         for count in bytes.indices {
             #expect(throws: DecodeError.self) { try AlertReport(versioned: bytes[..<count]) }
         }
+    }
+
+    @Test("The email channel is encoded only from feature level 2")
+    func emailChannel() throws {
+        var engine = AlertEngine(holdMilliseconds: 1, channels: [.email])
+        let pending = AlertLedger([record]).pending(for: .email, AlertSilences(), now: now)
+        engine.noteDelivery(of: try #require(pending.first), to: .email)
+        let report = AlertReport(
+            .ready,
+            notifier: nil,
+            errors: [.email: "x"],
+            ledger: engine.ledger
+        )
+        let ledger = "0104746573740161ac02010165ac02000000"
+        #expect(hexadecimal(report.encoded(at: .first)) == "0102000000000000\(ledger)")
+        let bytes = report.encoded(at: .integrations)
+        #expect(hexadecimal(bytes) == "0202000000000000010178\(ledger)02")
+        #expect(try AlertReport(versioned: bytes[...]) == report)
     }
 
     @Test("The webhook body has the documented fields")

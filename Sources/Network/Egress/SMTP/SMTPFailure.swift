@@ -27,9 +27,9 @@ package struct SMTPFailure: Error, Sendable, CustomStringConvertible {
     /// Explains a failed transfer.
     init(_ result: WSMTPResult, at step: WSMTPStep, reply line: String) {
         guard result != WSMTP_NO_STARTTLS, let code = Int(line.prefix(3)) else {
-            // One recipient can stall a server that verifies addresses.
-            let isStalled = result == WSMTP_TIMED_OUT && step.concernsMessage
-            self.init(isStalled ? .recipientTemporary : .server, Self.explain(result, at: step))
+            // One message can cause a server to stall or to close the connection.
+            let isSingle = result != WSMTP_CANCELLED && step.concernsMessage
+            self.init(isSingle ? .recipientTemporary : .server, Self.explain(result, at: step))
             return
         }
         let words = line.dropFirst(4).lowercased().split(separator: " ").filter {

@@ -5,6 +5,7 @@ import BackupService
 import ClusterService
 import Configuration
 import Doctor
+import Egress
 import GatewayCore
 import HTTPService
 import Homeserver
@@ -40,6 +41,12 @@ extension CommandContext {
                 let local = ready.gateway.reading.localView()
                 return try all.filter { try local.hasDeliveryProblem($0.row.account) }.count
             }
+            snapshot.smtpProblem =
+                switch ready.gateway.settings.smtp?.serverState {
+                case .success?: .success(nil)
+                case .failure(let failure)?: .success(failure.description)
+                case nil: .failure(.notApplicable("The node has sent no email since its start."))
+                }
             snapshot.servedCertificate = ready.nodeStatus.server.certificateDates.map {
                 DoctorSnapshot.Validity(beginSeconds: $0.begin, endSeconds: $0.end)
             }

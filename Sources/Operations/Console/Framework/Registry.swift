@@ -14,7 +14,7 @@ extension ConsolePage {
 
 extension ConsoleAction {
     static let all: [ConsoleAction] = [
-        silenceAlert, unsilenceAlert, drainNode, undrainNode, removeNode, runDrill,
+        silenceAlert, unsilenceAlert, testEmail, drainNode, undrainNode, removeNode, runDrill,
         inviteUser, revokeInvitation, assignRole, recoverUser, endSessions, lockUser, unlockUser,
         recoverPassword, recoverSecondFactor,
         suspendUser, unsuspendUser, deactivateUser, reactivateUser,

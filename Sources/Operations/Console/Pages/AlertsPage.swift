@@ -70,6 +70,26 @@ extension ConsoleAction {
         try c.run(\.alertUnsilence, request)
         return .done(c.t("The silence has ended."))
     }
+
+    static let testEmail = ConsoleAction(
+        "alerts/test-email",
+        Text("Send test email"),
+        command: \.emailTest
+    ) { c in
+        ActionForm(
+            summary: c.t(
+                "The server sends one message now. If that fails, this page explains which setting to correct."
+            ),
+            fields: [c.textField("address", c.t("Email address"), type: "email", isRequired: true)]
+        )
+    } perform: { c in
+        let sent = try c.run(\.emailTest, EmailTestRequest(address: try c.required("address")))
+        return .done(
+            c.t(
+                "The SMTP server accepted the message for \(sent.sentTo). Check the inbox and the spam folder."
+            )
+        )
+    }
 }
 
 extension AlertResponse {
@@ -230,11 +250,14 @@ extension ConsoleContext {
 
     fileprivate func channelsCard(_ channels: [AlertListResponse.Channel]) -> HTML {
         let rows = channels.map { channel -> HTML in
-            let isRoom = channel.name == "room"
-            let name = isRoom ? t("Matrix room") : "Webhook"
-            let setting = code(isRoom ? "alerts.room_members" : "alerts.webhook_url")
+            let (name, setting) =
+                switch channel.name {
+                case "room": (t("Matrix room"), "alerts.room_members")
+                case "email": (t("Email"), "alerts.email_addresses")
+                default: ("Webhook", "alerts.webhook_url")
+                }
             var state = badge(t("Active"), .good)
-            var note: HTML = "\(t("Setting:")) \(setting)"
+            var note: HTML = "\(t("Setting:")) \(code(setting))"
             if !channel.configured {
                 state = badge(t("Not set up"))
             } else if let error = channel.error {
@@ -247,6 +270,7 @@ extension ConsoleContext {
         return card(
             t("Notifications"),
             t("Where alerts are sent."),
+            actions: [button(.testEmail)],
             items(rows)
         )
     }

@@ -56,15 +56,28 @@ extension DoctorCheck {
         DoctorCheck(
             "alert-destination",
             .warning,
-            "Alerts are sent to a webhook or a room",
+            "Alerts are sent to a webhook, a room or an email address",
             fix: """
-                Run `warbler policy set alerts.room_members NAME`, or set `alerts.webhook_url` on \
-                every node. Then run `warbler alert test`.
+                Run `warbler policy set alerts.room_members NAME`, or set `alerts.webhook_url` or \
+                `alerts.email_addresses` on every node. Then run `warbler alert test`.
                 """
         ) { snapshot in
             let alerts = try snapshot.configuration.get().alerts
-            guard alerts.webhookURL == nil, alerts.roomMembers.isEmpty else { return nil }
+            guard alerts.webhookURL == nil, alerts.roomMembers.isEmpty,
+                alerts.emailAddresses.isEmpty
+            else { return nil }
             return "No destination is set, so the built-in alerts send no notifications."
+        },
+        DoctorCheck(
+            "email-server",
+            .warning,
+            "The SMTP server accepts messages from this node",
+            fix: "Correct the cause, and then run `warbler email test ADDRESS` on this node."
+        ) { snapshot in
+            guard try snapshot.configuration.get().email.isEnabled else {
+                throw NotRun.notApplicable("`email.smtp_url` is not set.")
+            }
+            return try snapshot.smtpProblem.get()
         },
         DoctorCheck(
             "integration-delivery",

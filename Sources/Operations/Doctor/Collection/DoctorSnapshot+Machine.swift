@@ -34,7 +34,8 @@ extension DoctorSnapshot {
             accounts: .failure(missing),
             cluster: .failure(missing),
             backups: .failure(missing),
-            failingIntegrations: .failure(missing)
+            failingIntegrations: .failure(missing),
+            smtpProblem: .failure(missing)
         )
     }
 

@@ -38,7 +38,7 @@ extension AlertService {
                 AlertSilenceResponse($0.key, until: $0.value)
             },
             channels: AlertChannel.allCases.map { channel in
-                let isConfigured = channels.contains(channel)
+                let isConfigured = channels(at: cluster.level).contains(channel)
                 let pending =
                     isConfigured
                     ? engine.ledger.pending(for: channel, cluster.silences, now: cluster.time).count
@@ -57,13 +57,14 @@ extension AlertService {
 
     /// Raises a test alert, which the notifying node delivers like any other alert.
     package func raiseTest(_ view: ClusterView, _ health: Health) throws -> AlertResponse {
-        guard !channels.isEmpty else {
+        let cluster = try ClusterSnapshot(view, health)
+        guard !channels(at: cluster.level).isEmpty else {
             throw AdminFailure.badArgument(
                 "No channel is configured. Run `warbler policy set alerts.room_members NAME`, or "
-                    + "set `alerts.webhook_url` on all nodes and restart them."
+                    + "set `alerts.webhook_url` or `alerts.email_addresses` on all nodes and "
+                    + "restart them. Email also needs a finalized upgrade."
             )
         }
-        let cluster = try ClusterSnapshot(view, health)
         return AlertResponse(
             engine.withLock { $0.raiseTest(on: cluster.ownName, wall: cluster.time) }
         )

@@ -20,7 +20,7 @@ import Synchronization
 ///
 /// Evaluation, each slow check, the ledger file and each channel have their own jobs, so that a
 /// slow one delays no other. The service starts before the node serves, because a node that
-/// restarts without a quorum must still use the webhook.
+/// restarts without a quorum must still use the webhook and email.
 package final class AlertService: Sendable {
     /// A check that can block for several seconds. Only the notifying node runs it.
     package enum SlowCheck: Sendable, CaseIterable {
@@ -50,6 +50,7 @@ package final class AlertService: Sendable {
     private let watched = Mutex<[AlertKind: @Sendable () -> String?]>([:])
     private let webhook: AlertWebhook?
     private let heartbeat: AlertWebhook?
+    private let mailer: AlertMailer?
     private let lastHeartbeat = Mutex("not sent yet")
     private let logger: Logger
     private let saved = Mutex(AlertLedger())
@@ -71,6 +72,7 @@ package final class AlertService: Sendable {
         self.configuration = configuration
         self.logger = logger
         self.webhook = webhook
+        mailer = AlertMailer(configuration, logger)
         engine = Mutex(AlertEngine(holdMilliseconds: hold, channels: []))
     }
 
@@ -79,11 +81,13 @@ package final class AlertService: Sendable {
             ?? configuration.alerts.roomMembers
     }
 
-    /// The channels that have a recipient.
-    var channels: Set<AlertChannel> {
+    /// Returns the channels that have a recipient and exist at a feature level.
+    func channels(at level: FeatureLevel) -> Set<AlertChannel> {
         var channels: Set<AlertChannel> = []
         if webhook != nil { channels.insert(.webhook) }
         if !roomMembers.isEmpty { channels.insert(.room) }
+        // At a lower level, the ledger cannot record that an email has been sent.
+        if mailer != nil, level >= .integrations { channels.insert(.email) }
         return channels
     }
 
@@ -102,23 +106,23 @@ package final class AlertService: Sendable {
         view.links.handle(LocalAlerts.self) { [self] alerts, node in
             local.withLock { $0[node] = (alerts, MonotonicTime.now) }
         }
-        let seal = view.links.seal
         // This job comes first so that it stops last.
         let ledger = Job(
             "alert-ledger",
             every: .seconds(1),
             stopTimeout: nil,
-            work: { [self] _ in try save(with: seal) },
-            finish: { [self] in try? save(with: seal) }
+            work: { [self] _ in try save(view) },
+            finish: { [self] in try? save(view) }
         )
         let evaluation = Job("alert-evaluation", every: .seconds(1)) { [self] in
             evaluate(view, health, $0)
         }
-        // A policy can enable the room at any time.
-        let deliveries = channels.union([.room]).map { channel in
+        // A policy can enable the room at any time, and a finalized upgrade can enable email.
+        let deliveries = channels(at: .integrations).union([.room]).map { channel in
             Job("alert-\(channel)", every: .seconds(1)) { [self] run in
                 deliver(to: channel, view, run)
-                if channels.contains(channel), engine.withLock({ $0.error(of: channel) }) != nil {
+                if engine.withLock({ $0.channels.contains(channel) && $0.error(of: channel) != nil }
+                ) {
                     run.failWithoutLogging()
                 }
             }
@@ -126,6 +130,9 @@ package final class AlertService: Sendable {
         let selfCheck = Job("alert-local", every: .seconds(1)) { [self] _ in checkLocal(view) }
         var jobs = [ledger, evaluation, selfCheck] + SlowCheck.allCases.map(job) + deliveries
         if let heartbeat { jobs.append(heartbeatJob(heartbeat)) }
+        if let mailer {
+            jobs.append(mailer.retryJob(every: .seconds(configuration.testing.alertHoldSeconds)))
+        }
         return jobs
     }
 
@@ -163,7 +170,7 @@ package final class AlertService: Sendable {
         let observation = observe(snapshot)
         // A degraded node may be unable to deliver the alert about itself.
         let isReady = started.withLock { $0 != nil } && !snapshot.isDegraded
-        let channels = channels
+        let channels = channels(at: snapshot.level)
         let changed = engine.withLock {
             $0.channels = channels
             return $0.step(
@@ -193,8 +200,8 @@ package final class AlertService: Sendable {
     }
 
     private func broadcast(_ view: ClusterView) {
-        let gossip = AlertGossip(engine.withLock { $0.report(now: .now) }.withVersion())
-        view.links.broadcast(gossip)
+        let report = engine.withLock { $0.report(now: .now) }
+        view.links.broadcast(AlertGossip(report.encoded(at: view.node.featureLevel)))
     }
 
     private func checkLocal(_ view: ClusterView) {
@@ -259,11 +266,11 @@ package final class AlertService: Sendable {
         }
     }
 
-    private func save(with seal: DirectorySeal) throws {
+    private func save(_ view: ClusterView) throws {
         try saved.withLock { saved in
             let ledger = engine.withLock { $0.ledger }
             guard ledger != saved else { return }
-            try seal.write(ledger.withVersion(), toCache: .alerts)
+            try view.links.seal.write(ledger.encoded(at: view.node.featureLevel), toCache: .alerts)
             saved = ledger
         }
     }
@@ -275,7 +282,7 @@ package final class AlertService: Sendable {
             })
         {
             do {
-                try send(notification, to: channel)
+                try send(notification, to: channel, run)
                 engine.withLock { $0.noteDelivery(of: notification, to: channel) }
                 // If this node fails now, its successor must not repeat the notification.
                 broadcast(view)
@@ -295,12 +302,19 @@ package final class AlertService: Sendable {
         }
     }
 
-    private func send(_ notification: AlertNotification, to channel: AlertChannel) throws {
+    private func send(
+        _ notification: AlertNotification,
+        to channel: AlertChannel,
+        _ run: JobRun
+    ) throws {
         let server = configuration.server.name
         switch channel {
         case .webhook:
             let body = notification.webhookBody(server: server) { utc($0) }
             try webhook?.send(.post(body, type: "application/json"))
+        case .email:
+            let policies = started.withLock { $0 }?.policies.current ?? Policies(configuration)
+            try mailer?.send(notification, policies.branding, run)
         case .room:
             guard let node = started.withLock({ $0 }) else {
                 throw MatrixError.unavailable("The node is still starting.")

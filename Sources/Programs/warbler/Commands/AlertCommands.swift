@@ -9,7 +9,8 @@ struct AlertCommands: ParsableCommand {
         abstract: "List, silence and test the built-in alerts.",
         discussion: """
             Alerts resolve by themselves when their cause is gone. The cluster sends them to \
-            `alerts.webhook_url` and to a Matrix room for `alerts.room_members`.
+            `alerts.webhook_url`, to `alerts.email_addresses` and to a Matrix room for \
+            `alerts.room_members`.
             """,
         subcommands: [AlertList.self, AlertSilence.self, AlertUnsilence.self, AlertTest.self]
     )
@@ -108,7 +109,7 @@ struct AlertUnsilence: ParsableCommand {
 struct AlertTest: ParsableCommand {
     static let configuration = CommandConfiguration(
         commandName: "test",
-        abstract: "Send a test alert to the webhook and the alerts room.",
+        abstract: "Send a test alert to the webhook, the alerts room and the email addresses.",
         discussion:
             "The alert resolves after 30 seconds. `warbler alert list` shows delivery errors."
     )

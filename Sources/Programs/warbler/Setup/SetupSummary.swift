@@ -13,7 +13,8 @@ struct SetupSummary {
 
     func show(owner: String) {
         let paragraphs: [String?] = [
-            "\nWarbler is running.", fields, pathHint, keyWarning, nodes, proxyHint, webClientHint,
+            "\nWarbler is running.", fields, pathHint, keyWarning, nodes, proxyHint, emailHint,
+            webClientHint,
             link(forOwner: owner),
         ]
         Terminal.show(paragraphs.compactMap { $0 }.joined(separator: "\n\n"))
@@ -92,6 +93,11 @@ struct SetupSummary {
         }
         return
             "Element Web is installed. To serve it, run:\n\n  \(command) \(WebClientRelease.packaged.path)"
+    }
+
+    private var emailHint: String? {
+        guard !configuration.email.isEnabled else { return nil }
+        return "To send invitations and password resets by email, see `warbler guide SendEmail`."
     }
 
     private func link(forOwner name: String) -> String {

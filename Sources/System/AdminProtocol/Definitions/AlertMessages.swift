@@ -43,7 +43,7 @@ package struct AlertSilenceResponse: Codable, Sendable {
 package struct AlertListResponse: Codable, Sendable {
     /// The state of one notification channel.
     package struct Channel: Codable, Sendable {
-        /// Either `webhook` or `room`.
+        /// One of `webhook`, `room` and `email`.
         package let name: String
         package let configured: Bool
         /// The number of alerts with a notification that has not been delivered yet.

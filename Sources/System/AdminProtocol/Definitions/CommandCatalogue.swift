@@ -364,6 +364,10 @@ package struct CommandCatalogue: Sendable {
         "media.purge", .moderateRooms, .atomicWrite(Text("Delete files")),
         effect: .destroysContent(), about: [.userFiles("name"), .argument("uri")])
 
+    package let emailTest = AdminCommand<EmailTestRequest, EmailTestResponse>(
+        "email.test", .manageAlerts, .write(Text("Send test email")), effect: .nonDestructive,
+        about: [.argument("address")])
+
     package let alertList = AdminCommand<NoArguments, AlertListResponse>(
         "alert.list", .readCluster, .unaudited, effect: .readOnly)
     package let alertSilence = AdminCommand<AlertSilenceRequest, AlertSilenceResponse>(
