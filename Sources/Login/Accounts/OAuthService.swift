@@ -11,6 +11,8 @@ package struct OAuthService: Sendable {
     /// The codec for browser sessions on the server's web pages.
     package let browserSessions: EncryptedTokenCodec
     package let links: EncryptedTokenCodec
+    /// The codec for unsubscribe links, which grant no access and must outlast a restore.
+    let unsubscribeLinks: EncryptedTokenCodec
     /// The codec for the state that a browser carries to an OIDC provider and back.
     package let oidcStates: EncryptedTokenCodec
     let externalNames: ExternalIdentityHasher
@@ -26,6 +28,10 @@ package struct OAuthService: Sendable {
         // A restore invalidates all links, because the restored data may lack the account that
         // consumed an invitation.
         links = EncryptedTokenCodec(key: key, for: .oneTimeLink, number: timelineNumber)
+        unsubscribeLinks = EncryptedTokenCodec(
+            key: RotatingKey(fixed: permanentKey),
+            for: .oneTimeLink
+        )
         oidcStates = EncryptedTokenCodec(key: key, for: .oidcState)
         externalNames = ExternalIdentityHasher(key: permanentKey)
         // Recovery codes must outlive a compromise, because they replace exposed authenticators.

@@ -26,6 +26,7 @@ extension Endpoint {
     ]
 
     fileprivate static let pages: [Endpoint] = [
+        unsubscribePage, unsubscribeForm,
         resetLink, resetForm,
         loginPage, loginForm, registrationForm, singleSignOn, namedSingleSignOn, legacyLoginPage,
         confirmationPage, confirmPage, accountPage, accountForm, accountLink, accountLinkForm,

@@ -159,6 +159,11 @@ extension Simulation {
             return [
                 (.recordCredential(RecordCredential(.resetLink, of: user, hash: link)), home),
                 (.resetPassword(reset), home), (.setEmail(email), home),
+                (
+                    .setEmailDigest(
+                        .init(of: user, from: .init(), to: .init(coveredUntil: link.expiresAt))
+                    ), home
+                ),
                 (.setSCIMUser(record), home),
             ]
         case 6:

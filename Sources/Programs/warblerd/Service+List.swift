@@ -100,6 +100,7 @@ extension Service {
         services.add(jobs: [
             ExpiryService(node, gateway.commands, configuration.testing, logger).job
         ])
+        services.add(jobs: [EmailDigest(core.accounts, leadership, configuration.testing).job])
         services.add(jobs: makeSearchIndex(core).jobs)
         services.add(start: anomalies.start)
         services.add(jobs: [directory?.job, revalidation?.job].compactMap { $0 })

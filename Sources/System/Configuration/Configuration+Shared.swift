@@ -10,7 +10,7 @@ extension Configuration {
             "server.encrypt_new_rooms", "audit.identity_retention_days", "audit.syslog_host",
             "audit.syslog_port", "server.public_profiles", "network.token_in_query",
             "server.refresh_token_grace_seconds", "server.max_session_age_seconds",
-            "server.session_idle_timeout_seconds",
+            "server.session_idle_timeout_seconds", "server.email_digest",
             "cluster.max_auth_staleness_seconds", "outbound.allowed_hosts",
             "email.smtp_url", "email.from", "email.language",
             "ldap.base", "ldap.filter", "ldap.username_attribute", "ldap.id_attribute",

@@ -14,6 +14,7 @@ extension Configuration {
     package struct Testing: Sendable, Equatable {
         package var presenceIntervalMilliseconds = 5_000
         package var clockCheckSeconds = 30
+        package var digestDelayMilliseconds = 900_000
         package var diskTrendHourSeconds = 3_600
         package var alertHoldSeconds = 60
         /// Shorter than the timeouts of common reverse proxies.
@@ -72,6 +73,12 @@ extension ConfigurationSchema {
                 \.testing.presenceIntervalMilliseconds,
                 250...Configuration.Testing().presenceIntervalMilliseconds,
                 "The interval from which the rate limits and the node timeout of presence are derived."
+            ),
+            .integer(
+                "testing.digest_delay_milliseconds",
+                \.testing.digestDelayMilliseconds,
+                100...Configuration.Testing().digestDelayMilliseconds,
+                "The age at which an unread message enters the email digest. Its other times follow."
             ),
             .integer(
                 "testing.clock_check_seconds",

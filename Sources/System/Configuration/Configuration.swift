@@ -66,7 +66,15 @@ package struct Configuration: Sendable, Equatable {
         package var publicProfiles = false
         package var presence = true
         package var notices = true
+        package var emailDigest = DigestPolicy.withoutText
         package var shutdownGraceSeconds = 20
+    }
+
+    /// The content of the email digest, from the weakest to the strictest choice.
+    package enum DigestPolicy: String, Sendable, CaseIterable {
+        case withText = "with_text"
+        case withoutText = "without_text"
+        case disabled
     }
 
     /// The room versions that can be the default for new rooms.

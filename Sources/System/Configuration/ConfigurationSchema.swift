@@ -263,6 +263,14 @@ package enum ConfigurationSchema {
                 login from a new device. Each user receives the notices in a dedicated room.
                 """
             ),
+            .choice(
+                "server.email_digest",
+                \.server.emailDigest,
+                """
+                The emails about missed mentions and direct messages, which need email.smtp_url.
+                They name the senders and rooms. With with_text, they also quote unencrypted messages.
+                """
+            ),
             .integer(
                 "server.shutdown_grace_seconds",
                 \.server.shutdownGraceSeconds,

@@ -14,6 +14,7 @@ package enum Policy: String, CaseIterable, Sendable {
     case closeOwnAccount = "permissions.close_own_account"
     case mfa = "server.mfa_required_for"
     case encryption = "server.encrypt_new_rooms"
+    case emailDigest = "server.email_digest"
     case officeNetworks = "network.office_networks"
     case alertRecipients = "alerts.room_members"
     case wellKnown = "server.well_known"
@@ -36,6 +37,7 @@ package enum Policy: String, CaseIterable, Sendable {
     package var choices: [String] {
         switch self {
         case .changeNames, .createRooms, .publishRooms, .closeOwnAccount: ["all", "administrators"]
+        case .emailDigest: Configuration.DigestPolicy.allCases.map(\.rawValue)
         case .mfa: ["none", "auto", "administrators", "all"]
         case .encryption: ["never", "off", "dm", "private", "all"]
         case .name, .logo, .supportContact, .officeNetworks, .alertRecipients, .wellKnown: []
@@ -99,7 +101,8 @@ package enum Policy: String, CaseIterable, Sendable {
     fileprivate func narrow(_ result: inout Configuration, by other: Configuration) {
         switch self {
         case .name, .logo, .supportContact: break
-        case .changeNames, .createRooms, .publishRooms, .closeOwnAccount, .mfa, .encryption:
+        case .changeNames, .createRooms, .publishRooms, .closeOwnAccount, .mfa, .encryption,
+            .emailDigest:
             let values = [value(in: result), value(in: other)]
             if choices.last(where: values.contains) != values[0] { result = other }
         case .officeNetworks:

@@ -8,7 +8,8 @@ struct PolicyTests {
         (.mfa, "none", ""), (.mfa, "administrators", "all"),
         (.encryption, "dm", "private"), (.closeOwnAccount, "all", ""),
         (.createRooms, "", "administrators"), (.officeNetworks, "10.0.0.0/8", "10.1.0.0/16"),
-        (.officeNetworks, "10.0.0.1", ""),
+        (.officeNetworks, "10.0.0.1", ""), (.emailDigest, "with_text", ""),
+        (.emailDigest, "", "disabled"),
     ]
 
     @Test("Of two values, the stricter one applies and only the other one weakens the policy")

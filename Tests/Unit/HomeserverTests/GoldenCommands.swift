@@ -206,7 +206,17 @@ struct GoldenCommand: Sendable, CustomStringConvertible {
         ),
         GoldenCommand(
             action: .setEmail(SetEmail(of: alice, to: EmailAddress("A@t"))),
-            hex: "72010440613a740103614074"
+            hex: "72010440613a74010361407400"
+        ),
+        GoldenCommand(
+            action: .setEmailDigest(
+                SetEmailDigest(
+                    of: alice,
+                    from: .init(),
+                    to: .init(isSubscribed: false, coveredUntil: 5)
+                )
+            ),
+            hex: "bc010440613a7401000005"
         ),
         GoldenCommand(
             action: .setSCIMUser(

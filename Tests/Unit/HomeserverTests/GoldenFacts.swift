@@ -181,8 +181,14 @@ struct GoldenFact: Sendable, CustomStringConvertible {
             hex: "c2010440613a7480ac02"
         ),
         GoldenFact(
-            fact: .emailSet(EmailSet(userID: alice, ciphertext: [1, 2])),
-            hex: "72010440613a74020102"
+            fact: .emailSet(
+                EmailSet(userID: alice, row: EmailRow([1, 2], setAt: 5, isChosenByUser: true))
+            ),
+            hex: "72010440613a740201020501"
+        ),
+        GoldenFact(
+            fact: .emailDigestSet(EmailDigestSet(userID: alice, row: .init(coveredUntil: 5))),
+            hex: "bc010440613a740105"
         ),
         GoldenFact(
             fact: .scimUserSet(

@@ -63,6 +63,12 @@ struct GoldenRowTests {
         #expect(try EventRow(event.encoded[...]).eventID == event.eventID)
     }
 
+    @Test("An email address and a digest subscription have their golden bytes")
+    func emailAddress() throws {
+        try check(EmailRow([1, 2], setAt: 5, isChosenByUser: true), "010201020501")
+        try check(EmailDigestRow(isSubscribed: false, coveredUntil: 5), "010005")
+    }
+
     private func check<R: Row>(_ row: R, _ golden: String) throws {
         #expect(hexadecimal(row.encoded) == golden)
         #expect(try R(bytes(golden)) == row)

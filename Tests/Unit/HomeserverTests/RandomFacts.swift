@@ -282,7 +282,12 @@ struct RandomFacts {
         case 11 where below(3) == 0:
             return .factorsSet(FactorsSet(userID: user, ciphertext: sealed()))
         case 11 where below(3) == 0:
-            return .emailSet(EmailSet(userID: user, ciphertext: below(4) == 0 ? [] : sealed()))
+            guard below(2) == 0 else {
+                let row = EmailDigestRow(isSubscribed: below(2) == 0, coveredUntil: 5)
+                return .emailDigestSet(EmailDigestSet(userID: user, row: row))
+            }
+            let row = EmailRow(below(4) == 0 ? [] : sealed(), setAt: 5)
+            return .emailSet(EmailSet(userID: user, row: row))
         case 11 where below(3) == 0:
             let locks = AccountLocks(rawValue: UInt8(below(4)))
             return .accountLocked(AccountLocked(userID: user, locks: locks))

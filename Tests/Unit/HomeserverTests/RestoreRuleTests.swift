@@ -102,6 +102,28 @@ struct RestoreRuleTests {
         }
     }
 
+    @Test("An email address that changed later is removed, and a first address is undone")
+    func emailAddress() {
+        func address(_ bytes: [UInt8]) -> Fact {
+            .emailSet(EmailSet(userID: alice, row: EmailRow(bytes, setAt: 5)))
+        }
+        #expect(appended(before: [address([1])], later: [address([2])]).contains(address([])))
+        #expect(!appended(before: [address([1])], later: []).contains(address([])))
+        #expect(appended(later: [address([2])]) == appended(later: []))
+    }
+
+    @Test("A later unsubscription stays in effect, unless the user has subscribed again")
+    func unsubscription() {
+        let off = Fact.emailDigestSet(.init(userID: alice, row: .init(isSubscribed: false)))
+        let on = Fact.emailDigestSet(.init(userID: alice, row: .init()))
+        var changes = RestoredChanges()
+        changes.restore(account(keyID: 9))
+        changes.recordLater([off], at: LogIndex(5), clock: .zero, of: .control)
+        changes.recordLater([on], at: LogIndex(6), clock: .zero, of: .control)
+        #expect(changes.facts(of: .control, hasGaps: false) == [])
+        #expect(appended(later: [off]).contains(off))
+    }
+
     @Test("A later Raft snapshot stops the agents only if they are stopped in it")
     func laterControlRows() throws {
         let stop = Fact.agentsStopSet(AgentsStopSet(isStopped: true))

@@ -55,7 +55,7 @@ extension Endpoint {
                 confirmedBy: account,
                 as: command
             )
-            if hasOthers { call.notify(call.user, .passwordChanged) }
+            await call.sendSecurityNotice(call.user, .passwordChanged, inRoom: hasOthers)
             return .empty
         }
     )

@@ -1,16 +1,28 @@
 import GatewayCore
 import HTTPService
+import Homeserver
 import MatrixModel
 import Primitives
+import Queries
 
 /// `GET /_matrix/client/v3/account/3pid`
 /// <https://spec.matrix.org/v1.19/client-server-api/#get_matrixclientv3account3pid>
 ///
-/// Users cannot add such IDs, but clients call the endpoint at startup and treat an error as a
-/// server failure.
+/// Users change the address in My account, so the capability `m.3pid_changes` is disabled.
 extension Endpoint {
     static let thirdPartyIDs = Endpoint(.get, "/account/3pid", by: .userOrService, counts: .request)
-    { _ in Reply(["threepids": []]) }
+    { call in
+        let account = try await call.ownAccount()
+        // An application service that acts as the user does not need the address.
+        guard call.appService == nil, let address = try account.email() else {
+            return Reply(["threepids": []])
+        }
+        let time = JSONValue.integer(Int64(clamping: try account.emailRow().setAt.milliseconds))
+        let entry: JSONValue = [
+            "medium": "email", "address": .string(address), "added_at": time, "validated_at": time,
+        ]
+        return Reply(["threepids": [entry]])
+    }
 }
 
 /// `GET /_matrix/client/v3/thirdparty/…`

@@ -127,9 +127,28 @@ package struct AccountView: Sendable {
 
     /// Returns the account's email address in lower case, or nil if it has none.
     package func email() throws(MatrixError) -> String? {
-        try item({ $0.email(userID) }, boundTo: .email(userID)).map {
-            String(decoding: $0, as: UTF8.self)
+        try open(emailRow().ciphertext, .email(userID))
+    }
+
+    /// Returns the row of the email address, which is empty if the account never had one.
+    package func emailRow() throws(MatrixError) -> EmailRow {
+        try view.mappingErrors {
+            let rows = view.home(of: userID)
+            return try rows[rows.keys.email(userID)] ?? EmailRow([], setAt: .zero)
         }
+    }
+
+    /// Whether the user may not change the email address, because it comes from an identity provider.
+    package var hasManagedEmail: Bool {
+        get throws {
+            if try view.scimAccount(userID) != nil { return true }
+            return try email() != nil && !emailRow().isChosenByUser && !factors().identities.isEmpty
+        }
+    }
+
+    /// Returns the account's subscription to the email digest.
+    package func emailDigest() throws -> EmailDigestRow {
+        try view.home(of: userID).emailDigest(of: userID)
     }
 
     /// Whether a device has ever logged in to the account, or a browser session is on record.

@@ -131,7 +131,7 @@ extension ReadView {
         )
     }
 
-    private func notification(
+    func notification(
         of event: RenderedEvent,
         in rows: RoomRows,
         to reader: PushUser

@@ -135,7 +135,7 @@ extension ReadView {
     }
 
     /// Returns nil for an edit, and for an event that has no text, for example after a redaction.
-    private static func text(
+    static func text(
         of event: RenderedEvent,
         _ aggregation: Aggregation,
         bytesLeft: inout Int

@@ -35,6 +35,7 @@ package struct AccountDeactivated: FactPayload {
         rows.put(rows.keys.account(userID), row)
         rows.delete(rows.keys.profile(userID))
         rows.delete(rows.keys.email(userID))
+        rows.delete(rows.keys.emailDigest(userID))
         rows.delete(rows.keys.spentCodes(userID))
         rows.delete(rows.keys.cliLogins(userID))
         rows.delete(rows.keys.agentGrants(userID))

@@ -25,7 +25,9 @@ package struct EmailAddress: Sendable, Hashable {
 package struct SetEmail: UserCommand {
     package var userID: UserID
     package var address: String?
-    package init(of userID: UserID, to address: EmailAddress?) {
+    package var isChosenByUser: Bool
+    package init(of userID: UserID, to address: EmailAddress?, isChosenByUser: Bool = false) {
+        self.isChosenByUser = isChosenByUser
         self.userID = userID
         self.address = address?.raw
     }
@@ -36,11 +38,13 @@ package struct SetEmail: UserCommand {
     package func encode(into writer: inout ByteWriter) {
         writer.string(userID)
         writer.optional(address)
+        writer.bool(isChosenByUser)
     }
 
     package init(from reader: inout ByteReader) throws(DecodeError) {
         userID = try reader.string()
         address = try reader.optionalString()
+        isChosenByUser = try reader.bool()
     }
 
     package var scopes: [ByteString] { [ByteString(userID)] }
@@ -48,43 +52,54 @@ package struct SetEmail: UserCommand {
     package func decide(in decider: inout Decider, _ context: DecisionContext) throws -> Decision {
         try decider.withKey(userID) { decider, key in
             let sealed = address.map { decider.encrypt(Array($0.utf8), .email(userID), key) }
-            return .append([.emailSet(EmailSet(userID: userID, ciphertext: sealed ?? []))], .done)
+            let row = EmailRow(sealed ?? [], setAt: context.now, isChosenByUser: isChosenByUser)
+            return .append([.emailSet(EmailSet(userID: userID, row: row))], .done)
         }
     }
 }
 
-/// A fact that replaces the email address of an account, encrypted with the user key.
-package struct EmailSet: FactPayload {
-    package static var kind: UInt8 { 114 }
-    package static var introduced: FeatureLevel { .integrations }
-    /// An address only names an account, so an earlier address gives back no access.
-    package var restoreRule: RestoreRule { .undo }
-    package var userID: UserID
-    /// Empty if the address is removed.
+/// The email address of an account. A removal leaves a row, so that Raft snapshots show it.
+package struct EmailRow: Row {
+    /// The address, encrypted with the user key. It is empty after a removal.
     package var ciphertext: [UInt8]
+    package var setAt: WallTime
+    /// Whether the address was set in My account, and therefore possibly by an intruder.
+    package var isChosenByUser: Bool
 
-    package init(userID: UserID, ciphertext: [UInt8]) {
-        self.userID = userID
-        self.ciphertext = ciphertext
+    package init(_ ciphertext: [UInt8], setAt: WallTime, isChosenByUser: Bool = false) {
+        (self.ciphertext, self.setAt, self.isChosenByUser) = (ciphertext, setAt, isChosenByUser)
     }
 
     package func encode(into writer: inout ByteWriter) {
-        writer.string(userID)
         writer.blob(ciphertext)
+        writer.varint(setAt)
+        writer.bool(isChosenByUser)
     }
 
     package init(from reader: inout ByteReader) throws(DecodeError) {
-        userID = try reader.string()
         ciphertext = Array(try reader.blob())
+        setAt = try reader.wallTime()
+        isChosenByUser = try reader.bool()
+    }
+}
+
+/// A fact that replaces the email address of an account.
+package struct EmailSet: UserRowFact {
+    package static var kind: UInt8 { 114 }
+    package static var introduced: FeatureLevel { .integrations }
+    package var restoreRule: RestoreRule { .sessions(.removeChangedEmail(self)) }
+    package var userID: UserID
+    package var row: EmailRow
+
+    package init(userID: UserID, row: EmailRow) {
+        self.userID = userID
+        self.row = row
     }
 
-    package var encryptedItems: [[UInt8]] { ciphertext.isEmpty ? [] : [ciphertext] }
+    package var encryptedItems: [[UInt8]] { row.ciphertext.isEmpty ? [] : [row.ciphertext] }
 
     package func apply(into rows: inout Projector, at position: FactPosition) throws {
-        rows.delete(rows.keys.credentialHashes(.resetLink, userID))
-        let key = rows.keys.email(userID)
-        guard !ciphertext.isEmpty else { return rows.delete(key) }
-        rows.put(key, EncryptedRow(index: position.index, ciphertext: ciphertext))
+        rows.put(rows.keys.email(userID), row)
     }
 }
 
@@ -97,5 +112,7 @@ extension ItemBinding {
 
 extension StateKeys {
     /// Returns the key of an account's email address.
-    package func email(_ user: UserID) -> RowKey<EncryptedRow> { RowKey(key(.email).last(user)) }
+    package func email(_ user: UserID) -> RowKey<EmailRow> { RowKey(key(.email).last(user)) }
+    /// The prefix of all email addresses in the partition.
+    package var emailAddresses: RowPrefix<EmailRow> { RowPrefix(key(.email)) }
 }

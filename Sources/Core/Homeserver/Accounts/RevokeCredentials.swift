@@ -1,6 +1,7 @@
 import Encryption
 package import MatrixModel
 package import Primitives
+import Projections
 
 /// A command that revokes an account's credentials in one log entry. The recovery of a
 /// compromised account uses this command.
@@ -22,8 +23,8 @@ package struct RevokeCredentials: UserCommand {
     package var passwordHash: String?
     /// The device that stays logged in.
     package var retainedDevice: DeviceID?
-    /// Whether to also remove second factors, recovery codes and the provider links that the user
-    /// added. Only administrators may set this.
+    /// Whether to also remove second factors, recovery codes, and the provider links and the email
+    /// address that the user added. Only administrators may set this.
     package var resetsFactors: Bool
 
     package init(
@@ -76,6 +77,10 @@ package struct RevokeCredentials: UserCommand {
             facts.append(decider.store(factorsRemaining(of: factors), of: userID, key))
 
             let rows = decider.rows
+            if resetsFactors, try rows[rows.keys.email(userID)]?.isChosenByUser == true {
+                let removal = EmailSet(userID: userID, row: EmailRow([], setAt: context.now))
+                facts.append(.emailSet(removal))
+            }
             let devices = try rows.devices(userID).map(\.deviceID).filter { $0 != retainedDevice }
             facts += try decider.remove(devices, of: userID)
             // A pusher that remained would become active again if its device ID were reused.

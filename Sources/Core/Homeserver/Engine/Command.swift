@@ -47,6 +47,7 @@ package struct Command: Hashable, Sendable {
         case resetPassword(ResetPassword)
         case revokeCredentials(RevokeCredentials)
         case deactivateAccount(DeactivateAccount)
+        case setEmailDigest(SetEmailDigest)
         case setEmail(SetEmail)
         case reactivateAccount(ReactivateAccount)
         case setProfile(SetProfile)
@@ -195,6 +196,7 @@ extension Command.Action {
         case .resetPassword(let command): command
         case .revokeCredentials(let command): command
         case .deactivateAccount(let command): command
+        case .setEmailDigest(let command): command
         case .setEmail(let command): command
         case .reactivateAccount(let command): command
         case .setProfile(let command): command
@@ -335,6 +337,7 @@ extension Command.Action {
             self = .revokeCredentials(try .read(version, from: &reader))
         case DeactivateAccount.kind:
             self = .deactivateAccount(try .read(version, from: &reader))
+        case SetEmailDigest.kind: self = .setEmailDigest(try .read(version, from: &reader))
         case SetEmail.kind: self = .setEmail(try .read(version, from: &reader))
         case ReactivateAccount.kind:
             self = .reactivateAccount(try .read(version, from: &reader))

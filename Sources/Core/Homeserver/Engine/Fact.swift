@@ -20,6 +20,7 @@ package enum Fact: Sendable, Hashable {
     case accountCreated(AccountCreated)
     case credentialsChanged(CredentialsChanged)
     case accountDeactivated(AccountDeactivated)
+    case emailDigestSet(EmailDigestSet)
     case emailSet(EmailSet)
     case accountReactivated(AccountReactivated)
     case deviceAdded(DeviceAdded)
@@ -154,6 +155,7 @@ package enum Fact: Sendable, Hashable {
         case .accountCreated(let fact): fact
         case .credentialsChanged(let fact): fact
         case .accountDeactivated(let fact): fact
+        case .emailDigestSet(let fact): fact
         case .emailSet(let fact): fact
         case .accountReactivated(let fact): fact
         case .deviceAdded(let fact): fact
@@ -301,6 +303,7 @@ package enum Fact: Sendable, Hashable {
         case AccountCreated.kind: self = .accountCreated(try read(version, &reader))
         case CredentialsChanged.kind: self = .credentialsChanged(try read(version, &reader))
         case AccountDeactivated.kind: self = .accountDeactivated(try read(version, &reader))
+        case EmailDigestSet.kind: self = .emailDigestSet(try read(version, &reader))
         case EmailSet.kind: self = .emailSet(try read(version, &reader))
         case AccountReactivated.kind: self = .accountReactivated(try read(version, &reader))
         case DeviceAdded.kind: self = .deviceAdded(try read(version, &reader))

@@ -93,9 +93,12 @@ package struct AccountAdministration: Sendable {
             )
         }
         let isInUse = try !account.deviceIDs().isEmpty
+        let isFirstPassword = try account.awaitsFirstSignIn
         let hash = try await accounts.passwords.hash(password, from: "the operator")
         try await resetCredentials(of: account, passwordHash: hash)
-        if isInUse { accounts.notify(account.userID, .passwordSet) }
+        if !isFirstPassword {
+            await accounts.sendSecurityNotice(account.userID, .passwordSet, inRoom: isInUse)
+        }
         return account.userID
     }
 
@@ -138,6 +141,13 @@ package struct AccountAdministration: Sendable {
                 .revokeCredentials(revocation),
                 in: gateway.node.map.partition(of: user)
             )
+        }
+        if try account.emailRow().isChosenByUser {
+            let directory = EmailDirectory(accounts)
+            do { try await directory.reportChange(of: account) } catch {
+                gateway.reportError(error, "notice")
+            }
+            await directory.removeEntry(of: account)
         }
         // A role that a provider's groups granted ends with the last link to that provider. Roles are
         // stored in another partition, so this step is separate; a repeated command completes it.

@@ -15,6 +15,8 @@ package enum AccountNotice: String, Sendable {
     case passkeyAdded, passkeyRemoved
     case recoveryCodesMade, recoveryCodeUsed
     case appPasswordMade, appPasswordRemoved
+    /// By email, this notice goes only to the previous address.
+    case emailChanged
     /// These notices name the identity provider.
     case accountLinked, accountUnlinked
     /// The notice names the device that was logged out as a result.
@@ -45,6 +47,9 @@ package enum AccountNotice: String, Sendable {
             self
         )
     }
+
+    /// Whether the notice also goes to the account's current email address.
+    var isEmailed: Bool { !isAboutServer && self != .agentProposal && self != .emailChanged }
 
     /// Whether the notice is sent even if the user has no devices. The event may have logged the
     /// user out everywhere, and the notice must be there at the next login.
@@ -83,4 +88,6 @@ struct PendingNotice: Sendable {
     let language: PageLanguage
     /// The command ID, which makes repeated delivery idempotent.
     let id: CommandID
+    /// The deliveries that are still due.
+    var needsEmail = false, needsRoom = false
 }

@@ -6,6 +6,7 @@ package import Localization
 package import MatrixModel
 import Platform
 import Primitives
+import Queries
 import Synchronization
 
 /// Sends server notices about account changes and CLI commands, and retries after a failure.
@@ -24,22 +25,99 @@ extension AccountService {
         from address: String? = nil,
         in language: PageLanguage = .english
     ) {
-        guard gateway.settings.server.notices else { return }
-        let pending = PendingNotice(
+        enqueue(makeNotice(userID, notice, name, address, language))
+    }
+
+    /// Like `notify`, but waits until the email is in the replicated queue, so that a crash cannot
+    /// lose it. Use it for changes of credentials. A failure is retried in the background.
+    ///
+    /// - Parameter inRoom: Whether to also write to the user's server notice room.
+    package func sendSecurityNotice(
+        _ userID: UserID,
+        _ notice: AccountNotice,
+        about name: String? = nil,
+        from address: String? = nil,
+        in language: PageLanguage = .english,
+        inRoom: Bool = true
+    ) async {
+        var pending = makeNotice(userID, notice, name, address, language)
+        pending.needsRoom = pending.needsRoom && inRoom
+        guard pending.needsEmail,
+            notices.withLock({ $0.deferredCount(about: pending.subject) }) < emailRepetitionsMax
+        else { return enqueue(pending) }
+        // The notice is counted before the wait, so that concurrent requests share the limit.
+        var counted = pending
+        counted.needsEmail = false
+        proceed(
+            notices.withLock { $0.add(counted, about: counted.subject, now: .now) },
+            counted.subject
+        )
+        pending.needsRoom = false
+        do { try await deliver(pending, count: 1) } catch {
+            postpone(.init(notice: pending), after: error)
+        }
+    }
+
+    private func makeNotice(
+        _ userID: UserID,
+        _ notice: AccountNotice,
+        _ name: String?,
+        _ address: String?,
+        _ language: PageLanguage
+    ) -> PendingNotice {
+        PendingNotice(
             userID: userID,
             notice: notice,
             name: name,
             address: address,
             time: .now,
             language: language,
-            id: gateway.node.mintCommandID()
+            id: gateway.node.mintCommandID(),
+            needsEmail: notice.isEmailed && Mailer(self).isAvailable,
+            needsRoom: gateway.settings.server.notices
         )
-        // Each proposal has its own link, so these notices are not combined.
-        let item = notice == .agentProposal ? name ?? "" : ""
-        let subject: ByteString = "\(notice.rawValue)\(item) \(userID)"
-        proceed(
-            notices.withLock { $0.add(pending, about: subject, now: .now) },
-            subject
+    }
+
+    private func enqueue(_ pending: PendingNotice) {
+        guard pending.needsEmail || pending.needsRoom else { return }
+        let subject = pending.subject
+        proceed(notices.withLock { $0.add(pending, about: subject, now: .now) }, subject)
+    }
+
+    /// Delivers a notice. Each step is idempotent, and a failure of one does not prevent the other.
+    private func deliver(_ pending: PendingNotice, count: Int) async throws {
+        var failure: (any Error)?
+        if pending.needsEmail, let account = try await gateway.account(pending.userID) {
+            do { try await email(pending, count: count, to: account) } catch { failure = error }
+        }
+        if pending.needsRoom { try await ServerNotices(gateway).deliver(pending, count: count) }
+        if let failure { throw failure }
+    }
+
+    /// Queues a notice for the address that `account` shows, if it has one and email is available.
+    func email(_ pending: PendingNotice, count: Int, to account: AccountView) async throws {
+        let mailer = Mailer(self)
+        guard mailer.isAvailable, let address = try account.email().flatMap({ EmailAddress($0) })
+        else { return }
+        // The request's language is not used, because an intruder could choose one that the user
+        // cannot read.
+        let language = try await mailer.language(of: account.userID)
+        let text = NoticeText(language: language, accountURL: nil).body(of: pending, count: count)
+        let content = EmailContent(
+            language: language,
+            subject: language.t("Security notice from \(mailer.organisation)"),
+            paragraphs: text.split(separator: "\n").map { String($0) },
+            button: gateway.pageURL("account").map { .init(language.t("My account"), url: $0) },
+            notes: [language.t("Account: \(account.userID.raw)")]
+        )
+        // The message in the room has the notice's own ID.
+        let id = CommandID(high: ~pending.id.high, low: pending.id.low)
+        try await mailer.send(
+            content,
+            to: address,
+            about: account.userID,
+            kind: .securityNotice,
+            id: id
         )
     }
 
@@ -67,7 +145,7 @@ extension AccountService {
         while let entry = notices.withLock({ $0.next() }) {
             gateway.run("notice") { [self] in
                 do {
-                    try await ServerNotices(gateway).deliver(entry.notice, count: entry.count)
+                    try await deliver(entry.notice, count: entry.count)
                 } catch {
                     postpone(entry, after: error)
                 }
@@ -93,7 +171,36 @@ extension AccountService {
 /// The number of failures after which a notice is dropped, which takes about ten minutes.
 private let failuresMax = 15
 
+/// The number of repetitions of a notice within an hour that are emailed at once. One email at the
+/// end of the hour reports any further ones.
+private let emailRepetitionsMax = 4
+
+extension PendingNotice {
+    /// The key by which notices are combined. Each proposal has its own link and therefore its own key.
+    fileprivate var subject: ByteString {
+        let item = notice == .agentProposal ? name ?? "" : needsRoom ? "" : " by email"
+        return "\(notice.rawValue)\(item) \(userID)"
+    }
+}
+
 extension AccountCall {
+    /// Calls `AccountService.sendSecurityNotice` for a change that this request made.
+    package func sendSecurityNotice(
+        _ userID: UserID,
+        _ notice: AccountNotice,
+        about name: String? = nil,
+        inRoom: Bool = true
+    ) async {
+        await accounts.sendSecurityNotice(
+            userID,
+            notice,
+            about: name,
+            from: request.remoteAddress.description,
+            in: PageLanguage(self),
+            inRoom: inRoom
+        )
+    }
+
     /// Sends a server notice about a change that this request made to a user's account.
     package func notify(_ userID: UserID, _ notice: AccountNotice, about name: String? = nil) {
         accounts.notify(

@@ -9,9 +9,11 @@ package struct NoticeQueue<Notice: Sendable>: Sendable {
     package struct Entry: Sendable {
         package let notice: Notice
         /// The number of occurrences since the user was last sent a notice of this kind.
-        package fileprivate(set) var count = 1
+        package let count: Int
         /// The number of failed delivery attempts.
         package var failures = 0
+
+        init(notice: Notice, count: Int = 1) { (self.notice, self.count) = (notice, count) }
     }
 
     private struct Burst: Sendable {
@@ -78,6 +80,11 @@ package struct NoticeQueue<Notice: Sendable>: Sendable {
         // If the table of subjects is full, further notices are sent without coalescing.
         if bursts.count < subjectsMax { bursts[subject] = Burst(sentAt: now) }
         return send(Entry(notice: notice))
+    }
+
+    /// Returns the number of a subject's notices that wait for the end of the interval.
+    package func deferredCount(about subject: ByteString) -> Int {
+        bursts[subject]?.deferred?.count ?? 0
     }
 
     /// Returns whether a burst still coalesces notices. It stays open after its interval until its

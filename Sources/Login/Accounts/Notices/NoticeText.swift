@@ -35,7 +35,7 @@ struct NoticeText: Sendable {
         let advice =
             if pending.notice.isAboutServer {
                 language.t("If you did not expect this, check the audit log.")
-            } else if pending.notice.isByAdministrator {
+            } else if pending.notice.isByAdministrator || pending.notice == .emailChanged {
                 language.t("If you did not request this, contact your administrator immediately.")
             } else if let accountURL {
                 language.t(
@@ -50,7 +50,7 @@ struct NoticeText: Sendable {
     }
 
     /// Limits a name to one short line, because an intruder who logs in chooses the device name.
-    private static func sanitized(_ name: String) -> String {
+    static func sanitized(_ name: String) -> String {
         let kept = name.unicodeScalars.lazy.filter { scalar in
             switch scalar.properties.generalCategory {
             case .control, .format, .lineSeparator, .paragraphSeparator: false
@@ -83,6 +83,7 @@ extension AccountNotice {
         case .recoveryCodeUsed: Text("A recovery code was used to sign in to your account")
         case .appPasswordMade: Text("An app password was created for your account")
         case .appPasswordRemoved: Text("One of your app passwords was revoked")
+        case .emailChanged: Text("The email address of your account was changed or removed")
         case .accountLinked:
             Text("An external account was linked to your account and can now be used to sign in")
         case .accountUnlinked: Text("An external account was unlinked from your account")

@@ -185,19 +185,10 @@ package struct AccountProvisioning: Sendable {
             )
         }
         try administration.checkFinalized("An email address")
-        guard let owner = try await EmailDirectory(accounts).owner(of: address) else {
-            if let other = gateway.settings.user(ofAddress: text), other != user,
-                try await gateway.account(other)?.isDeactivated == false
-            {
-                throw MatrixError(
-                    .userInUse,
-                    "The email address is a login name of \(other). Use another address."
-                )
-            }
-            return address
-        }
-        guard owner == user else { throw MatrixError.emailInUse(by: owner) }
-        return nil
+        let directory = EmailDirectory(accounts)
+        if try await directory.owner(of: address) == user { return nil }
+        try await directory.checkUnused(address, by: user)
+        return address
     }
 
     private func replaced(

@@ -2,10 +2,11 @@ import Commands
 import Credentials
 package import GatewayCore
 package import Homeserver
+import Localization
 package import MatrixModel
 import Primitives
 import Projections
-import Queries
+package import Queries
 
 /// The index from email addresses to accounts, which keeps the addresses unique.
 ///
@@ -23,23 +24,77 @@ package struct EmailDirectory: Sendable {
         return user
     }
 
-    /// Replaces the address of an account. Throws if another account has the new address.
-    func set(_ address: EmailAddress?, of account: AccountView) async throws {
+    /// Throws `M_USER_IN_USE` if another account has the address or logs in with it.
+    package func checkUnused(_ address: EmailAddress, by user: UserID) async throws {
+        if let owner = try await owner(of: address) {
+            guard owner == user else { throw MatrixError.emailInUse(by: owner) }
+        } else if let other = gateway.settings.user(ofAddress: address.raw), other != user,
+            try await gateway.account(other)?.isDeactivated == false
+        {
+            throw MatrixError(
+                .userInUse,
+                "The email address is a login name of \(other). Use another address."
+            )
+        }
+    }
+
+    /// Replaces the address of an account, and reports this to the previous address. Throws if
+    /// another account has the new address.
+    ///
+    /// - Parameter proof: The user's authentication, if the user makes the change.
+    package func set(
+        _ address: EmailAddress?,
+        of account: AccountView,
+        confirmedBy proof: (any AccountProof)? = nil
+    ) async throws {
         let (user, previous) = (account.userID, try account.email().flatMap { EmailAddress($0) })
+        var change = Command.Action.setEmail(
+            SetEmail(of: user, to: address, isChosenByUser: proof != nil)
+        )
+        if let proof {
+            change = .confirmed(
+                Confirmed(userID: user, passwordVersion: proof.passwordVersion, action: change)
+            )
+        }
+        if previous != address {
+            // The report is queued first, so that a crash cannot hide a change.
+            do { try await reportChange(of: account) } catch let error as MatrixError {
+                // An intruder who fills the queue must not keep an administrator from the change.
+                guard proof == nil, error.status == 429 else { throw error }
+            }
+        }
         // The account is written first, so that a concurrent claim never takes a new entry for a
         // stale one.
-        try await store(address, of: user)
+        try await perform(change, for: user)
         if let address {
             try await gateway.retryingOnConflict {
                 let current = try await entry(address)
                 if let current, current != user, try await has(current, address) {
-                    try await store(previous, of: user)
+                    let wasChosen = try account.emailRow().isChosenByUser
+                    let undo = SetEmail(of: user, to: previous, isChosenByUser: wasChosen)
+                    try await perform(.setEmail(undo), for: user)
                     throw MatrixError.emailInUse(by: current)
                 }
                 try await setEntry(address, from: current, to: user)
             }
         }
         if previous != address { await removeEntry(of: account) }
+    }
+
+    /// Emails the address that an account is losing. A repetition sends nothing.
+    ///
+    /// - Parameter account: A view from before the change.
+    func reportChange(of account: AccountView) async throws {
+        let notice = PendingNotice(
+            userID: account.userID,
+            notice: .emailChanged,
+            name: nil,
+            address: nil,
+            time: gateway.time,
+            language: .english,
+            id: CommandID(of: try account.emailRow().ciphertext)
+        )
+        try await accounts.email(notice, count: 1, to: account)
     }
 
     /// Removes the entry of an address that an account no longer has. A failure is ignored, because
@@ -55,9 +110,8 @@ package struct EmailDirectory: Sendable {
         try await gateway.account(user)?.email() == address.raw
     }
 
-    private func store(_ address: EmailAddress?, of user: UserID) async throws {
-        let partition = gateway.node.map.partition(of: user)
-        _ = try await gateway.perform(.setEmail(SetEmail(of: user, to: address)), in: partition)
+    private func perform(_ action: Command.Action, for user: UserID) async throws {
+        _ = try await gateway.perform(action, in: gateway.node.map.partition(of: user))
     }
 
     private func key(of address: EmailAddress) -> String {

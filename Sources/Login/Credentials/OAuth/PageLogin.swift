@@ -35,6 +35,8 @@ package struct PageLogin: Sendable, Hashable {
         case welcome
         /// The approval page for a message that an agent has proposed.
         case proposal(id: String)
+        /// The confirmation page for a new email address.
+        case email(token: String)
     }
 
     /// The user-interactive authentication request that the user is asked to confirm.
@@ -151,6 +153,9 @@ extension PageLogin.Purpose {
         case .account(.newSecondFactor(let token)):
             writer.u8(32)
             writer.string(token)
+        case .account(.email(let token)):
+            writer.u8(24)
+            writer.string(token)
         case .account(.proposal(let id)):
             writer.u8(16)
             writer.string(id)
@@ -184,6 +189,7 @@ extension PageLogin.Purpose {
                 section == 1 ? .crossSigningReset : section == 2 ? .welcome : .everything
             )
         case 16: self = .account(.proposal(id: try reader.string()))
+        case 24: self = .account(.email(token: try reader.string()))
         case 4:
             self = .confirmation(
                 .init(

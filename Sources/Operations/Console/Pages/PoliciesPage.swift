@@ -141,7 +141,9 @@ private struct PolicyView {
     func label(of value: String) -> String {
         guard !policy.choices.isEmpty else { return value.isEmpty ? c.t("Not set") : value }
         return switch value {
-        case "never": c.t("Never")
+        case "with_text": c.t("With message text")
+        case "without_text": c.t("Without message text")
+        case "never", "disabled": c.t("Never")
         case "off": c.t("By default in private rooms")
         case "dm": c.t("Always in direct chats")
         case "private": c.t("Always in private rooms")
@@ -194,6 +196,13 @@ private struct PolicyView {
                 c.t("End-to-end encryption of new rooms"),
                 c.t(
                     "In encrypted rooms, server-side search, webhooks and assistants do not work, and a legal hold exports only ciphertext. A room cannot turn encryption off again."
+                )
+            )
+        case .emailDigest:
+            (
+                c.t("Emails about missed messages"),
+                c.t(
+                    "These emails name senders and rooms. Retention and erasure do not reach text that was sent by email."
                 )
             )
         case .officeNetworks:

@@ -55,6 +55,7 @@ package enum Table: UInt8, Sendable, CaseIterable {
     case spentCodes = 0x2E
     case credentialHashes = 0xC5
     case factors = 0x2F
+    case emailDigest = 0x48
     case email = 0x61
     case delayedEvent = 0x33
     case scimUser = 0x43

@@ -30,6 +30,8 @@ extension Command.Action {
                 return nil
             }
             return AuditEvent("account.change-credentials", actor: command.userID)
+        case .setEmail(let command) where command.isChosenByUser:
+            return AuditEvent("account.change-credentials", actor: command.userID)
         case .createAccount(let command):
             let device = command.device?.deviceID
             return AuditEvent("account.register", actor: command.userID, device: device)

@@ -12,7 +12,7 @@ extension Fact {
             case .password(let user), .factors(let user): return (.credentials, ByteString(user))
             case .delayedEvent(let user, _): return (.delayedEvent, ByteString(user))
             case .device, .locks, .kind, .cliLogins, .openIDTokens, .refresh, .spentCodes,
-                .loginToken,
+                .loginToken, .email, .emailDigest,
                 .pusher:
                 return nil
             }
@@ -40,6 +40,9 @@ extension Fact {
                 return (fact.erased ? .erasure : .deactivation, ByteString(fact.userID))
             case .undoReactivation(let user): return (.reactivation, ByteString(user))
             case .narrowKind(let fact): return (.role, ByteString(fact.userID))
+            case .removeChangedEmail(let fact): return (.email, ByteString(fact.userID))
+            case .keepUnsubscription(let fact):
+                return fact.row.isSubscribed ? nil : (.email, ByteString(fact.userID))
             case .keepLocks(let fact): return (.lock, ByteString(fact.userID))
             case .signOut(let fact): return (.signOut, ByteString(fact.userID))
             case .keepPusherRemoval(let fact):

@@ -9,7 +9,7 @@ package struct LaterChange: Hashable, Sendable {
         case roomState = "room-state"
         case erasure, purge, deactivation, reactivation, lock, credentials
         case signOut = "sign-out"
-        case pusher
+        case email, pusher
         case delayedEvent = "delayed-event"
         case role, group
         case ipRules = "ip-rules"
@@ -21,7 +21,7 @@ package struct LaterChange: Hashable, Sendable {
             switch self {
             case .account, .room, .message, .upload, .membership, .leave, .roomState: .undone
             case .deactivation: .locked
-            case .role, .group, .ipRules, .policy, .integration, .hold: .narrowed
+            case .email, .role, .group, .ipRules, .policy, .integration, .hold: .narrowed
             case .erasure, .purge, .reactivation, .lock, .credentials, .signOut, .pusher,
                 .delayedEvent, .ban, .unban, .removal, .redaction, .quarantine, .release:
                 .kept

@@ -66,6 +66,8 @@ package enum RestoreRule: Sendable {
         case factors(UserID)
         case locks(UserID)
         case kind(UserID)
+        case email(UserID)
+        case emailDigest(UserID)
         case cliLogins(UserID)
         case openIDTokens(UserID)
         /// The refresh generation of the token with this MAC, in hexadecimal.
@@ -82,7 +84,8 @@ package enum RestoreRule: Sendable {
             switch self {
             case .password(let user), .device(let user, _),
                 .factors(let user), .locks(let user), .kind(let user), .cliLogins(let user),
-                .openIDTokens(let user), .spentCodes(let user):
+                .openIDTokens(let user), .spentCodes(let user), .email(let user),
+                .emailDigest(let user):
                 user
             case .refresh, .loginToken, .pusher, .delayedEvent: nil
             }
@@ -101,6 +104,11 @@ package enum RestoreRule: Sendable {
         case keepLocks(AccountLocked)
         /// The latest kind of a restored account is applied again if it gives less access.
         case narrowKind(AccountKindSet)
+        /// An email address that changed later is removed. An address can reset the password, and
+        /// either of the two mailboxes may belong to an intruder.
+        case removeChangedEmail(EmailSet)
+        /// A user who is unsubscribed from the email digest in the latest state stays unsubscribed.
+        case keepUnsubscription(EmailDigestSet)
         /// A later login is discarded. If it replaced a device's token, that token stays invalid.
         case revokeReplacedToken(DeviceAdded)
         /// The devices stay signed out.

@@ -20,6 +20,8 @@ struct RestoredSessions {
     private var deactivations: [UserID: Bool] = [:]
     /// The accounts whose later credentials are discarded, with the latest password version.
     private var discardedCredentials: [UserID: UInt64] = [:]
+    /// The encrypted email addresses at the restore point.
+    private var addresses: [UserID: [UInt8]] = [:]
     /// The users who have had a remote CLI login.
     private var cliUsers: Set<UserID> = []
     /// The users who have had an OpenID token.
@@ -28,7 +30,7 @@ struct RestoredSessions {
     private var keyOwners: [UserID: [DeviceID: OneTimeKeysVoided.Device]] = [:]
     /// The last revocation of each kind for each account, device and token.
     private var revocations: [RestoreRule.Subject: Fact] = [:]
-    /// The feature level that the kept kinds of accounts need.
+    /// The feature level that the kept facts need.
     private(set) var requiredLevel = FeatureLevel.first
 
     /// Processes a row of the Raft snapshot.
@@ -52,6 +54,9 @@ struct RestoredSessions {
             guard let user = key.text(as: UserID.self), let id = key.text(as: DeviceID.self)
             else { return }
             recordKeys(of: user, id, last: try OneTimeKeyRow(Array(value)).key)
+        case .email:
+            guard let user = key.last(as: UserID.self) else { return }
+            addresses[user] = try EmailRow(Array(value)).ciphertext
         case .cliLogins:
             if let user = key.last(as: UserID.self) { cliUsers.insert(user) }
         case .openIDTokens:
@@ -66,7 +71,7 @@ struct RestoredSessions {
             .commandResult, .outboxFloor, .group, .snapshot, .roomHead, .eventByID,
             .currentState, .stateHistory, .stateLog, .receiptLog, .receipt, .publicRoom, .relation,
             .report, .relationBy, .relationSummary, .threadOrder, .relationTargets, .pendingMember,
-            .accessToken, .profile, .scimUser, .email, .accountData, .filter, .loginToken,
+            .accessToken, .profile, .scimUser, .emailDigest, .accountData, .filter, .loginToken,
             .accountDataCounts, .accountDataLog, .pusher, .pusherOwner, .pushed, .spentCodes,
             .credentialHashes, .factors, .delayedEvent, .assistantUsage, .agentGrants, .proposal,
             .deliveryCursor, .setAsideEvent, .alias, .aliasOfRoom, .externalAccount, .wrappedKey,
@@ -104,7 +109,8 @@ struct RestoredSessions {
         case .narrowKind(let fact): accounts[fact.userID]?.kind = fact.kind
         case .lockUnlessErased(let fact): accounts[fact.userID]?.isDeactivated = true
         case .undoReactivation(let user): accounts[user]?.isDeactivated = false
-        case .keepPusherRemoval: break
+        case .removeChangedEmail(let fact): addresses[fact.userID] = fact.row.ciphertext
+        case .keepPusherRemoval, .keepUnsubscription: break
         case .revokeReplacedToken(let fact): devices[fact.userID, default: []].insert(fact.deviceID)
         case .signOut(let fact): devices[fact.userID]?.subtract(fact.deviceIDs)
         case .voidOneTimeKeys(let fact):
@@ -131,6 +137,8 @@ struct RestoredSessions {
         switch rule {
         case .keepLocks(let fact): keepLatest(.accountLocked(fact), for: .locks(fact.userID))
         case .narrowKind(let fact): narrow(to: fact)
+        case .removeChangedEmail(let fact): narrow(to: fact)
+        case .keepUnsubscription(let fact): narrow(to: fact)
         case .lockUnlessErased(let fact):
             let user = fact.userID
             guard concernsRestoredAccount(.accountDeactivated(fact), of: user) else { return }
@@ -159,6 +167,24 @@ struct RestoredSessions {
         revocations[.kind(user)] = nil
         guard latest.kind < restored.kind else { return }
         revocations[.kind(user)] = fact
+        requiredLevel = fact.requiredLevel
+    }
+
+    private mutating func narrow(to latest: EmailSet) {
+        let user = latest.userID
+        guard let restored = addresses[user], !restored.isEmpty, restored != latest.row.ciphertext,
+            concernsRestoredAccount(.emailSet(latest), of: user)
+        else { return }
+        let removal = EmailSet(userID: user, row: EmailRow([], setAt: latest.row.setAt))
+        revocations[.email(user)] = .emailSet(removal)
+    }
+
+    private mutating func narrow(to latest: EmailDigestSet) {
+        let (user, fact) = (latest.userID, Fact.emailDigestSet(latest))
+        guard concernsRestoredAccount(fact, of: user) else { return }
+        revocations[.emailDigest(user)] = nil
+        guard !latest.row.isSubscribed else { return }
+        revocations[.emailDigest(user)] = fact
         requiredLevel = fact.requiredLevel
     }
 
@@ -235,10 +261,16 @@ struct RestoredSessions {
         _ key: inout KeyParser,
         _ value: ArraySlice<UInt8>
     ) throws {
-        guard table == .account || table == .factors, let user = key.last(as: UserID.self),
+        guard [.account, .factors, .email, .emailDigest].contains(table),
+            let user = key.last(as: UserID.self),
             let restored = accounts[user], !restored.isDeactivated
         else { return }
         auditedAccount = nil
+        if table == .email {
+            return narrow(to: EmailSet(userID: user, row: try EmailRow(Array(value))))
+        } else if table == .emailDigest {
+            return narrow(to: EmailDigestSet(userID: user, row: try EmailDigestRow(Array(value))))
+        }
         guard table == .account else {
             let factors = FactorsSet(
                 userID: user,

@@ -15,7 +15,7 @@ package struct UntrustedChanges: Sendable {
     /// The kinds that are only listed, because their facts can need keys that the restore lacks
     /// or, in the case of policies, contain unvalidated values.
     private static let manualKinds: [LaterChange.Kind] = [
-        .policy, .group, .integration, .hold, .ban, .removal, .redaction,
+        .email, .policy, .group, .integration, .hold, .ban, .removal, .redaction,
     ]
     /// The maximum number of subjects of each kind, and of confirmed facts.
     private static let countMax = 100_000

@@ -24,6 +24,9 @@ extension Endpoint {
             let action = fields["action"].flatMap { AccountAction(rawValue: $0) }
             let language = PageLanguage(call, requested: fields["ui_locales"])
             if let id = fields["proposal"] { return try await call.proposalPage(id, in: language) }
+            if let token = fields["email"] {
+                return try await call.addressPage(token, in: language)
+            }
             if fields["view"] == "welcome" { return try await call.welcomePage(in: language) }
             guard let owner = try? call.base.credential(AccountOwner.self) else {
                 let place = action == .reset ? PageLogin.Account.crossSigningReset : .everything
@@ -99,12 +102,14 @@ enum AccountChange: String, Sendable {
     case beginPasskey, addPasskey, removePasskey
     case addAppPassword, removeAppPassword
     case showFiles, withdrawFile
+    case changeEmail, confirmEmail, subscribe, unsubscribe
     case decideProposal, revokeAgent
     case changePassword, allowReset, unlink, linkDirectory, close
 
     var requiresRecentLogin: Bool {
         switch self {
         case .leave, .leaveEverywhere, .decideProposal, .revokeAgent, .showFiles: false
+        case .confirmEmail, .subscribe, .unsubscribe: false
         default: true
         }
     }
@@ -206,6 +211,12 @@ extension AccountCall {
             guard let id = AgentGrantID(fields["grant"] ?? "") else { throw PageError.stale }
             try await revokeGrant(id, of: authenticatedUser.userID)
             return try await done(language.t("The agent was disconnected."))
+        case .changeEmail: return try await done(requestAddress(fields, for: owner, in: language))
+        case .confirmEmail: return try await done(confirmAddress(fields, for: owner, in: language))
+        case .subscribe, .unsubscribe:
+            let user = authenticatedUser.userID
+            try await DigestSubscriptions(accounts).setSubscribed(change == .subscribe, for: user)
+            return try await done(language.digestState(isSubscribed: change == .subscribe))
         case .showFiles: return try await filesPage(of: authenticatedUser.userID, fields, language)
         case .withdrawFile:
             try await withdrawFile(fields["file"] ?? "", of: authenticatedUser, language)
@@ -410,7 +421,7 @@ extension AccountCall {
             revoking: !keepsDevices
         )
         try await perform(change, confirmedBy: owner.authenticatedUser)
-        notify(owner.authenticatedUser.userID, .passwordChanged)
+        await sendSecurityNotice(owner.authenticatedUser.userID, .passwordChanged)
         let note =
             keepsDevices
             ? language.t("Your password has been changed. Your devices are still signed in.")
@@ -485,6 +496,7 @@ extension AccountCall {
                     ).html,
                 ]
             ),
+            email: try emailOptions(of: owner.account),
             action: action,
             requestingDevice: requestingDevice,
             mayDeactivate: base.may(\.closeOwnAccount, as: owner.account.userID),

@@ -19,6 +19,7 @@ struct AccountPages: Sendable {
     let agentRoomLabels: [RoomID: RoomLabel]
     /// The section that lists the user's external identities.
     let linkedAccounts: HTML
+    let email: EmailOptions
     /// The action for which a client opened the page, which is given prominence.
     let action: AccountAction?
     /// The device whose client opened the page, if the client named it.
@@ -75,6 +76,7 @@ struct AccountPages: Sendable {
             ("devices", language.t("Devices"), deviceSection),
             ("factors", language.t("Two-factor authentication"), factorSection),
             ("password", language.t("Password"), maySetPassword ? passwordSection : ""),
+            ("email", language.t("Email address"), emailSection),
             ("app-passwords", language.t("App passwords"), appPasswordSection),
             ("agents", language.t("AI agents"), agentSection),
             ("linked-accounts", language.t("Linked accounts"), linkedAccounts),

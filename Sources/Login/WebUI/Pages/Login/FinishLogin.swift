@@ -7,6 +7,7 @@ import Homeserver
 import MatrixModel
 import Platform
 import Primitives
+import Queries
 import Projections
 
 /// The last step of a web login, which completes or cancels it. This file also applies changes to
@@ -51,6 +52,7 @@ extension AccountCall {
                 of: address,
                 after: login
             )
+        case .account(.email(let token)): response = Page.redirect(to: "account?email=" + token)
         case .account(.proposal(let id)): response = Page.redirect(to: "account?proposal=" + id)
         case .account(.welcome): response = Page.redirect(to: AccountLink.welcomePage)
         case .account(let place):
@@ -117,8 +119,16 @@ extension AccountCall {
         )
         for change in changes {
             guard let (notice, name) = AccountNotice.of(change) else { continue }
+            // The first factor of a user who has never used an app is part of the account's setup.
+            if !authenticatedUser.hasSecondFactor,
+                [.authenticatorAdded, .passkeyAdded].contains(notice),
+                let account = try? await gateway.account(authenticatedUser.userID),
+                account.networks.isEmpty, try account.deviceIDs().isEmpty
+            {
+                return
+            }
             // One notice is enough, because the remaining changes accompany this one.
-            return notify(authenticatedUser.userID, notice, about: name)
+            return await sendSecurityNotice(authenticatedUser.userID, notice, about: name)
         }
     }
 }

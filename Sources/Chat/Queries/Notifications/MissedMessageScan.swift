@@ -1,0 +1,199 @@
+import Homeserver
+package import MatrixModel
+import MatrixRules
+package import Primitives
+import Projections
+import Sync
+
+/// The unread mentions or direct messages of one user in one room.
+package struct MissedMessages: Sendable {
+    package let newest: PushNotification
+    package let count: Int
+    /// Whether the room has at most two members, or the user is invited to a direct chat.
+    package let isDirect: Bool
+    /// The text of the newest message after its latest edit, or nil if it is encrypted.
+    package let text: String?
+}
+
+/// A search for the mentions and direct messages that users have not read.
+///
+/// All users of one scan share the list of each room's recent messages. A quiet room therefore
+/// costs a user one lookup in memory, and the default push rules are evaluated only for mentions.
+package struct MissedMessageScan {
+    private struct Candidate {
+        let position: StreamPosition
+        let timestamp: WallTime
+        /// Whether the message can count for a user who has the default push rules.
+        let countsByDefault: Bool
+    }
+
+    private struct Room {
+        let since: WallTime
+        var isDirect = false
+        /// Newest first.
+        var candidates: [Candidate] = []
+    }
+
+    /// The number of a room's newest events that are examined.
+    private static let rowsMax = 10_000
+    /// The number of consecutive old events that are read, which is the cost of a quiet room.
+    private static let backdatedRunMax = 8
+    /// The count of a room stops at this number.
+    private static let countMax = 99
+
+    private let end: WallTime
+    private var rooms: [RoomID: Room] = [:]
+
+    /// Creates a scan of the messages that were sent before `end`.
+    package init(before end: WallTime) { self.end = end }
+
+    /// Returns what a user has missed from `start` on, with the most recent room first.
+    package mutating func missed(
+        by userID: UserID,
+        since start: WallTime,
+        in view: ReadView
+    ) throws -> [MissedMessages] {
+        guard start < end, let reader = try view.pushUser(userID) else { return [] }
+        var view = view
+        view.unreadPool = UnreadBudget.Pool()
+        let period = start..<end
+        var found: [MissedMessages?] = []
+        for (roomID, row) in try view.home(of: userID).memberships(userID) {
+            if row.membership == Membership.invite.name {
+                found.append(try invitation(at: row.position, to: roomID, of: reader, period, view))
+            } else if row.membership == Membership.join.name {
+                let room = try room(roomID, since: start, view)
+                found.append(try messages(in: roomID, room, to: reader, period, view))
+            }
+        }
+        return found.compactMap { $0 }.sorted { $0.newest.timestamp > $1.newest.timestamp }
+    }
+
+    private func invitation(
+        at position: StreamPosition,
+        to roomID: RoomID,
+        of reader: PushUser,
+        _ period: Range<WallTime>,
+        _ view: ReadView
+    ) throws -> MissedMessages? {
+        guard let rows = try view.rows(of: roomID), let event = try rows.event(at: position),
+            period.contains(event.timestamp),
+            (try? JSONValue(parsing: Array(event.content)))?["is_direct"] == true,
+            let notification = try view.notification(of: event, in: rows, to: reader)
+        else { return nil }
+        return MissedMessages(newest: notification, count: 1, isDirect: true, text: nil)
+    }
+
+    private func messages(
+        in roomID: RoomID,
+        _ room: Room,
+        to reader: PushUser,
+        _ period: Range<WallTime>,
+        _ view: ReadView
+    ) throws -> MissedMessages? {
+        let candidates = room.candidates.filter {
+            period.contains($0.timestamp) && ($0.countsByDefault || !reader.hasDefaultRules)
+        }
+        guard !candidates.isEmpty, let access = try view.roomAccess(to: roomID, as: reader.userID),
+            access.isJoined, let head = try access.rows.reader.head(access.rows.room)
+        else { return nil }
+        let (rows, unread) = (access.rows, view.service.caches.unread)
+        let (preferences, context) = (reader.preferences, try unread.room(rows, head).push)
+        let recipient = try rows.recipient(reader.userID, preferences)
+        let floor = try unread.readPositions(of: reader.userID, in: rows).floor
+        let budget = UnreadBudget(drawingOn: view.unreadPool)
+        var newest: (event: RenderedEvent, notification: PushNotification)?
+        var read: ReadPositions?
+        var count = 0
+        for candidate in candidates where candidate.position.raw > floor && count < Self.countMax {
+            guard let event = try rows.event(at: candidate.position), access.permits(event),
+                let parsed = unread.events.parsed(event, in: rows)
+            else { continue }
+            let work = preferences.areDefaults ? 0 : preferences.rules.work(for: parsed)
+            guard budget.spend(work + UnreadBudget.parsingWork(bytes: event.content.count)) else {
+                break
+            }
+            guard
+                room.isDirect
+                    || preferences.rules.evaluate(parsed, in: context, for: recipient).highlights,
+                let notification = try view.notification(of: event, in: rows, to: reader)
+            else { continue }
+            // This step counts the room's unread events, so it runs only after a match.
+            let positions = try read ?? view.readPositions(of: reader, in: rows)
+            read = positions
+            guard !positions.hasRead(event.position, thread: event.threadRoot) else { continue }
+            newest = newest ?? (event, notification)
+            count += 1
+        }
+        guard let newest else { return nil }
+        let requester = Requester(userID: reader.userID, deviceID: DeviceID(trusted: ""))
+        var bytesLeft = 0
+        let text = try ReadView.text(
+            of: newest.event,
+            view.aggregation(access, requester),
+            bytesLeft: &bytesLeft
+        )
+        return MissedMessages(
+            newest: newest.notification,
+            count: count,
+            isDirect: room.isDirect,
+            text: text?.body
+        )
+    }
+
+    private mutating func room(
+        _ roomID: RoomID,
+        since start: WallTime,
+        _ view: ReadView
+    ) throws -> Room {
+        if let known = rooms[roomID], known.since <= start { return known }
+        var room = Room(since: start)
+        guard let rows = try view.rows(of: roomID), let head = try rows.reader.head(rows.room)
+        else { return room }
+        room.isDirect = head.counts.joined <= 2
+        var (rowsLeft, oldCount) = (Self.rowsMax, 0)
+        let budget = UnreadBudget()
+        try rows.timeline(from: head.expiredEnd, to: view.end(of: rows), reverse: true) { scanned in
+            rowsLeft -= 1
+            guard rowsLeft >= 0, let time = scanned.header?.timestamp else { return false }
+            // A bridge can backdate events, so newer events may precede an old one.
+            oldCount = time < start ? oldCount + 1 : 0
+            guard oldCount == 0, time < end else { return oldCount <= Self.backdatedRunMax }
+            if let candidate = Self.candidate(try scanned.renderUncached(), isDirect: room.isDirect)
+            {
+                room.candidates.append(candidate)
+            }
+            return budget.spend(scanned.byteCount)
+        }
+        rooms[roomID] = room
+        return room
+    }
+
+    private static func candidate(_ event: RenderedEvent, isDirect: Bool) -> Candidate? {
+        // Server notices have their own emails. Erased and redacted messages have no content.
+        guard !event.isState, !event.sender.isServerNoticesUser,
+            let content = try? JSONDocument(parsing: event.content).root,
+            content["body"] != nil || isDirect && content["ciphertext"] != nil
+        else { return nil }
+        let mentions = content["m.mentions"]
+        return Candidate(
+            position: StreamPosition(event.position),
+            timestamp: event.timestamp,
+            countsByDefault: isDirect || mentions?["user_ids"] != nil || mentions?["room"] != nil
+        )
+    }
+}
+
+extension ReadView {
+    /// Returns the users in a partition who have an email address.
+    package func usersWithEmail(in partition: PartitionID) throws -> [UserID] {
+        let rows = reader(partition)
+        return try rows.named(rows.keys.emailAddresses, as: UserID.self)
+            .filter { !$0.row.ciphertext.isEmpty }.map(\.name)
+    }
+
+    /// Returns the time of the last restore or quorum loss recovery, or zero if there was none.
+    package func lastRestoreTime() throws -> WallTime {
+        try reader(.control).restorations().last?.at ?? .zero
+    }
+}

@@ -1,0 +1,92 @@
+package import MatrixModel
+package import Primitives
+package import Projections
+
+/// A user's subscription to the email digest. The initial values stand for a missing row.
+package struct EmailDigestRow: Row {
+    package var isSubscribed: Bool
+    /// The end of the period that the last digest covered. No digest lists an earlier message.
+    package var coveredUntil: WallTime
+
+    package init(isSubscribed: Bool = true, coveredUntil: WallTime = .zero) {
+        (self.isSubscribed, self.coveredUntil) = (isSubscribed, coveredUntil)
+    }
+
+    package func encode(into writer: inout ByteWriter) {
+        writer.bool(isSubscribed)
+        writer.varint(coveredUntil)
+    }
+
+    package init(from reader: inout ByteReader) throws(DecodeError) {
+        isSubscribed = try reader.bool()
+        coveredUntil = try reader.wallTime()
+    }
+}
+
+/// A fact that replaces a user's `EmailDigestRow`.
+package struct EmailDigestSet: UserRowFact {
+    package static var kind: UInt8 { 188 }
+    package static var introduced: FeatureLevel { .integrations }
+    package var restoreRule: RestoreRule { .sessions(.keepUnsubscription(self)) }
+    package var userID: UserID
+    package var row: EmailDigestRow
+
+    package init(userID: UserID, row: EmailDigestRow) {
+        self.userID = userID
+        self.row = row
+    }
+
+    package func apply(into rows: inout Projector, at position: FactPosition) throws {
+        rows.put(rows.keys.emailDigest(userID), row)
+    }
+}
+
+/// A command that replaces a user's `EmailDigestRow`, unless it has changed since it was read.
+package struct SetEmailDigest: UserCommand {
+    package var userID: UserID
+    package var expected: EmailDigestRow
+    package var row: EmailDigestRow
+
+    package init(of userID: UserID, from expected: EmailDigestRow, to row: EmailDigestRow) {
+        (self.userID, self.expected, self.row) = (userID, expected, row)
+    }
+
+    package static var kind: UInt8 { 188 }
+    package static var introduced: FeatureLevel { .integrations }
+
+    package func encode(into writer: inout ByteWriter) {
+        writer.string(userID)
+        expected.encode(into: &writer)
+        row.encode(into: &writer)
+    }
+
+    package init(from reader: inout ByteReader) throws(DecodeError) {
+        userID = try reader.string()
+        expected = try EmailDigestRow(from: &reader)
+        row = try EmailDigestRow(from: &reader)
+    }
+
+    package var scopes: [ByteString] { [ByteString(userID)] }
+
+    package func decide(in decider: inout Decider, _ context: DecisionContext) throws -> Decision {
+        try decider.withKey(userID) { decider, _ in
+            guard try decider.rows.emailDigest(of: userID) == expected else {
+                return .rejected(.changedMeanwhile)
+            }
+            return .append([.emailDigestSet(EmailDigestSet(userID: userID, row: row))], .done)
+        }
+    }
+}
+
+extension StateKeys {
+    func emailDigest(_ user: UserID) -> RowKey<EmailDigestRow> {
+        RowKey(key(.emailDigest).last(user))
+    }
+}
+
+extension StateReader {
+    /// Returns a user's subscription to the email digest.
+    package func emailDigest(of user: UserID) throws -> EmailDigestRow {
+        try self[keys.emailDigest(user)] ?? EmailDigestRow()
+    }
+}
