@@ -43,6 +43,8 @@ package struct GatewayNode: CommandTarget {
     package let random: @Sendable (Int) -> [UInt8]
     package let number: @Sendable () -> NodeID
     package let key: @Sendable (UInt64) -> KeyLookup
+    /// The node's key directory, which provides the wrap keys.
+    package let keys: any KeyReader
     /// Returns the server key generations, oldest first.
     package let keyGenerations: @Sendable () -> [ServerKeyGeneration]
     /// The parent of the keys that encrypt and sign credentials.
@@ -86,6 +88,7 @@ package struct GatewayNode: CommandTarget {
         random = { node.random($0) }
         number = { node.number }
         key = { node.key($0) }
+        keys = node.keys
         keyGenerations = { node.serverKeyGenerations }
         rotatingKey = RotatingKey(
             placeholder: SecretKey(drawnBy: random),

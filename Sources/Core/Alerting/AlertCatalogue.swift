@@ -422,6 +422,17 @@ extension AlertKind {
                 remedy: "Run `warbler ldap check` on the node, and correct the cause.",
                 rules: []
             )
+        case .emailFailing:
+            AlertDefinition(
+                title: "Email delivery failing",
+                severity: .warning, source: .node, target: .node, holdMinutes: 5,
+                condition: "The node cannot send queued email, or five recipients in a row failed.",
+                remedy: """
+                    Run `warbler email test ADDRESS` on the node, and correct the cause. \
+                    `warbler email status` lists the failed messages.
+                    """,
+                rules: []
+            )
         case .certificateExpiring:
             AlertDefinition(
                 title: "Certificate expiring",

@@ -66,6 +66,7 @@ package struct CommandHandlers: Sendable {
         add(\.userUnsuspend) { try $0.server.suspend($1, false) }
         add(\.invitationList) { try $0.server.listInvitations() }
         add(\.invitationRevoke) { try $0.server.revokeInvitation($1) }
+        add(\.emailStatus) { try $0.server.emailStatus() }
         add(\.userList) { try $0.server.listUsers($1) }
         add(\.userLogout) { try $0.server.logOut($1) }
         add(\.userShow) { try $0.server.showUser($1, as: $0.role) }

@@ -22,7 +22,7 @@ struct GroupWorkload {
     var planned: [(Command.Action, PartitionID)] = []
 }
 
-/// The workload of groups, room administration, email addresses and policies. Its commands are not
+/// The workload of groups, room administration, email and policies. Its commands are not
 /// retried, and they begin before the feature level permits them.
 extension Simulation {
     /// Lets any node make a change and run the membership job, as a deposed leader would.
@@ -39,6 +39,7 @@ extension Simulation {
         else { return }
         for views in groups.views.change({ exchange(&$0, with: []) }) { plan(from: views) }
         var actions = isHealed ? [] : try anyChanges(known: service.localView())
+        if !isHealed { actions += anyEmailChanges(known: service.localView()) }
         for action in exchange(&groups.planned, with: []) {
             if groups.random.happens(.perMille(400)) {
                 actions.append(action)

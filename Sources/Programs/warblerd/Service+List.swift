@@ -75,6 +75,8 @@ extension Service {
         let directory = ProviderSync(.ldap, core.accounts, configuration, leadership, logger)
         let revalidation = ProviderSync(.oidc, core.accounts, configuration, leadership, logger)
         core.view.admission.recorder.withLock { $0 = gateway.commands }
+        let email = EmailSender(gateway, leadership, metrics, logger)
+        alerts.watch(.emailFailing) { email.problem }
         let commands = try makeCommands(core, frontend, backups, audit, directory)
         let pushing = makePushService(node, core.feed, gateway, leadership)
         let anomalies = AnomalyMonitor(gateway, cluster, leadership, configuration, logger)
@@ -109,6 +111,7 @@ extension Service {
         addFrontend(frontend, core, audit, to: &services)
         // These stop before the handover, so that no two nodes deliver or notify at the same time.
         services.add(start: { [delivery.job] }, stop: delivery.stop)
+        services.add(jobs: [email.job])
         services.add(running: core.alertJobs)
         return services
     }

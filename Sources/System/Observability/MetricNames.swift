@@ -173,6 +173,22 @@ extension MetricName {
         "warbler_push_failures_total",
         "Number of requests to push gateways that failed."
     )
+    package static let emailAttempts = MetricName(
+        .counter,
+        "warbler_email_attempts_total",
+        labels: ["outcome"],
+        "Number of attempts to send a queued email: sent, refused, deferred or unavailable."
+    )
+    package static let emailsExpired = MetricName(
+        .counter,
+        "warbler_emails_expired_total",
+        "Number of queued emails that expired before they could be sent."
+    )
+    package static let emailsWaiting = MetricName(
+        .gauge,
+        "warbler_emails_waiting",
+        "Number of queued emails in the cluster. It is 0 on a node that leads no partition."
+    )
     package static let deliveryAttempts = MetricName(
         .counter,
         "warbler_delivery_attempts_total",
@@ -555,6 +571,7 @@ extension MetricName {
         certificateExpiry,
         activeUsers, loginFailures, rateLimitRejections,
         messagesSent, syncWaiters, messagesDropped, pushRequests, pushFailures,
+        emailAttempts, emailsExpired, emailsWaiting,
         deliveryAttempts, deliveryFailures, deliveryGaps,
         logSyncDuration, commitDuration,
         logSyncs, logEntries, logAppendedBytes, replayEntriesRemaining,

@@ -17,7 +17,7 @@ from harness.web import ATTACKER, NEIGHBOUR, SERVER
 PAGES = {
     "overview": "cluster.read", "alerts": "cluster.read", "cluster": "cluster.read", "backups": "cluster.read",
     "users": "users.read", "users/invitations": "users.read", "users/roles": "access.read", "users/show": "users.read",
-    "users/groups": "users.read", "users/group": "users.read",
+    "users/groups": "users.read", "users/group": "users.read", "users/email": "users.read",
     "rooms": "rooms.moderate", "rooms/reports": "rooms.moderate", "rooms/media": "rooms.moderate",
     "rooms/holds": "holds.read", "rooms/retention": "cluster.read", "rooms/show": "rooms.moderate",
     "security": "security.read", "security/ip-rules": "access.read", "security/approvals": "approvals.read",

@@ -18,7 +18,7 @@ PERMISSIONS = {
     "backups.stop":     ("✓ - - - - -", "backup stop, backup preview, backup keep"),
     "data.export":      ("- - - - - -", "backup start, snapshot export, cluster add, cluster recover, log accept-loss, "
                                         "keys rotate-root, keys rotate-join-secret, backup note-drill, backup fetch-files, messages sample"),
-    "users.read":       ("✓ ✓ - - ✓ ✓", "user list, user show, rollout status, invitation list, ldap check, group list, group show, group status"),
+    "users.read":       ("✓ ✓ - - ✓ ✓", "user list, user show, rollout status, invitation list, email status, ldap check, group list, group show, group status"),
     "users.support":    ("✓ ✓ - - - ✓", "user unlock, user logout, user reset-password, user recover, user recover-password, user recover-mfa"),
     "users.manage":     ("✓ ✓ - - - -", "user create, user invite, user lock, user link, user unlink, user deactivate, "
                                         "user edit, user import, user sign-in-links, "

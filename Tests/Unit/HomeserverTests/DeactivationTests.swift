@@ -20,6 +20,8 @@ struct DeactivationTests {
         .deferredPurge,
         // These rows grant nothing to a deactivated account.
         .role, .invitation, .openIDTokens, .groupMember, .removal,
+        // The sender discards these rows when they are due.
+        .queuedEmail,
     ]
 
     @Test("Deactivation deletes a user's rows from every table that is not listed as retained")

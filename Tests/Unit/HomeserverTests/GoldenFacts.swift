@@ -72,7 +72,7 @@ struct GoldenFact: Sendable, CustomStringConvertible {
     static let all: [GoldenFact] =
         rooms + GoldenAdminAccess.facts + accounts + directory + partitions
         + GoldenDelayedEvents.facts + GoldenDelivery.facts + GoldenIntegrations.facts
-        + GoldenGroups.facts
+        + GoldenGroups.facts + GoldenEmail.facts
         + [GoldenAssistantUsage.fact] + GoldenProposals.facts + [GoldenAgentGrants.fact]
         + GoldenCredentialHashes.facts
 

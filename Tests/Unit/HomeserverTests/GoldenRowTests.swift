@@ -288,6 +288,13 @@ struct GoldenRowTests {
         try check(ServiceTokenRow.golden, "01020102016e060440613a7405ac02010203")
     }
 
+    @Test("The rows of the email queue match their golden bytes")
+    func emailQueue() throws {
+        let row = QueuedEmailRow(GoldenEmail.header, GoldenEmail.refused, ciphertext: [1, 2])
+        try check(row, "01040105ac02010209a604020102")
+        try check(EmailChargesRow([5, 300]), "010205ac02")
+    }
+
     @Test("A detection row matches its golden bytes")
     func detection() throws { try check(DetectionRow.golden, "01" + DetectionRow.goldenHex) }
 

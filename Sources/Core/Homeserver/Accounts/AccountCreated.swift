@@ -68,5 +68,7 @@ package struct AccountCreated: FactPayload {
         rows.notify(.profile(userID: userID))
         if isAdministrator { rows.notify(.initialOwner(userID: userID)) }
         try rows.useKey(keyID)
+        let reserved = rows.keys.inviteeKey(userID)
+        if try rows[reserved] != nil { rows.delete(reserved) }
     }
 }

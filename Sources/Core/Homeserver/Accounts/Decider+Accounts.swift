@@ -1,6 +1,7 @@
 import Encryption
 import MatrixModel
 package import Primitives
+import Projections
 
 /// The resource limits of one account.
 package struct AccountLimits: Sendable {
@@ -48,13 +49,11 @@ extension Decider {
         guard try rows.account(userID) == nil else {
             return .rejected(MatrixError(.userInUse, "User ID already taken"))
         }
-        guard let keyID = try takeKeyID(), case .found(let key) = userKey(keyID) else {
-            return .parked
-        }
+        guard let key = try keyForNewAccount(userID) else { return .parked }
         let name = displayName ?? String(userID.localpart)
         let created = AccountCreated(
             userID: userID,
-            keyID: keyID,
+            keyID: key.id.raw,
             createdAt: context.now,
             isAdministrator: isAdministrator,
             kind: kind,
@@ -66,6 +65,20 @@ extension Decider {
         )
         let facts = [Fact.accountCreated(created), .profileSet(profile)]
         return .append(facts + (try additionalFacts(&self, key)), .done)
+    }
+
+    /// Returns the key that an invitation email has reserved for a user, or else allocates a key.
+    /// Returns nil if the key is not on this node yet.
+    mutating func keyForNewAccount(_ userID: UserID) throws -> UserKey? {
+        if let reserved = try rows[rows.keys.inviteeKey(userID)] {
+            switch userKey(reserved.value) {
+            case .found(let key): return key
+            case .absent: return nil
+            case .destroyed, .lost: break
+            }
+        }
+        guard let keyID = try takeKeyID(), case .found(let key) = userKey(keyID) else { return nil }
+        return key
     }
 
     func passwordVersion(of userID: UserID) throws -> UInt64 {

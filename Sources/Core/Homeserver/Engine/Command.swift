@@ -64,6 +64,9 @@ package struct Command: Hashable, Sendable {
         case forgetRoom(ForgetRoom)
         case issueOpenIDToken(IssueOpenIDToken)
         case chargeQuestion(ChargeQuestion)
+        case queueEmail(QueueEmail)
+        case advanceEmail(AdvanceEmail)
+        case chargeEmail(ChargeEmail)
         case addAgentGrant(AddAgentGrant)
         case revokeAgentGrant(RevokeAgentGrant)
         case recordCredential(RecordCredential)
@@ -213,6 +216,9 @@ extension Command.Action {
         case .forgetRoom(let command): command
         case .issueOpenIDToken(let command): command
         case .chargeQuestion(let command): command
+        case .queueEmail(let command): command
+        case .advanceEmail(let command): command
+        case .chargeEmail(let command): command
         case .addAgentGrant(let command): command
         case .revokeAgentGrant(let command): command
         case .recordCredential(let command): command
@@ -354,6 +360,9 @@ extension Command.Action {
         case StoreFilter.kind: self = .storeFilter(try .read(version, from: &reader))
         case ForgetRoom.kind: self = .forgetRoom(try .read(version, from: &reader))
         case IssueOpenIDToken.kind: self = .issueOpenIDToken(try .read(version, from: &reader))
+        case ChargeEmail.kind: self = .chargeEmail(try .read(version, from: &reader))
+        case AdvanceEmail.kind: self = .advanceEmail(try .read(version, from: &reader))
+        case QueueEmail.kind: self = .queueEmail(try .read(version, from: &reader))
         case ChargeQuestion.kind: self = .chargeQuestion(try .read(version, from: &reader))
         case AddAgentGrant.kind: self = .addAgentGrant(try .read(version, from: &reader))
         case RevokeAgentGrant.kind: self = .revokeAgentGrant(try .read(version, from: &reader))

@@ -37,6 +37,9 @@ package enum Fact: Sendable, Hashable {
     case loginTokenSpent(LoginTokenSpent)
     case openIDTokensSet(OpenIDTokensSet)
     case assistantUsageSet(AssistantUsageSet)
+    case emailQueued(EmailQueued)
+    case emailAdvanced(EmailAdvanced)
+    case emailCharged(EmailCharged)
     case agentGrantsSet(AgentGrantsSet)
     case credentialHashesSet(CredentialHashesSet)
     case proposalStored(ProposalStored)
@@ -172,6 +175,9 @@ package enum Fact: Sendable, Hashable {
         case .loginTokenSpent(let fact): fact
         case .openIDTokensSet(let fact): fact
         case .assistantUsageSet(let fact): fact
+        case .emailQueued(let fact): fact
+        case .emailAdvanced(let fact): fact
+        case .emailCharged(let fact): fact
         case .agentGrantsSet(let fact): fact
         case .credentialHashesSet(let fact): fact
         case .proposalStored(let fact): fact
@@ -319,6 +325,9 @@ package enum Fact: Sendable, Hashable {
         case LoginTokenIssued.kind: self = .loginTokenIssued(try read(version, &reader))
         case LoginTokenSpent.kind: self = .loginTokenSpent(try read(version, &reader))
         case OpenIDTokensSet.kind: self = .openIDTokensSet(try read(version, &reader))
+        case EmailCharged.kind: self = .emailCharged(try read(version, &reader))
+        case EmailAdvanced.kind: self = .emailAdvanced(try read(version, &reader))
+        case EmailQueued.kind: self = .emailQueued(try read(version, &reader))
         case AssistantUsageSet.kind: self = .assistantUsageSet(try read(version, &reader))
         case AgentGrantsSet.kind: self = .agentGrantsSet(try read(version, &reader))
         case CredentialHashesSet.kind: self = .credentialHashesSet(try read(version, &reader))

@@ -303,7 +303,7 @@ private let noticeRoomVersion = RoomVersion.v11
 
 extension ReadView {
     /// Returns the language of the user's most recent pusher that specifies a supported language.
-    fileprivate func language(of userID: UserID) throws(MatrixError) -> PageLanguage? {
+    func language(of userID: UserID) throws(MatrixError) -> PageLanguage? {
         try pushers(of: userID).reversed().lazy
             .compactMap { try? JSONValue(parsing: $0.content)["lang"]?.string }
             .compactMap { PageLanguage(tag: $0) }.first

@@ -3,7 +3,7 @@ extension ConsolePage {
     /// Every page. The sidebar lists the pages that have an icon, in this order.
     static let all: [ConsolePage] = [
         overview, alerts, cluster, backups,
-        users, groups, group, invitations, roles, user,
+        users, groups, group, invitations, email, roles, user,
         rooms, abuseReports, media, legalHolds, retention, room,
         integrations,
         detections, ipRules, approvals, keys, serviceTokens,

@@ -180,6 +180,7 @@ extension ConsoleContext {
             )
         case .removalsHeld: return button(.confirmRemovals)
         case .scimTokenEnding: return button(.createToken)
+        case .emailFailing: return button(.testEmail)
         case .ldapSyncFailing, .connectionsRefused, .certificateExpiring, .auditDivergence, .test:
             return ""
         }
@@ -202,6 +203,7 @@ extension ConsoleContext {
             case .connectionsRefused: t("Connections refused")
             case .removalsHeld: t("Removals need confirmation")
             case .ldapSyncFailing: t("LDAP sync failing")
+            case .emailFailing: t("Email delivery failing")
             case .scimTokenEnding: t("SCIM needs a new token")
             case .partitionUnavailable: t("Partition unavailable")
             case .replicaDiverged: t("Replica diverged")

@@ -6,7 +6,7 @@ struct EmailCommands: ParsableCommand {
     static let configuration = CommandConfiguration(
         commandName: "email",
         abstract: "Check the delivery of email.",
-        subcommands: [EmailTest.self]
+        subcommands: [EmailTest.self, EmailStatus.self]
     )
 }
 

@@ -59,6 +59,9 @@ package enum Table: UInt8, Sendable, CaseIterable {
     case email = 0x61
     case delayedEvent = 0x33
     case scimUser = 0x43
+    case queuedEmail = 0x44
+    case inviteeKey = 0x45
+    case emailCharges = 0x46
     case assistantUsage = 0xE3
     case agentGrants = 0xE5
     case proposal = 0xE6

@@ -92,6 +92,8 @@ package struct CommandCatalogue: Sendable {
 
     package let invitationList = AdminCommand<NoArguments, InvitationListResponse>(
         "invitation.list", .readUsers, .read(Text("List invitations")), effect: .readOnly)
+    package let emailStatus = AdminCommand<NoArguments, EmailStatusResponse>(
+        "email.status", .readUsers, .read(Text("View email queue")), effect: .readOnly)
     package let invitationRevoke = AdminCommand<NameRequest, IDResponse>(
         "invitation.revoke", .manageUsers, .atomicWrite(Text("Revoke invitation")),
         effect: .nonDestructive, about: [.user("name")])

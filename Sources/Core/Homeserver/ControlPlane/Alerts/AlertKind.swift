@@ -26,6 +26,7 @@ package enum AlertKind: String, Sendable, CaseIterable {
     case connectionsRefused = "connections_refused"
     case removalsHeld = "removals_held"
     case ldapSyncFailing = "ldap_sync_failing"
+    case emailFailing = "email_failing"
     case scimTokenEnding = "scim_token_ending"
     case certificateExpiring = "certificate_expiring"
     case auditDivergence = "audit_divergence"
@@ -43,7 +44,7 @@ package enum AlertKind: String, Sendable, CaseIterable {
         case .nodeDegraded, .splitBrain, .diskFullPredicted, .diskSlow, .partitionUnavailable,
             .replicaDiverged, .replicaRepaired, .raftSnapshotFailed, .filesLost, .backupDamaged,
             .integrationFailing, .connectionsRefused, .backupWindowShortened, .removalsHeld,
-            .ldapSyncFailing, .scimTokenEnding:
+            .ldapSyncFailing, .emailFailing, .scimTokenEnding:
             .integrations
         }
     }

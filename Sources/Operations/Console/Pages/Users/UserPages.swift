@@ -127,7 +127,7 @@ extension ConsoleContext {
             ]
         )
         return
-            "\(heading)\(tabs([.users, .groups, .invitations, .roles], firstLabel: accountsLabel))"
+            "\(heading)\(tabs([.users, .groups, .invitations, .email, .roles], firstLabel: accountsLabel))"
     }
 
     fileprivate var userListRequest: UserListRequest {

@@ -1,0 +1,94 @@
+import MatrixModel
+package import Primitives
+import Projections
+
+/// A command that replaces the progress of a queued email, unless another node has changed it.
+///
+/// A node claims a message with this command before each attempt, so two nodes never start the same
+/// attempt, and a node without a quorum sends nothing.
+package struct AdvanceEmail: CommandPayload {
+    package static var kind: UInt8 { 184 }
+    package static var introduced: FeatureLevel { .integrations }
+
+    package var change: EmailAdvanced
+    package var expected: EmailProgress
+
+    package init(_ email: QueuedEmail, to progress: EmailProgress) {
+        change = EmailAdvanced(email.id, progress)
+        expected = email.progress
+    }
+
+    package func encode(into writer: inout ByteWriter) {
+        change.encode(into: &writer)
+        expected.encode(into: &writer)
+    }
+
+    package init(from reader: inout ByteReader) throws(DecodeError) {
+        change = try EmailAdvanced(from: &reader)
+        expected = try EmailProgress(from: &reader)
+    }
+
+    package var scopes: [ByteString] { [ByteString(change.id.userID)] }
+    package var isAllowedOnLowDisk: Bool { true }
+
+    package func decide(in decider: inout Decider, _ context: DecisionContext) throws -> Decision {
+        let (all, state) = (
+            try decider.rows.queuedEmails(of: change.id.userID), change.progress.state
+        )
+        // A delivery counts even if it has outlasted its claim.
+        guard let email = all.first(where: { $0.id == change.id }),
+            email.progress == expected || state == .sent
+        else { return .rejected(.changedMeanwhile) }
+        var facts = [Fact.emailAdvanced(change)]
+        // Only the latest result of each kind is kept for a user.
+        if state != .waiting, state != .discarded {
+            for var other in all
+            where !other.isWaiting && other.header.kind == email.header.kind && other.id != email.id
+            {
+                other.progress.state = .discarded
+                facts.append(.emailAdvanced(EmailAdvanced(other.id, other.progress)))
+            }
+        }
+        return .append(facts, .done)
+    }
+}
+
+/// A fact that replaces the progress of a queued email. The content is deleted unless the message
+/// is still waiting.
+package struct EmailAdvanced: FactPayload {
+    package static var kind: UInt8 { 184 }
+    package static var introduced: FeatureLevel { .integrations }
+    /// A restored message belongs to an earlier timeline, so it is not sent again.
+    package var restoreRule: RestoreRule { .undo }
+
+    package var id: QueuedEmailID
+    package var progress: EmailProgress
+
+    package init(_ id: QueuedEmailID, _ progress: EmailProgress) {
+        (self.id, self.progress) = (id, progress)
+    }
+
+    package func encode(into writer: inout ByteWriter) {
+        id.encode(into: &writer)
+        progress.encode(into: &writer)
+    }
+
+    package init(from reader: inout ByteReader) throws(DecodeError) {
+        id = try QueuedEmailID(from: &reader)
+        progress = try EmailProgress(from: &reader)
+    }
+
+    package func apply(into rows: inout Projector, at position: FactPosition) throws {
+        let key = rows.keys.queuedEmail(id)
+        guard var row = try rows[key] else { return }
+        row.progress = progress
+        if progress.state != .waiting {
+            try rows.noteExpired(bytes: row.ciphertext.count)
+            row.ciphertext = []
+        }
+        switch progress.state {
+        case .waiting, .refused, .expired: rows.put(key, row)
+        case .sent, .discarded: rows.delete(key)
+        }
+    }
+}

@@ -1,0 +1,181 @@
+import Commands
+import Dispatch
+import Egress
+package import GatewayCore
+import Homeserver
+package import Logging
+import MatrixModel
+package import Observability
+package import Platform
+import Primitives
+import Projections
+import Queries
+
+/// The job that delivers the email queue to the SMTP server, as `EmailSchedule` directs.
+///
+/// The leader of the control partition sends first. The leaders of other partitions take overdue
+/// messages, because that node may lack email settings or a route to the SMTP server. A node that
+/// leads nothing, such as a warm standby, sends nothing.
+package final class EmailSender: Sendable {
+    private struct State {
+        var schedule: EmailSchedule
+        /// An error of a worker, which the next run reports.
+        var error: (any Error)?
+        var isStopping = false
+    }
+
+    /// The number of attempts for which a missing wrap key may still be on its way to this node.
+    private static let unreadableAttemptsMax: UInt64 = 3
+
+    private let gateway: Gateway
+    private let leadership: Leadership
+    private let metrics: Metrics
+    private let logger: Logger
+    private let state: Shared<State>
+    private let workers: WorkerPool
+    private let inFlight = DispatchGroup()
+    private let isCancelled = Shared(false)
+    private let nextWarning = Shared(MonotonicTime.zero)
+
+    package init(_ gateway: Gateway, _ leadership: Leadership, _ metrics: Metrics, _ logger: Logger)
+    {
+        (self.gateway, self.leadership) = (gateway, leadership)
+        (self.metrics, self.logger) = (metrics, logger)
+        let (timeline, canSend) = (
+            gateway.reading.settings.timelineNumber, gateway.settings.smtp != nil
+        )
+        state = Shared(State(schedule: EmailSchedule(timelineNumber: timeline, canSend: canSend)))
+        workers = WorkerPool(threads: canSend ? EmailSchedule.inFlightMax : 1)
+        metrics.gauge(.emailsWaiting) { [state] in
+            Double(state.withLock { $0.schedule.waitingCount })
+        }
+        for outcome in EmailSchedule.Outcome.allCases {
+            _ = metrics.counter(.emailAttempts, outcome.rawValue)
+        }
+        _ = metrics.counter(.emailsExpired)
+    }
+
+    /// The job that reads the queue and starts the due messages.
+    package var job: Job { Job("email", every: .seconds(1), work: step, finish: stop) }
+
+    /// The evidence for the alert about failing delivery, or nil if there is none.
+    package var problem: String? { state.withLock { $0.schedule.problem(now: .now) } }
+
+    private func step(_ run: JobRun) throws {
+        let (start, led, time) = (MonotonicTime.now, leadership.partitions, gateway.time)
+        let queue = led.isEmpty ? [] : try gateway.reading.localView().queuedEmails()
+        let (error, isIdle) = state.withLock { state in
+            state.schedule.update(queue, isPrimary: led.contains(.control), at: time)
+            return (state.error.take(), state.schedule.isIdle)
+        }
+        // Reading a long queue must not take more than a tenth of the time.
+        let pause: UInt64 = gateway.settings.smtp == nil ? 10_000 : 500
+        run.runAgain(
+            after: .milliseconds(max(pause, MonotonicTime.now.milliseconds(since: start) * 10))
+        )
+        if isIdle { gateway.settings.smtp?.disconnect() }
+        startDueMessages()
+        if let error { throw error }
+    }
+
+    /// Gives the messages in flight a moment to finish, so that a restart repeats none of them.
+    private func stop() {
+        state.withLock { $0.isStopping = true }
+        _ = inFlight.wait(timeout: .now() + .milliseconds(1_500))
+        isCancelled.withLock { $0 = true }
+        workers.stop()
+    }
+
+    private func startDueMessages() {
+        let time = gateway.time
+        state.withLock { state in
+            while !state.isStopping, let next = state.schedule.start(at: time, now: .now) {
+                inFlight.enter()
+                workers.submit { [self] in handle(next.email, next.progress) }
+            }
+        }
+    }
+
+    private func handle(_ due: QueuedEmail, _ progress: EmailProgress) {
+        var email = due
+        var outcome: EmailSchedule.Outcome?
+        do {
+            try advance(&email, to: progress)
+            if email.isWaiting {
+                let result = try attempt(&email)
+                outcome = result.outcome
+                try advance(&email, to: result.progress)
+            }
+        } catch {
+            // A conflict means that this replica was behind, or that another node was faster.
+            if (error as? MatrixError) != .changedMeanwhile { state.withLock { $0.error = error } }
+        }
+        if let outcome { metrics.counter(.emailAttempts, outcome.rawValue).add() }
+        state.withLock { $0.schedule.finish(due, outcome, now: .now) }
+        startDueMessages()
+        inFlight.leave()
+    }
+
+    private func advance(_ email: inout QueuedEmail, to progress: EmailProgress) throws {
+        let command = AdvanceEmail(email, to: progress)
+        let partition = gateway.node.map.partition(of: email.id.userID)
+        _ = try gateway.waiting { [gateway] in
+            try await gateway.commands.perform(.advanceEmail(command), in: partition)
+        }
+        email.progress = progress
+        if progress.state == .expired { metrics.counter(.emailsExpired).add() }
+    }
+
+    /// Sends a claimed message. The outcome is nil if the message cannot be read.
+    private func attempt(
+        _ email: inout QueuedEmail
+    ) throws -> (outcome: EmailSchedule.Outcome?, progress: EmailProgress) {
+        let bytes = try gateway.waiting { [gateway, email] in
+            try await gateway.reading.latest([email.id.userID]).plaintext(ofEmail: email.id)
+        }
+        guard let bytes, let smtp = gateway.settings.smtp else {
+            return (nil, EmailProgress(.discarded, attempts: 0, dueAt: .zero))
+        }
+        guard let payload = try EmailPayload.decode(bytes, unwrap: gateway.node.keys.unwrap) else {
+            let isLost = email.progress.attempts >= Self.unreadableAttemptsMax
+            return (nil, isLost ? email.expired(at: gateway.time) : email.progress)
+        }
+        let message = payload.content.message(
+            to: payload.address,
+            id: "\(email.header.queuedAt.milliseconds).\(String(email.id.number, radix: 16))",
+            date: email.header.queuedAt,
+            branding: gateway.policies.current.branding
+        )
+        var (claimed, isRenewable) = (email, true)
+        defer { email = claimed }
+        do throws(SMTPFailure) {
+            try smtp.send(message) { [self] in
+                // The transfer continues without a claim, because the server may have the message.
+                if isRenewable, let renewed = claimed.renewedClaim(at: gateway.time) {
+                    isRenewable = (try? advance(&claimed, to: renewed)) != nil
+                }
+                return isCancelled.withLock { $0 }
+            }
+            return (.sent, email.progress(after: .sent, replyCode: nil, at: gateway.time))
+        } catch {
+            warn(of: error)
+            let outcome: EmailSchedule.Outcome =
+                switch error.scope {
+                case .server: .unavailable
+                case .recipientTemporary: .deferred
+                case .recipientPermanent: .refused
+                }
+            let code = error.replyCode.flatMap { $0 > 0 ? UInt64($0) : nil }
+            return (outcome, email.progress(after: outcome, replyCode: code, at: gateway.time))
+        }
+    }
+
+    /// Logs a failure, at most once per minute.
+    private func warn(of failure: SMTPFailure) {
+        nextWarning.withLock { next in
+            guard MonotonicTime.now >= next else { return }
+            next = MonotonicTime.now.adding(milliseconds: 60_000)
+            logger.log(.warning, "email not sent", [.status: LogValue(failure.description)])
+        }
+    }
+}

@@ -1,0 +1,115 @@
+import Commands
+import Credentials
+import Encryption
+import GatewayCore
+package import Homeserver
+package import Localization
+package import MatrixModel
+package import Primitives
+import Projections
+import Queries
+
+/// A service that adds messages to the replicated email queue. `EmailSender` delivers them.
+package struct Mailer: Sendable {
+    private static let defaultLifetimeMilliseconds = 3 * millisecondsPerDay
+
+    private let accounts: AccountService
+    private var gateway: Gateway { accounts.gateway }
+
+    package init(_ accounts: AccountService) { self.accounts = accounts }
+
+    /// Whether this node has email settings and the feature level permits the queue.
+    package var isAvailable: Bool { (try? checkAvailable()) != nil }
+
+    /// The name of the organisation.
+    package var organisation: String { gateway.policies.current.branding.name }
+
+    /// Throws an error with a remedy unless `isAvailable`.
+    package func checkAvailable() throws(MatrixError) {
+        guard gateway.settings.smtp != nil else {
+            throw .invalidParam(
+                "Email is not set up on this node. See `warbler guide SendEmail`."
+            )
+        }
+        guard let level = try? gateway.reading.localIntegrations().featureLevel() else {
+            throw .outOfService
+        }
+        guard level >= QueueEmail.introduced else { throw .needsFinalization("Email") }
+    }
+
+    /// Returns the language of the user's apps, or else `fallback` or the configured language.
+    package func language(
+        of user: UserID,
+        fallback: PageLanguage? = nil
+    ) async throws -> PageLanguage {
+        let own = try await gateway.reading.latest([user]).language(of: user)
+        return own ?? fallback ?? PageLanguage(tag: gateway.settings.emailLanguage) ?? .english
+    }
+
+    /// Queues a message, and returns when a quorum has stored it. The call is not audited.
+    ///
+    /// - Parameter user: The user whose erasure destroys the message. The account need not exist.
+    /// - Parameter end: The time after which the message is not sent. The default is in three days.
+    /// - Parameter id: An ID under which a repeated call queues no second message.
+    /// - Throws: `M_LIMIT_EXCEEDED` if the user or the address has reached a limit.
+    package func send(
+        _ content: EmailContent,
+        to address: EmailAddress,
+        about user: UserID,
+        kind: EmailKind,
+        until end: WallTime? = nil,
+        id: CommandID? = nil
+    ) async throws {
+        try checkAvailable()
+        let (node, commands, now) = (gateway.node, gateway.commands, gateway.time)
+        let header = EmailHeader(
+            kind,
+            timelineNumber: gateway.reading.settings.timelineNumber,
+            queuedAt: now,
+            expiresAt: end ?? now.adding(milliseconds: Self.defaultLifetimeMilliseconds)
+        )
+        let emailID = QueuedEmailID(
+            userID: user,
+            number: node.random(8).reduce(0) { $0 << 8 | UInt64($1) }
+        )
+        let payload = EmailPayload(content, to: address).encoded(
+            under: try wrapper(for: kind),
+            random: node.random
+        )
+        let command = Command(
+            id: id ?? node.mintCommandID(),
+            resultLifetime: id == nil ? Command.generatedIDLifetime : Command.clientLifetime,
+            action: .queueEmail(QueueEmail(emailID, header, plaintext: payload))
+        )
+        try await AuditScope.recording(nil) {
+            for subject in [user.raw, address.mailbox] where kind.isRequested {
+                let name = accounts.oauth.externalNames.name(
+                    of: subject,
+                    at: "email kind \(kind.rawValue)"
+                )
+                try await commands.perform(
+                    .chargeEmail(ChargeEmail(name)),
+                    in: node.map.partition(of: name)
+                )
+            }
+            _ = try await commands.perform(command, in: node.map.partition(of: user))
+        }
+    }
+
+    /// Anyone can request a password reset, so a reader of the backups must not find its link. Other
+    /// messages use no wrap key, because they must outlive the key's rotation.
+    private func wrapper(for kind: EmailKind) throws -> WrapKey? {
+        guard kind == .passwordReset else { return nil }
+        guard let wrapper = gateway.node.keys.wrapper else {
+            throw MatrixError.unavailable("The node is updating its keys. Try again later.")
+        }
+        return wrapper
+    }
+}
+
+extension EmailAddress {
+    /// The address without a tag after `+`, which usually does not change the mailbox.
+    fileprivate var mailbox: String {
+        String(raw.prefix { $0 != "+" && $0 != "@" }) + raw.drop { $0 != "@" }
+    }
+}
