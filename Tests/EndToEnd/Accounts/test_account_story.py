@@ -40,9 +40,10 @@ def test_invited_user_enrols_totp_and_a_passkey_and_recovers_from_a_lost_phone(c
         anna.plug_in_security_key()
         anna.open(link)
         web.look(anna, "1-invitation")
-        log_in(anna, "password")
+        log_in(anna, "Anna Berg", "password")
         web.look(anna, "2-weak-password")
         log_in(anna, PASSWORD)
+        press(anna, "Manage your account")
         web.look(anna, "3-account")
 
         press(anna, "Set up authenticator app")

@@ -36,7 +36,7 @@ def test_invited_owner_reaches_the_console_and_signs_out(context):
     console = ConsoleCluster(context, nodes=1)
     window = console.web.window(width=1280)
     window.open(json.loads(console.node.cli("user", "invite", "olga", "--admin", "--json").stdout)["link"])
-    log_in(window, PASSWORD)
+    log_in(window, "Olga", PASSWORD)
     window.click("#code")
     log_in(window, totp_code(window.run("document.querySelector('code').innerText")))
     press(window, "I have saved my codes")

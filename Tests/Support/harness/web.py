@@ -30,7 +30,7 @@ class Web:
         self.pictures = Path(pictures) if pictures else context.scratch / "pictures"
         self.pictures.mkdir(parents=True, exist_ok=True)
         self.folder = context.scratch
-        names = ["chat.example.org", "blog.example.org", "*.example", "*.pigeon.example", "localhost", "127.0.0.1"]
+        names = ["chat.example.org", "app.example.org", "blog.example.org", "*.example", "*.pigeon.example", "localhost", "127.0.0.1"]
         self.places = places or {}
         self.certificate = Certificate(context.scratch, [*names, *self.places])
         settings = {"partitions": {"count": 8}, **(settings or {})}
@@ -62,7 +62,8 @@ class Web:
     def __enter__(self):
         with ExitStack() as stack:
             self.sites = stack.enter_context(Sites(self.certificate))
-            places = {"chat.example.org": self.port, "*.example.org": self.sites.port, "*.example": self.sites.port}
+            places = dict.fromkeys(("chat.example.org", "app.example.org"), self.port)
+            places |= {"*.example.org": self.sites.port, "*.example": self.sites.port}
             browser = Chromium(self.folder / "chromium", self.places | places, self.certificate.digest)
             self.chromium = stack.enter_context(browser)
             self.node.start()

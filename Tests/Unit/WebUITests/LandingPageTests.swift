@@ -23,6 +23,28 @@ struct LandingPageTests {
         }
     }
 
+    @Test("A page that is opened without its parameters links to the landing page")
+    func noDeadEnd() async throws {
+        try await TestServer.run { server in
+            let pages = [
+                try await server.ask("GET", "/account"),
+                try await server.ask("GET", "/invite"),
+                try await server.ask("GET", "/link"),
+                try await server.ask("GET", "/reset"),
+                try await server.ask("GET", "/unsubscribe"),
+                try await server.ask("GET", "/_matrix/client/unstable/warbler/sso"),
+                try await server.ask("GET", "/_matrix/client/unstable/warbler/confirm"),
+                try await server.ask("GET", "/_matrix/client/unstable/warbler/continue"),
+                try await server.ask("GET", "/_matrix/client/unstable/warbler/console"),
+                try await server.ask("GET", "/_matrix/client/unstable/warbler/device"),
+                try await server.ask("GET", "/_matrix/client/unstable/warbler/account"),
+                try await server.ask("GET", "/_matrix/client/unstable/warbler/link"),
+                try await server.ask("GET", "/_matrix/client/unstable/warbler/callback/none"),
+            ]
+            for page in pages { #expect(page.text.contains("<a href=\"/\">Home page</a>")) }
+        }
+    }
+
     @Test("Without login pages, the page shows the address but does not link to My account")
     func withoutLoginPages() async throws {
         try await TestServer.run {
