@@ -43,9 +43,9 @@ ACTIONS = {
     "users/email-links": ("users.manage", "user.sign-in-links"),
     "users/sign-in-links": ("users.manage", "user.sign-in-links"),
     "users/role": ("roles.assign", "role.assign"),
-    "users/reset": ("users.support", "user.recover"),
     "users/recover-password": ("users.support", "user.recover-password"),
     "users/recover-mfa": ("users.support", "user.recover-mfa"),
+    "users/reset": ("users.support", "user.recover"),
     "users/sign-out": ("users.support", "user.logout"),
     "users/create-group": ("users.manage", "group.create"),
     "users/rename-group": ("users.manage", "group.rename"),
@@ -169,6 +169,8 @@ class Objects:
             "users/sign-in-links": ({}, {}),
             # Email is off, so a permitted role receives status 400.
             "users/email-links": ({}, {}),
+            # The user has no second factor, so a permitted role receives status 400.
+            "users/recover-mfa": ({"name": user}, {}),
             "users/role": ({"name": user}, {"role": "bot"}),
             "users/deactivate": ({"name": user}, {"confirmation": user}),
             "users/group": ({"group": "all-staff"}, {}),
@@ -265,7 +267,7 @@ def test_each_role_sees_and_can_do_exactly_what_the_permission_table_says(contex
             else:
                 expected = 200, {"users/email-links": 400,
                                  "cluster/remove": 202, "rooms/lift-hold": 202, "rooms/appoint": 202, "rooms/redact": 202,
-                                 "integrations/revoke-agent": 404, "users/link": 400, "alerts/test-email": 400}.get(path, 200)
+                                 "integrations/revoke-agent": 404, "users/recover-mfa": 400, "users/link": 400, "alerts/test-email": 400}.get(path, 200)
             if (form.status, result.status) != expected:
                 mismatches.append(f"{role} at {path}: {form.status}, {result.status}: {result.text}")
             if path == "security/create-token":

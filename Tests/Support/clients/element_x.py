@@ -1,6 +1,9 @@
 """An encrypted conversation with the engine of Element X, with each device on a different node.
 
-    element_x.py FOLDER PASSWORD ANNA ANNA'S-URL BEN BEN'S-URL PHONE'S-URL
+    element_x.py FOLDER PASSWORD ANNA ANNA'S-URL BEN BEN'S-URL PHONE'S-URL [--pause]
+
+With --pause, the program finally prints "paused" and reads a line. Anna, who has no recovery key, must afterwards
+still decrypt her history and send messages.
 
 Prints a line for each successful step, and exits with status 0 if all steps succeed. The bindings do not shut down
 cleanly, so the process exits as soon as the result is known.
@@ -113,6 +116,15 @@ async def main():
     await anna.send_text("all of you")
     for device in (ben, phone):
         await until("a later word is read", lambda: device.screen.shows("all of you"))
+    if "--pause" in sys.argv:
+        print("paused", flush=True)
+        await asyncio.to_thread(input)
+        # Without its cache, the engine must download and decrypt the event again.
+        await anna.client.get_room(room).clear_event_cache_storage()
+        old = await anna.client.get_room(room).load_or_fetch_event(event)
+        await until("anna decrypts her history", lambda: "are you there?" in str(old.content()))
+        await anna.send_text("still here")
+        await until("anna is still signed in", lambda: ben.screen.shows("still here"))
     os._exit(0)
 
 

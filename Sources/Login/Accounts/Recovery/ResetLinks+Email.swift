@@ -3,6 +3,7 @@ import GatewayCore
 package import Homeserver
 package import Localization
 import MatrixModel
+import Platform
 import Primitives
 import Queries
 import Synchronization
