@@ -99,7 +99,7 @@ struct NoticeTests {
             #expect(lines.first == "A new device signed in to your account: “Phoneof alice”.")
             #expect(text.contains("\nIP address: 127.0.0.1\n") && text.contains("(UTC)"))
             #expect(
-                text.hasSuffix(": http://localhost:8008/_matrix/client/unstable/warbler/account")
+                text.hasSuffix(": http://localhost:8008/account")
             )
             // This is the sync response of a device that was offline in the meantime.
             let all = try await alice.get("/sync?since=\(reader.start)")["rooms"]?["join"]?.members

@@ -167,11 +167,11 @@ extension AccountAdministration {
         let account = try await findLoginAccount(name)
         try await resetCredentials(of: account, passwordHash: "")
         await accounts.sendSecurityNotice(account.userID, .rescued)
-        guard let oauth = gateway.settings.oauth else { return nil }
+        guard let accountURL = gateway.pageURL("account") else { return nil }
         let recovered = try await find(name)
         // The user of an SSO account sets no password, and signs in through the provider instead.
         guard try LoginRules(gateway).mayResetPassword(of: recovered) else {
-            return oauth.issuer + "account"
+            return accountURL
         }
         return try await link(
             AccountLink(

@@ -24,11 +24,13 @@ package struct ServerNotices: Sendable {
     let commands: CommandClient
     let settings: GatewaySettings
     private let permanentKey: SecretKey
+    private let accountURL: @Sendable () -> String?
 
     package init(_ gateway: Gateway) {
         commands = gateway.commands
         settings = gateway.settings
         permanentKey = gateway.node.permanentKey
+        accountURL = { [weak gateway] in gateway?.pageURL("account") }
     }
 
     /// Sends a notice to the user's server notice room. The operation is idempotent.
@@ -42,7 +44,7 @@ package struct ServerNotices: Sendable {
         let language = try view.language(of: pending.userID) ?? pending.language
         let text = NoticeText(
             language: language,
-            accountURL: settings.oauth.map { $0.issuer + "account" }
+            accountURL: accountURL()
         )
         .body(of: pending, count: count)
         let noticesUser = try await noticesUser(named: language.t("Server notices"))

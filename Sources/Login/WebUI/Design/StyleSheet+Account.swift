@@ -42,7 +42,7 @@ extension StyleSheet {
         li button,li .button{margin:0;padding:.25rem .75rem}
         #close{color:var(--bad)}
         @media(max-width:48rem){header>div{padding:.75rem 1rem}\
-        header button{padding:.375rem .5rem;font-size:.8125rem}\
+        header button{max-width:9rem;padding:.375rem .5rem;font-size:.8125rem}\
         main{grid-template-columns:minmax(0,1fr);gap:1rem;padding:1.25rem 1rem 3rem}\
         nav{position:static;display:flex;flex-wrap:wrap;gap:.375rem;margin:0}\
         nav a{padding:.25rem .75rem;font-size:.875rem;background:var(--card);\

@@ -112,7 +112,7 @@ struct UserSignInLinks: ParsableCommand {
             return Terminal.show(CSVWriter.text(result.table))
         }
         Terminal.show(
-            "Emails queued: \(emailed). Already invited: \(result.alreadyEmailed ?? 0).\n"
+            "Emails queued: \(emailed). Already invited: \(result.alreadyEmailed ?? 0)."
         )
         for user in result.notEmailed ?? [] {
             Terminal.note("Skipped \(user): the account has no email address or is locked.\n")

@@ -84,7 +84,8 @@ extension AccountCall {
     fileprivate func linkPage() async throws -> HTTPResponse {
         let text = try OAuthFields(request.queryItems)["token"] ?? ""
         guard let link = try await self.link(text) else { return usedLinkPage() }
-        let name = try await gateway.account(link.userID)?.profile().displayName
+        var name = try await gateway.account(link.userID)?.profile().displayName
+        if name == String(link.userID.localpart) { name = nil }
         var response = page(of: link, text, name: name ?? "")
         response.headers.append(browserSecret().header)
         return response
@@ -217,7 +218,7 @@ extension AccountCall {
         )
         _ = try await gateway.perform(command, in: partition(of: link.userID))
         try await AccountAdministration(accounts).completeSetup(by: link, displayName: name)
-        if link.kind == .recovery { notify(link.userID, .passwordChanged) }
+        if link.kind == .recovery { await sendSecurityNotice(link.userID, .passwordChanged) }
         return AuthenticatedUser(
             userID: link.userID,
             passwordVersion: link.kind == .invitation ? 0 : link.passwordVersion + 1,
