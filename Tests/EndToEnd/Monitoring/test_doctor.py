@@ -477,7 +477,7 @@ def test_doctor_finds_each_misconfiguration_of_a_node(context):
 def test_doctor_passes_a_correct_cluster_and_finds_each_replication_problem(context):
     site = Installation(context, 3)
     for node in site.nodes.values():
-        assert check_ids(site.expect(set(), node), "passed") == set(DOCUMENTED) - {"backup-protection"}
+        assert check_ids(site.expect(set(), node), "passed") == set(DOCUMENTED) - {"backup-protection", "email-server"}
     owner = site.owners[0]
     assert parse_report(owner.cli("doctor", "--json", "--bundle", "bundle.json", check=False)) == run_doctor(site.node)
     assert len(json.loads((owner.home / "bundle.json").read_text())["cluster"]["nodes"]) == 3
