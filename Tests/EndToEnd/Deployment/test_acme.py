@@ -4,13 +4,15 @@ import json
 
 import pytest
 
+from harness import web_client
 from harness.checkout import printed_link
 from harness.eventually import eventually
 from harness.prerequisites import unpacked_file
 
 HOST = "chat.example.org"
+APP = f"app.{HOST}"
 DIRECTORY = "https://localhost:14000/dir"
-CURL = f"curl -fsS --cacert /srv/issuer.pem --resolve {HOST}:443:127.0.0.1"
+CURL = "curl -fsS --cacert /srv/issuer.pem --resolve '*:443:127.0.0.1' --resolve '*:80:127.0.0.1'"
 
 
 def _start_pebble(machine):
@@ -41,6 +43,16 @@ def _serial(machine):
     return machine.shell("openssl s_client -connect 127.0.0.1:443 | openssl x509 -noout -serial")
 
 
+def _renew(machine):
+    """Makes the certificate due, and runs the service that certbot's timer starts."""
+    before, file = _serial(machine), "/etc/letsencrypt/renewal/warbler.conf"
+    machine.shell(
+        f"sed -i '1i renew_before_expiry = 10 years' {file}; systemctl start certbot.service; "
+        f"sed -i '/^renew_before_expiry/d' {file}"
+    )
+    eventually(lambda: _serial(machine) != before, "the server presents the new certificate", interval=1)
+
+
 @pytest.mark.timeout(600)
 def test_certificate_is_obtained_and_renewed_without_a_restart(boot, packages):
     machine = boot(binds={packages: "/packages", unpacked_file("usr/bin/pebble", "pebble").parent: "/pebble"})
@@ -62,14 +74,29 @@ def test_certificate_is_obtained_and_renewed_without_a_restart(boot, packages):
     assert "no restart is needed" in machine.run(*setup).stdout
     assert _serial(machine) == first
 
-    # Make the certificate due, and run the service that certbot's timer starts.
-    machine.shell(
-        "sed -i '1i renew_before_expiry = 10 years' /etc/letsencrypt/renewal/warbler.conf; "
-        "systemctl start certbot.service"
-    )
-    eventually(lambda: _serial(machine) != first, "the server presents the new certificate", interval=1)
+    _renew(machine)
     machine.shell(f"{CURL} https://{HOST}/_matrix/client/versions")
     assert machine.shell("pgrep warblerd") == process
+
+    # Without the two settings, the installation equals one of release 0.9.0.
+    machine.shell("sed -i '/^  http_redirect_port:/d; /^  acme_webroot:/d' /etc/warbler/warbler.yaml; warbler setup")
+    assert machine.run("curl", "127.0.0.1:80", check=False).returncode == 7, "port 80 is open"
+    _renew(machine)
+    machine.run(*setup)
+    machine.shell(f"{CURL} --location http://{HOST}/_matrix/client/versions | grep versions")
+    _renew(machine)
+
+    # The service cannot see /root, so the client must be copied.
+    machine.copy(web_client.DIRECTORY, "/root/element")
+    machine.run("warbler", "setup", "--web-client", "/root/element")
+    _renew(machine)
+    assert "Test client" in machine.shell(f"{CURL} --location http://{APP}/")
+    machine.shell("mkdir -m 755 /usr/share/element-web; echo packaged | install /dev/stdin /usr/share/element-web/index.html")
+    offer = "warbler setup --web-client /usr/share/element-web"
+    assert offer in machine.shell("warbler setup --web-client none")
+    assert APP not in machine.shell("openssl x509 -in /etc/warbler/tls/server.pem -noout -text")
+    machine.shell(offer)
+    assert machine.shell(f"{CURL} https://{APP}/") == "packaged"
 
     machine.run("warbler", "setup", "--uninstall", "--purge")
     assert machine.shell("find /etc/letsencrypt/renewal /etc/warbler -type f 2>/dev/null || true") == ""
