@@ -28,7 +28,8 @@ RELEASES = ("/_matrix/client/r0", "/_matrix/client/v3")
 #: The status and reason of an unsupported operation. The first matching pattern applies.
 REASONS = [
     (r"/3pid/(un)?bind$", "404 by design", "Requires an identity server"),
-    (r"/(email|msisdn)/requestToken$|/account/3pid", "later", "Requires email addresses or phone numbers"),
+    (r"/msisdn/requestToken$", "later", "Requires phone numbers"),
+    (r"/email/requestToken$|/account/3pid", "404 by design", "Only the web pages verify addresses; `m.3pid_changes` is disabled"),
     (r"/directory/list/appservice/", "later", "Requires a room directory for each bridged network"),
     (r"/matrix/policy_server$", "later", "Requires federation"),
     (r"/initialSync$|/v3/events", "404 by design", "Legacy API; use `/sync`"),

@@ -100,11 +100,24 @@ struct EmailDigestTests {
                 Configuration().testing
             )
             #expect(try await [digest.job].succeeds("email-digest"))
+            let header = EmailHeader(
+                .digest,
+                timelineNumber: 0,
+                queuedAt: .zero,
+                expiresAt: .distantFuture
+            )
             let claim = SetEmailDigest(
                 of: alice,
                 from: .init(),
-                to: .init(coveredUntil: gateway.time)
+                to: .init(coveredUntil: gateway.time),
+                queueing: QueueEmail(.init(userID: alice, number: 1), header, plaintext: [1])
             )
+            // A digest that the queue refuses must leave its period open.
+            var refused = claim
+            refused.email?.plaintext = Array(repeating: 0, count: QueueEmail.bytesMax + 1)
+            await #expect(throws: MatrixError.self) {
+                try await gateway.perform(.setEmailDigest(refused), in: home)
+            }
             _ = try await gateway.perform(.setEmailDigest(claim), in: home)
             await #expect(throws: MatrixError.changedMeanwhile) {
                 try await gateway.perform(.setEmailDigest(claim), in: home)

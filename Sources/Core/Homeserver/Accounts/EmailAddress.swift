@@ -100,6 +100,7 @@ package struct EmailSet: UserRowFact {
 
     package func apply(into rows: inout Projector, at position: FactPosition) throws {
         rows.put(rows.keys.email(userID), row)
+        rows.delete(rows.keys.credentialHashes(.resetLink, userID))
     }
 }
 

@@ -46,9 +46,16 @@ package struct SetEmailDigest: UserCommand {
     package var userID: UserID
     package var expected: EmailDigestRow
     package var row: EmailDigestRow
+    /// The user's digest. It is queued in the same log entry, so a crash neither loses nor repeats it.
+    package var email: QueueEmail?
 
-    package init(of userID: UserID, from expected: EmailDigestRow, to row: EmailDigestRow) {
-        (self.userID, self.expected, self.row) = (userID, expected, row)
+    package init(
+        of userID: UserID,
+        from expected: EmailDigestRow,
+        to row: EmailDigestRow,
+        queueing email: QueueEmail? = nil
+    ) {
+        (self.userID, self.expected, self.row, self.email) = (userID, expected, row, email)
     }
 
     package static var kind: UInt8 { 188 }
@@ -58,12 +65,15 @@ package struct SetEmailDigest: UserCommand {
         writer.string(userID)
         expected.encode(into: &writer)
         row.encode(into: &writer)
+        writer.bool(email != nil)
+        email?.encode(into: &writer)
     }
 
     package init(from reader: inout ByteReader) throws(DecodeError) {
         userID = try reader.string()
         expected = try EmailDigestRow(from: &reader)
         row = try EmailDigestRow(from: &reader)
+        email = try reader.bool() ? try QueueEmail(from: &reader) : nil
     }
 
     package var scopes: [ByteString] { [ByteString(userID)] }
@@ -73,7 +83,12 @@ package struct SetEmailDigest: UserCommand {
             guard try decider.rows.emailDigest(of: userID) == expected else {
                 return .rejected(.changedMeanwhile)
             }
-            return .append([.emailDigestSet(EmailDigestSet(userID: userID, row: row))], .done)
+            let queueing = try email?.decide(in: &decider, context) ?? .append([], .done)
+            guard case .append(let facts, _) = queueing else { return queueing }
+            return .append(
+                facts + [.emailDigestSet(EmailDigestSet(userID: userID, row: row))],
+                .done
+            )
         }
     }
 }

@@ -13,7 +13,7 @@ package import Queries
 /// its user, so the recipient of a mistyped address cannot use it.
 package struct AddressChanges: Sendable {
     /// The first byte of a link, which distinguishes it from the other one-time links.
-    private static let linkKind: UInt8 = 0x80
+    private static let linkKind: UInt8 = 32
     private static let lifetimeMilliseconds: UInt64 = 3_600_000
 
     private let accounts: AccountService

@@ -88,14 +88,12 @@ package final class EmailDigest: @unchecked Sendable {
         try gateway.waiting { [self] in
             let mailer = Mailer(accounts)
             let content = content(missed, for: account, view, try await mailer.language(of: user))
-            // The period is claimed first, so that neither a crash nor a second leader repeats it.
-            let claim = SetEmailDigest(of: user, from: state, to: EmailDigestRow(coveredUntil: end))
-            _ = try await gateway.perform(
-                .setEmailDigest(claim),
-                in: gateway.node.map.partition(of: user)
+            let (next, expiry) = (
+                EmailDigestRow(coveredUntil: end), end.adding(milliseconds: millisecondsPerDay)
             )
-            let expiry = end.adding(milliseconds: millisecondsPerDay)
-            try await mailer.send(content, to: address, about: user, kind: .digest, until: expiry)
+            try await mailer.send(content, to: address, about: user, kind: .digest, until: expiry) {
+                .setEmailDigest(SetEmailDigest(of: user, from: state, to: next, queueing: $0))
+            }
         }
     }
 

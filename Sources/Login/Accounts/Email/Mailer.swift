@@ -51,6 +51,7 @@ package struct Mailer: Sendable {
     /// - Parameter user: The user whose erasure destroys the message. The account need not exist.
     /// - Parameter end: The time after which the message is not sent. The default is in three days.
     /// - Parameter id: An ID under which a repeated call queues no second message.
+    /// - Parameter action: Combines the queueing with another change in the partition of `user`.
     /// - Throws: `M_LIMIT_EXCEEDED` if the user or the address has reached a limit.
     package func send(
         _ content: EmailContent,
@@ -58,7 +59,8 @@ package struct Mailer: Sendable {
         about user: UserID,
         kind: EmailKind,
         until end: WallTime? = nil,
-        id: CommandID? = nil
+        id: CommandID? = nil,
+        as action: (QueueEmail) -> Command.Action = { .queueEmail($0) }
     ) async throws {
         try checkAvailable()
         let (node, commands, now) = (gateway.node, gateway.commands, gateway.time)
@@ -79,7 +81,7 @@ package struct Mailer: Sendable {
         let command = Command(
             id: id ?? node.mintCommandID(),
             resultLifetime: id == nil ? Command.generatedIDLifetime : Command.clientLifetime,
-            action: .queueEmail(QueueEmail(emailID, header, plaintext: payload))
+            action: action(QueueEmail(emailID, header, plaintext: payload))
         )
         try await AuditScope.recording(nil) {
             for subject in [user.raw, address.mailbox] where kind.isRequested {

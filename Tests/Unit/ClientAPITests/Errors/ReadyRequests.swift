@@ -139,6 +139,11 @@ enum ReadyRequests {
                 fields: ["Cookie: \(browser.cookie)"]
             )
         },
+        "POST /warbler/unsubscribe": { scene in
+            let account = try await scene.server.gateway.account(UserID(trusted: scene.alice.id))
+            let token = DigestSubscriptions(scene.server.accounts).token(for: try #require(account))
+            return ReadyRequest(body: "List-Unsubscribe=One-Click", query: "?token=" + token)
+        },
         "POST /warbler/link": { scene in
             let accounts = AccountAdministration(scene.server.accounts)
             let link = try await accounts.invite("dave\(scene.number)")
