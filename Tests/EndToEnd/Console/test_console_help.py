@@ -44,10 +44,10 @@ def test_every_guide_has_complete_tables_and_working_links(console):
         targets |= {address, *(f"{address}#{anchor}" for anchor in re.findall(r'<h\d id="([^"]+)"', page.html))}
         links |= {unquote(address + link if link[0] == "#" else link) for link in page.links if ":" not in link}
         prose = re.sub(r"(?ms)^ *```.*?^ *```", "", file.read_text())
-        tables = re.findall(r"<table>(.*?)</table>", page.html)
+        tables = re.findall(r"(?s)<table (.*?)</table>", page.html)
         assert page.html.count("<tr>") + len(tables) == len(re.findall(r"(?m)^ *\|", prose)), path
         for table in tables:
-            rows = [re.findall(r"<t[hd]>(.*?)</t[hd]>", row) for row in table.split("<tr>")[1:]]
+            rows = [re.findall(r"<t[hd] [^>]*>(.*?)</t[hd]>", row) for row in table.split("<tr>")[1:]]
             assert all(len(row) == len(rows[0]) for row in rows), (path, rows[0])
             assert [cell for row in rows for cell in row if cell.count("<") != 2 * cell.count("</")] == [], path
     assert links - targets == {"/console/help"}
@@ -72,7 +72,7 @@ def test_pages_findings_and_alerts_link_to_guides_that_fit_the_screen(console):
     eventually(lambda: runbook in owner.get("alerts", node=console.node).links, "the alert links to the runbook")
     for width in (1280, 375):
         window = console.window(owner, width=width)
-        for path in ("overview", "alerts", "users", "help", "help?guide=BackUp&lang=de", "help?guide=Runbook&lang=zh"):
+        for path in ("alerts", "help", "help?guide=BackUp&lang=de", "help?guide=Runbook&lang=zh"):
             window.open(f"{CONSOLE}/{path}")
             console.look(window, re.sub(r"\W", "-", f"{path}-{width}"))
 

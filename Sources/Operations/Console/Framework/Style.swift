@@ -222,16 +222,16 @@ private enum Style {
     static let guides = """
         a.help{white-space:nowrap}
         a.help .icon{margin-right:.25rem;vertical-align:-.3125rem}
-        .guide{max-width:56rem;margin-top:.5rem;padding:2rem;font-size:.9375rem;line-height:1.6}
+        .guide{max-width:62rem;margin-top:.5rem;padding:2rem;font-size:.9375rem;line-height:1.6}
         .guide h2{margin:2rem 0 .5rem;font-size:1.25rem}
         .guide h3{margin:1.5rem 0 .5rem;font-size:1rem}
         .guide :is(ul,ol){padding-left:1.5rem}
-        .guide :is(code,pre,th){background:var(--tint)}
+        .guide :is(code,pre){background:var(--tint)}
         .guide :not(pre)>code{padding:.0625rem .25rem;border-radius:.25rem}
         .guide pre{padding:.625rem .875rem;white-space:pre-wrap;border:1px solid var(--rule);border-radius:.5rem}
         .guide .scroll{margin:1rem 0}
-        .guide table{width:100%;border-collapse:collapse;font-size:.875rem}
-        .guide :is(th,td){padding:.5rem .75rem;text-align:left;vertical-align:top;border:1px solid var(--rule)}
+        .guide .list td{font-size:.875rem;vertical-align:top}
+        @media(min-width:46rem){.guide .list td code{overflow-wrap:break-word}}
         .guide blockquote{margin:1rem 0;padding-left:1rem;border-left:3px solid var(--line)}
         """
 

@@ -63,7 +63,7 @@ private struct GuideView {
                 output.append(table(rows))
                 rows = []
             } else if line.hasPrefix("<h"), !line.hasPrefix("<hr") {
-                let anchor = Guide.anchor(of: line.replacing(/<[^>]*>|&\w+;/, with: ""))
+                let anchor = Guide.anchor(of: withoutMarkup(line))
                 output.append(
                     "\(line.prefix(3)) id=\"\(Self.anchorPrefix)\(anchor)\"\(line.dropFirst(3))"
                 )
@@ -86,14 +86,17 @@ private struct GuideView {
         }
     }
 
-    private func table(_ rows: [String]) -> String {
-        func row(_ line: String, _ tag: String) -> String {
-            let cells = line.split(separator: "|", omittingEmptySubsequences: false)
-                .dropFirst().dropLast().map { "<\(tag)>\($0)</\(tag)>" }
-            return "<tr>\(cells.joined().replacing(Self.escapedBar, with: "|"))</tr>"
+    private func withoutMarkup(_ html: String) -> String {
+        html.replacing(/<[^>]*>|&\w+;/, with: "")
+    }
+
+    private func table(_ lines: [String]) -> String {
+        let rows = lines.map { line -> [String] in
+            line.split(separator: "|", omittingEmptySubsequences: false).dropFirst().dropLast()
+                .map { String($0).replacing(Self.escapedBar, with: "|") }
         }
-        let body = rows.dropFirst(2).map { row($0, "td") }.joined()
-        return
-            "<div class=\"scroll\" tabindex=\"0\"><table>\(row(rows[0], "th"))\(body)</table></div>"
+        let body = rows.dropFirst(2).map { row in row.map { HTML(stringLiteral: $0) } }
+        let table = c.table(rows[0].map(withoutMarkup), body)
+        return "<div class=\"scroll\" tabindex=\"0\">\(table.text)</div>"
     }
 }
