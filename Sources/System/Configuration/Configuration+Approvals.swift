@@ -35,7 +35,8 @@ extension ConfigurationSchema {
                     Further actions that a second administrator must approve. The values are
                     password_reset (the `warbler user` commands reset-password, recover,
                     recover-password, recover-mfa, link and
-                    sign-in-links, and changes of an email address or sign-on identifier),
+                    sign-in-links, and changes of an email address or sign-on identifier; it also
+                    turns off the self-service reset by email),
                     role_change (`warbler role assign`, and creating or inviting a user with a
                     role), deactivation, backup_stop and node_removal. The value
                     media_purge has no effect, because a purge always needs approval.

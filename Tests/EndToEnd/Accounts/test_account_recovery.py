@@ -225,11 +225,25 @@ def test_each_kind_needs_the_rights_of_a_recovery_and_its_own_approval(context):
     assert [visit(node, link).page.status for link in links] == [400, 400]
 
 
+def test_inviters_own_address_is_shown_and_bypasses_no_approval(context):
+    approvals = {"approvals": {"required_for": ["password_reset"]}}
+    node = context.node(settings=SETTINGS | approvals | MailServer(context).settings).start()
+    browser = visit(node, cli_json(node, "user", "invite", "anna", "--email", "adam@evil.example")["link"])
+    browser.fill(password=PASSWORD)
+    assert b"adam@evil.example" in browser.follow("").body
+    refused = browser.post("reset", email="adam@evil.example")
+    assert refused.status == 400 and b"Ask your support team" in refused.body
+    assert "adam@evil.example" in node.cli("user", "recover", "anna").stderr
+
+
 def test_scim_token_cannot_redirect_the_reset_link(context):
     node = context.node(settings=SETTINGS).start()
     scim = SCIM.with_new_owner(node)
     anna = scim.user("anna", emails=[{"value": "anna@corp.example"}])
-    node.cli("user", "reset-password", "anna", "--generate-password")
+    node.cli("user", "reset-password", "anna", input=PASSWORD + "\n")
+    scim.patch(anna, replace(emails=[{"value": "intruder@corp.example"}]), status=403)
+    Client.login(node.port, "anna", PASSWORD)
+    node.cli("user", "recover", "anna")
     scim.patch(anna, replace(emails=[{"value": "intruder@corp.example"}]), status=403)
 
 

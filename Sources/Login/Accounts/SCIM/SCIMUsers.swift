@@ -225,11 +225,14 @@ struct SCIMUsers: SCIMWriter {
         if record.state == .creating, !isPrivileged, isUnused { return (new, true) }
         // An identity opens all rooms of the account. An address does so through the link for the
         // first sign-in or a password reset, and otherwise follows the rule of `warbler user edit`.
-        let hasPassword = try await gateway.account(user).map {
-            try LoginRules(gateway).hasLocalPassword($0)
+        // An account that no provider owns lacks a password only for a time, as during a recovery.
+        let usesPassword = try await gateway.account(user).map { account in
+            let factors = try account.factors()
+            return try LoginRules(gateway).hasLocalPassword(account)
+                || factors.identities.allSatisfy { factors.userLinks.contains($0) }
         }
         let isGuarded =
-            change.identity != nil || isUnused || (change.email != nil && hasPassword == true)
+            change.identity != nil || isUnused || (change.email != nil && usesPassword == true)
             || gateway.settings.approvals.requiredFor.contains(.passwordReset)
         if isNameMatch || (change.isRecovery && isGuarded) {
             try await useApproval(of: wanted, for: user, adopting: isNameMatch)

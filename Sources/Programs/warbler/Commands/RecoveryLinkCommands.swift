@@ -38,14 +38,19 @@ struct UserRecoverMFA: ParsableCommand {
 }
 
 extension NodeOptions {
-    /// Warns before a logout of all devices if the user has no key backup.
+    /// Warns of a missing key backup, and of an address that an intruder may control.
     ///
     /// - Parameter asks: Whether a terminal must confirm. A script never needs to confirm.
-    func warnOfHistoryLoss(of name: String, asks: Bool) throws {
+    func warnBeforeRecovery(of name: String, asks: Bool) throws {
         // The recovery itself reports errors, and must also work for an unreadable account.
-        guard case .response(let user) = try attempt(\.userShow, .init(name: name)),
-            user.risksHistoryLoss
-        else { return }
+        guard case .response(let user) = try attempt(\.userShow, .init(name: name)) else { return }
+        if let address = user.summary.email {
+            Terminal.note(
+                "Check that only this user can read \(address), because it can receive password "
+                    + "reset links. To change it, run `warbler user edit`.\n"
+            )
+        }
+        guard user.risksHistoryLoss else { return }
         Terminal.note(
             "Warning: \(name) has no key backup and permanently loses all encrypted messages. "
                 + "`warbler user recover-password` and `warbler user recover-mfa` keep them.\n"

@@ -167,7 +167,7 @@ struct UserResetPassword: ParsableCommand {
     @OptionGroup var node: NodeOptions
 
     func run() throws {
-        try node.warnOfHistoryLoss(of: name, asks: !yes)
+        try node.warnBeforeRecovery(of: name, asks: !yes)
         let request = PasswordResetRequest(
             name: name,
             password: try password.read(for: name),
@@ -311,7 +311,7 @@ struct UserRecover: ParsableCommand {
 
     func run() throws {
         if let name {
-            try node.warnOfHistoryLoss(of: name, asks: !yes)
+            try node.warnBeforeRecovery(of: name, asks: !yes)
             return node.show(try node.call(\.userRecover, .init(name: name)))
         }
         let users = try node.users(UserListRequest(exposed: true)).map(\.userID.raw)

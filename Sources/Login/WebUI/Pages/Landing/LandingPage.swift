@@ -4,6 +4,7 @@ import GatewayCore
 import HTTPService
 import Localization
 import MatrixModel
+import Queries
 
 /// `GET /`, the page that shows that the server is running and explains how to sign in.
 extension Endpoint {
@@ -25,7 +26,7 @@ extension AccountCall {
         guard let owner = try? base.credential(AccountOwner.self) else {
             return try await beginLogin(for: .account(.welcome), in: language, forcingLogin: true)
         }
-        return LandingPage(self, in: language).welcome(owner.authenticatedUser.userID)
+        return try LandingPage(self, in: language).welcome(owner.account)
     }
 }
 
@@ -67,7 +68,12 @@ private struct LandingPage {
     }
 
     /// Returns the last page of an invitation.
-    func welcome(_ user: UserID) -> HTTPResponse {
+    func welcome(_ account: AccountView) throws -> HTTPResponse {
+        let user = account.userID
+        // A link that was passed on by hand does not prove that the address belongs to its user.
+        let mailbox: HTML? = try account.email().map {
+            "<p class=\"small\">\(language.t("Your email address is \($0). If this is wrong, contact your administrator."))</p>"
+        }
         let title = language.t("Your account is ready")
         return Page(
             title: title,
@@ -75,6 +81,7 @@ private struct LandingPage {
             content: """
                 <h1>\(title)</h1>
                 <p>\(language.t("Your username is \(String(user.localpart)). Other users find you as \(user.raw)."))</p>
+                \(mailbox ?? "")
                 \(branding.chatButton(in: language))
                 <p class="note">\(language.t("When your chat app offers you a recovery key, save it in a safe place, such as a password manager. You need this key to read your encrypted messages on a new device. Your administrator cannot restore it."))</p>
                 \(instructions)

@@ -9,11 +9,11 @@ import Primitives
 
 /// The page "Forgot password?", on which a user requests a reset link by email.
 extension AccountCall {
-    /// Returns the form or, on a server that sends no email, the advice to contact support.
+    /// Returns the form or, without self-service, the advice to contact support.
     func resetRequestPage(problem: MatrixError? = nil) -> HTTPResponse {
         let language = PageLanguage(self)
         let content: HTML =
-            Mailer(accounts).isAvailable
+            ResetLinks(accounts).offersSelfService
             ? """
             <p>\(language.t("Enter the email address of your account to receive a reset link."))</p>
             <form method="post" action="reset">
@@ -38,7 +38,9 @@ extension AccountCall {
     /// Handles the form. The response is the same for every valid address.
     func requestReset(by fields: OAuthFields) -> HTTPResponse {
         let language = PageLanguage(self)
-        guard Mailer(accounts).isAvailable, let address = EmailAddress(fields["email"] ?? "") else {
+        guard ResetLinks(accounts).offersSelfService,
+            let address = EmailAddress(fields["email"] ?? "")
+        else {
             let advice = language.t("Enter an email address, such as name@example.org.")
             return resetRequestPage(problem: .invalidParam(advice))
         }

@@ -63,11 +63,19 @@ extension ConsoleAction {
                 )
             )
             : c.hint(c.t("The user will need their recovery key to read old encrypted messages."))
+        let mailbox: HTML? = user.summary.email.map { address in
+            c.notice(
+                .warning,
+                c.t(
+                    "Check that only this user can read \(address), because it can receive password reset links."
+                )
+            )
+        }
         return ActionForm(
             summary: c.t(
                 "\(user.summary.userID) will lose their password and two-factor authentication, and will be signed out everywhere. You receive a link with which the user signs in again."
             ),
-            details: "\(warning)\(c.identity(of: user.summary))"
+            details: "\(warning)\(mailbox ?? "")\(c.identity(of: user.summary))"
         )
     } perform: { c in
         let name = try c.otherUser().userID.raw
