@@ -6,10 +6,11 @@ from urllib.parse import urlsplit
 
 import pytest
 
-from harness.admin_commands import wait_for_audit_entry
+from harness.admin_commands import cli_json, wait_for_audit_entry
 from harness.backups import restore, take_restore_point, wait_for_backup
 from harness.browser import Browser
 from harness.cluster import Cluster
+from harness.eventually import eventually
 from harness.login_pages import open_my_account
 from harness.mail import MailServer
 from harness.matrix import Client
@@ -215,6 +216,23 @@ def test_every_source_reports_a_change_to_the_old_address_and_scim_users_cannot_
         assert "email address of your account" in mail.wait_for(f"{number}@corp.example", NOTICE).text
     node.cli("user", "reset-password", "anna", input=PASSWORD + "\n")
     assert open_my_account(node, "anna", PASSWORD).send(do="changeEmail", address="4@corp.example").status == 403
+
+
+def test_messages_that_become_obsolete_in_the_queue_are_not_sent(context):
+    mail = MailServer(context)
+    node = context.node(settings=_settings(mail)).start()
+    anna, moved, locked = (_user(node, name) for name in ("anna", "moved", "locked"))
+    mail.stop()
+    _say(anna, _room(anna, moved, locked), "hello", moved, locked)
+    node.cli("user", "invite", "withdrawn", "--email", "withdrawn@corp.example")
+    eventually(lambda: cli_json(node, "email", "status")["waiting"] == 3, "the digests are queued")
+    node.cli("invitation", "revoke", "withdrawn")
+    node.cli("user", "lock", "locked")
+    node.cli("user", "edit", "moved", "--email", "new@corp.example")
+    mail.start()
+    notice = mail.wait_for("moved@corp.example", NOTICE)
+    eventually(lambda: cli_json(node, "email", "status")["waiting"] == 0, "the queue is empty")
+    assert mail.received == [notice]
 
 
 def test_repeated_changes_cannot_flood_the_mailbox_or_hide_another_notice(context):

@@ -121,6 +121,17 @@ def test_repeated_bulk_send_reaches_only_users_without_a_valid_link(context):
     assert READY in browser.follow("").body
 
 
+def test_recipients_that_are_refused_with_421_delay_no_other_invitation(context):
+    mail = MailServer(context)
+    node = context.node(settings=SETTINGS | mail.settings).start()
+    for number in range(20):
+        mail.refuse(f"{number}@slow.example", 421)
+    import_users(context, node, "username,email", *(f"user{number},{number}@slow.example" for number in range(20)))
+    node.cli("user", "sign-in-links", "--send")
+    node.cli("user", "invite", "anna", "--email", "anna@corp.example")
+    mail.wait_for("anna@corp.example")
+
+
 def test_links_of_both_releases_work_on_both_releases_during_an_upgrade(context):
     cluster = Cluster(context, 3, SETTINGS, release=Release.PREVIOUS)
     old, new, _ = cluster.nodes.values()

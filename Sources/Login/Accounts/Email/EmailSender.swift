@@ -126,20 +126,20 @@ package final class EmailSender: Sendable {
         if progress.state == .expired { metrics.counter(.emailsExpired).add() }
     }
 
-    /// Sends a claimed message. The outcome is nil if the message cannot be read.
+    /// Sends a claimed message. The outcome is nil if the message is unreadable or obsolete.
     private func attempt(
         _ email: inout QueuedEmail
     ) throws -> (outcome: EmailSchedule.Outcome?, progress: EmailProgress) {
         let bytes = try gateway.waiting { [gateway, email] in
             try await gateway.reading.latest([email.id.userID]).plaintext(ofEmail: email.id)
         }
-        guard let bytes, let smtp = gateway.settings.smtp else {
-            return (nil, EmailProgress(.discarded, attempts: 0, dueAt: .zero))
-        }
+        let discarded = EmailProgress(.discarded, attempts: 0, dueAt: .zero)
+        guard let bytes, let smtp = gateway.settings.smtp else { return (nil, discarded) }
         guard let payload = try EmailPayload.decode(bytes, unwrap: gateway.node.keys.unwrap) else {
             let isLost = email.progress.attempts >= Self.unreadableAttemptsMax
             return (nil, isLost ? email.expired(at: gateway.time) : email.progress)
         }
+        guard try isCurrent(email, to: payload.address) else { return (nil, discarded) }
         let message = payload.content.message(
             to: payload.address,
             id: "\(email.header.queuedAt.milliseconds).\(String(email.id.number, radix: 16))",
@@ -168,6 +168,23 @@ package final class EmailSender: Sendable {
             let code = error.replyCode.flatMap { $0 > 0 ? UInt64($0) : nil }
             return (outcome, email.progress(after: outcome, replyCode: code, at: gateway.time))
         }
+    }
+
+    /// Returns whether a message still applies after its time in the queue.
+    private func isCurrent(_ email: QueuedEmail, to address: EmailAddress) throws -> Bool {
+        let (user, kind) = (email.id.userID, email.header.kind)
+        switch kind {
+        case .securityNotice, .verification: return true
+        case .passwordReset, .invitation, .digest: break
+        }
+        // The local replica is current, because the message has just been read from it.
+        guard let account = try gateway.reading.localView().account(user) else {
+            return try gateway.waiting { [gateway] in
+                try await gateway.reading.latestAccess().invitation(of: user) != nil
+            }
+        }
+        guard try account.email() == address.raw else { return false }
+        return try kind != .digest || account.locks.isEmpty && account.emailDigest().isSubscribed
     }
 
     /// Logs a failure, at most once per minute.

@@ -62,7 +62,7 @@ package struct SMTPFailure: Error, Sendable, CustomStringConvertible {
         let text: String
         switch step {
         case _ where code < 500:
-            if step.concernsMessage, code != 421 { scope = .recipientTemporary }
+            if step.concernsMessage { scope = .recipientTemporary }
             text = """
                 The SMTP server reports a temporary problem. Try again later. If the problem \
                 persists, check the server's log and its sending limits.
