@@ -235,6 +235,21 @@ def test_messages_that_become_obsolete_in_the_queue_are_not_sent(context):
     assert mail.received == [notice]
 
 
+def test_user_without_a_phone_receives_email_in_the_language_of_the_first_sign_in(context):
+    mail = MailServer(context)
+    node = context.node(settings=_settings(mail)).start()
+    node.cli("user", "invite", "ben", "--email", "ben@corp.example")
+    browser = Browser([node.port])
+    browser.headers = ["Accept-Language: de"]
+    browser.open(mail.wait_for("ben@corp.example").link("/invite?"))
+    browser.fill(password=PASSWORD)
+    _user(node, "anna").create_room(invite=[Client.login(node.port, "ben").user], is_direct=True)
+    digest = mail.wait_for("ben@corp.example")
+    _unsubscribe(node, digest)
+    open_my_account(node, "ben", PASSWORD).send(do="addAppPassword", name="bot")
+    assert [each.message["Content-Language"] for each in (digest, mail.wait_for("ben@corp.example"))] == ["de", "de"]
+
+
 def test_repeated_changes_cannot_flood_the_mailbox_or_hide_another_notice(context):
     mail = MailServer(context)
     node = context.node(settings=_settings(mail)).start()

@@ -216,7 +216,7 @@ struct GoldenCommand: Sendable, CustomStringConvertible {
                     to: .init(isSubscribed: false, coveredUntil: 5)
                 )
             ),
-            hex: "bc010440613a740100000500"
+            hex: "bc010440613a7401000000050000"
         ),
         GoldenCommand(
             action: .setSCIMUser(

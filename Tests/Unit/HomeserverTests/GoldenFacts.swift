@@ -188,7 +188,7 @@ struct GoldenFact: Sendable, CustomStringConvertible {
         ),
         GoldenFact(
             fact: .emailDigestSet(EmailDigestSet(userID: alice, row: .init(coveredUntil: 5))),
-            hex: "bc010440613a740105"
+            hex: "bc010440613a74010500"
         ),
         GoldenFact(
             fact: .scimUserSet(

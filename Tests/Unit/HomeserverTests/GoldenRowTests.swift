@@ -66,7 +66,7 @@ struct GoldenRowTests {
     @Test("An email address and a digest subscription have their golden bytes")
     func emailAddress() throws {
         try check(EmailRow([1, 2], setAt: 5, isChosenByUser: true), "010201020501")
-        try check(EmailDigestRow(isSubscribed: false, coveredUntil: 5), "010005")
+        try check(EmailDigestRow(isSubscribed: false, coveredUntil: 5), "01000500")
     }
 
     private func check<R: Row>(_ row: R, _ golden: String) throws {

@@ -2,11 +2,13 @@ package import MatrixModel
 package import Primitives
 package import Projections
 
-/// A user's subscription to the email digest. The initial values stand for a missing row.
+/// A user's email language and digest subscription. The initial values stand for a missing row.
 package struct EmailDigestRow: Row {
     package var isSubscribed: Bool
     /// The end of the period that the last digest covered. No digest lists an earlier message.
     package var coveredUntil: WallTime
+    /// The language tag of the pages on which the user first signed in.
+    package var language: String?
 
     package init(isSubscribed: Bool = true, coveredUntil: WallTime = .zero) {
         (self.isSubscribed, self.coveredUntil) = (isSubscribed, coveredUntil)
@@ -15,11 +17,13 @@ package struct EmailDigestRow: Row {
     package func encode(into writer: inout ByteWriter) {
         writer.bool(isSubscribed)
         writer.varint(coveredUntil)
+        writer.optional(language)
     }
 
     package init(from reader: inout ByteReader) throws(DecodeError) {
         isSubscribed = try reader.bool()
         coveredUntil = try reader.wallTime()
+        language = try reader.optionalString()
     }
 }
 

@@ -16,13 +16,26 @@ package struct DigestSubscriptions: Sendable {
 
     /// Turns a user's digest on or off. A repetition writes nothing.
     package func setSubscribed(_ isSubscribed: Bool, for user: UserID) async throws {
+        try await update(user) { $0.isSubscribed = isSubscribed }
+    }
+
+    /// Stores the language of a user's first sign-in, because web clients report no language. Later
+    /// sign-ins do not count, so that an intruder cannot make the security notices unreadable.
+    package func recordLanguage(_ tag: String, of user: UserID) async throws {
+        guard Mailer(accounts).isAvailable, try await gateway.account(user)?.hasSignedIn == false
+        else { return }
+        try await update(user) { $0.language = $0.language ?? tag }
+    }
+
+    private func update(_ user: UserID, _ change: (inout EmailDigestRow) -> Void) async throws {
         try await gateway.retryingOnConflict {
             guard let account = try await gateway.account(user), !account.isDeactivated else {
                 return
             }
             let old = try account.emailDigest()
-            guard old.isSubscribed != isSubscribed else { return }
-            let new = EmailDigestRow(isSubscribed: isSubscribed, coveredUntil: old.coveredUntil)
+            var new = old
+            change(&new)
+            guard new != old else { return }
             _ = try await gateway.perform(
                 .setEmailDigest(SetEmailDigest(of: user, from: old, to: new)),
                 in: gateway.node.map.partition(of: user)

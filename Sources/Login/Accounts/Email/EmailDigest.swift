@@ -88,11 +88,13 @@ package final class EmailDigest: @unchecked Sendable {
         try gateway.waiting { [self] in
             let mailer = Mailer(accounts)
             let content = content(missed, for: account, view, try await mailer.language(of: user))
-            let (next, expiry) = (
-                EmailDigestRow(coveredUntil: end), end.adding(milliseconds: millisecondsPerDay)
-            )
+            let expiry = end.adding(milliseconds: millisecondsPerDay)
             try await mailer.send(content, to: address, about: user, kind: .digest, until: expiry) {
-                .setEmailDigest(SetEmailDigest(of: user, from: state, to: next, queueing: $0))
+                var next = state
+                next.coveredUntil = end
+                return .setEmailDigest(
+                    SetEmailDigest(of: user, from: state, to: next, queueing: $0)
+                )
             }
         }
     }

@@ -37,12 +37,14 @@ package struct Mailer: Sendable {
         guard level >= QueueEmail.introduced else { throw .needsFinalization("Email") }
     }
 
-    /// Returns the language of the user's apps, or else `fallback` or the configured language.
+    /// Returns the language of the user's apps or first sign-in, or else `fallback` or the default.
     package func language(
         of user: UserID,
         fallback: PageLanguage? = nil
     ) async throws -> PageLanguage {
-        let own = try await gateway.reading.latest([user]).language(of: user)
+        let view = try await gateway.reading.latest([user])
+        let first = try view.account(user)?.emailDigest().language
+        let own = try view.language(of: user) ?? first.flatMap { PageLanguage(tag: $0) }
         return own ?? fallback ?? PageLanguage(tag: gateway.settings.emailLanguage) ?? .english
     }
 

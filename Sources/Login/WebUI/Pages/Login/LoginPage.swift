@@ -130,6 +130,8 @@ extension AccountCall {
             until: user.sessionName.expiresAt
         )
         login.user = user
+        // A full disk must not prevent the login.
+        try? await DigestSubscriptions(accounts).recordLanguage(login.language, of: user.userID)
     }
 
     fileprivate func continueLogin(
