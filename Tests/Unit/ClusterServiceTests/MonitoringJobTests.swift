@@ -98,6 +98,30 @@ struct MonitoringJobTests {
         #expect(posted.count(of: "a problem with \(name)") == 1)
     }
 
+    @Test("An alert email is retried for one day", arguments: [23, 25] as [UInt64])
+    func emailRetries(ageHours: UInt64) async throws {
+        var configuration = Configuration()
+        configuration.email.smtpURL = "smtp://127.0.0.1:1"
+        configuration.email.from = "chat@example.org"
+        configuration.alerts.emailAddresses = ["ops@example.org"]
+        let mailer = try #require(AlertMailer(configuration, Logger(label: "test")))
+        let message = MIMEMessage(
+            senderName: "",
+            to: "ops@example.org",
+            subject: "",
+            text: "",
+            html: "",
+            id: "1",
+            date: WallTime.now.subtracting(milliseconds: ageHours * 3_600_000)
+        )
+        mailer.retryLater(mailer.attempt([message], JobRun()))
+        for _ in 0..<2 {
+            let jobs = [mailer.retryJob(every: .seconds(1))]
+            let isDone = try? await jobs.succeeds("alert-email-retry")
+            #expect(isDone == (ageHours > 24 ? true : nil))
+        }
+    }
+
     @Test("An alert is stored, stays pending for each channel that fails, and is resolved")
     func alertDelivery() async throws {
         try await withAlerts { test, alerts, jobs in

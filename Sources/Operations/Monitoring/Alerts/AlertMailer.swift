@@ -1,13 +1,13 @@
 import Accounts
 import Alerting
-import Configuration
-import Egress
+package import Configuration
+package import Egress
 import GatewayCore
 import Homeserver
 import Localization
-import Logging
+package import Logging
 import Observability
-import Platform
+package import Platform
 import Primitives
 import Synchronization
 
@@ -15,7 +15,7 @@ import Synchronization
 ///
 /// A notification counts as delivered once one address has accepted it, so that a refused address
 /// does not block later notifications. This node retries the other addresses from memory.
-final class AlertMailer: Sendable {
+package final class AlertMailer: Sendable {
     private static let deferredMax = 100
 
     private let client: SMTPClient
@@ -25,7 +25,7 @@ final class AlertMailer: Sendable {
     private let deferred = Mutex<[MIMEMessage]>([])
 
     /// Returns nil if no address is configured.
-    init?(_ configuration: Configuration, _ logger: Logger) {
+    package init?(_ configuration: Configuration, _ logger: Logger) {
         let recipients = configuration.alerts.emailAddresses.compactMap { EmailAddress($0) }
         guard !recipients.isEmpty, let client = SMTPClient(configuration) else { return nil }
         self.client = client
@@ -65,7 +65,7 @@ final class AlertMailer: Sendable {
     }
 
     /// Returns the job that retries single addresses for up to one day.
-    func retryJob(every interval: Duration) -> Job {
+    package func retryJob(every interval: Duration) -> Job {
         Job("alert-email-retry", every: interval) { [self] run in
             let oldest = WallTime.now.subtracting(milliseconds: millisecondsPerDay)
             let messages = deferred.withLock { exchange(&$0, with: []) }
@@ -75,10 +75,11 @@ final class AlertMailer: Sendable {
         }
     }
 
-    private typealias Failed = (message: MIMEMessage, failure: SMTPFailure)
+    /// A message that the server has not accepted.
+    package typealias Failed = (message: MIMEMessage, failure: SMTPFailure)
 
     /// Sends messages until the server fails, and returns those that were not accepted.
-    private func attempt(_ messages: [MIMEMessage], _ run: JobRun) -> [Failed] {
+    package func attempt(_ messages: [MIMEMessage], _ run: JobRun) -> [Failed] {
         defer { client.disconnect() }
         var failed: [Failed] = []
         for message in messages {
@@ -90,7 +91,8 @@ final class AlertMailer: Sendable {
         return failed
     }
 
-    private func retryLater(_ failed: [Failed]) {
+    /// Leaves the messages that can still succeed to the job.
+    package func retryLater(_ failed: [Failed]) {
         let messages = failed.filter { $0.failure.scope != .recipientPermanent }.map(\.message)
         deferred.withLock { $0 = Array(($0 + messages).suffix(Self.deferredMax)) }
     }
