@@ -47,6 +47,7 @@ extension Configuration {
             shown.openIDProviders[index].clientSecret = nil
         }
         if ldap.bindPasswordFile != nil { shown.ldap.bindPassword = nil }
+        if email.passwordFile != nil { shown.email.password = nil }
         var lines: [String] = []
         if commented {
             lines += ListSection.comment(

@@ -41,4 +41,13 @@ struct EmailSettingsTests {
         let error = try #require(throws: ConfigurationErrors.self) { try load(key, value) }
         #expect("\(error)".contains("`\(key)`") && !"\(error)".contains("hunter2"))
     }
+
+    @Test("A rewritten configuration file omits a password that was read from a password file")
+    func passwordFile() throws {
+        let yaml = "email: {username: warbler, password: hunter2}"
+        var configuration = try Configuration.load(yaml: yaml, named: "test")
+        #expect(configuration.fileText.contains("hunter2"))
+        configuration.email.passwordFile = "smtp.password"
+        #expect(!configuration.fileText.contains("hunter2"))
+    }
 }
