@@ -71,7 +71,10 @@ struct UserImport: ParsableCommand {
         if dryRun, result.signInChanges != nil, !allowSignInChanges {
             Terminal.note("To import this file, add --allow-sign-in-changes.\n")
         } else if !dryRun, result.created > 0 {
-            Terminal.note("To let the new users sign in, run `warbler user sign-in-links`.\n")
+            Terminal.note(
+                "To let the new users sign in, run `warbler user sign-in-links`. "
+                    + "Add --send to email the links.\n"
+            )
         }
     }
 }
