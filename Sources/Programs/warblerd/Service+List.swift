@@ -75,7 +75,7 @@ extension Service {
         let directory = ProviderSync(.ldap, core.accounts, configuration, leadership, logger)
         let revalidation = ProviderSync(.oidc, core.accounts, configuration, leadership, logger)
         core.view.admission.recorder.withLock { $0 = gateway.commands }
-        let email = EmailSender(gateway, leadership, metrics, logger)
+        let email = EmailSender(core.accounts, leadership, metrics, logger)
         alerts.watch(.emailFailing) { email.problem }
         let commands = try makeCommands(core, frontend, backups, audit, directory)
         let pushing = makePushService(node, core.feed, gateway, leadership)

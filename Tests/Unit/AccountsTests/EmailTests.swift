@@ -1,6 +1,7 @@
 import Accounts
 import Commands
 import Configuration
+import Credentials
 import Encryption
 import GatewayCore
 import GatewayTestSupport
@@ -76,6 +77,30 @@ struct EmailTests {
         #expect(opened == payload)
     }
 
+    @Test("The queued copy of an invitation link never works, and each attempt sends the same link")
+    func queuedLinks() async throws {
+        try await TestServer.run { server in
+            let (gateway, links) = (server.gateway, QueuedInvitationLink(accounts: server.accounts))
+            let user = UserID(trusted: "@a:\(gateway.settings.serverName)")
+            let end = gateway.time.adding(milliseconds: 3_600_000)
+            let token = server.accounts.oauth.links.seal(
+                [1],
+                until: end,
+                nonce: gateway.node.random(12)
+            )
+            let queued = links.inactiveCopy(of: "t=" + token)
+            let sent = try await links.activate(queued, of: user)
+            #expect(Set(["t=" + token, queued, sent]).count == 3)
+            #expect(try await links.activate(queued, of: user) == sent)
+            for url in [queued, sent] {
+                let hash = CredentialHash(.accountLink, of: user, url.utf8.dropFirst(2))
+                #expect(
+                    try await IssuedCredentials(gateway.commands).hasIssued(hash) == (url == sent)
+                )
+            }
+        }
+    }
+
     @Test("Only a leader reports that it cannot send a waiting message", arguments: [true, false])
     func withoutSettings(isLeader: Bool) async throws {
         try await TestServer.run { server in
@@ -96,7 +121,7 @@ struct EmailTests {
             try await server.settle()
             let logger = Logger(label: "test") { _ in SwiftLogNoOpLogHandler() }
             let sender = EmailSender(
-                gateway,
+                server.accounts,
                 Leadership { isLeader ? [.control] : [] },
                 Metrics(),
                 logger

@@ -35,7 +35,7 @@ package struct EmailContent: Sendable, Hashable {
     let subject: String
     let paragraphs: [String]
     let list: [Item]
-    let button: Button?
+    var button: Button?
     let notes: [String]
     let unsubscribeURL: String?
 

@@ -1,7 +1,7 @@
 import Commands
 import Dispatch
 import Egress
-package import GatewayCore
+import GatewayCore
 import Homeserver
 package import Logging
 import MatrixModel
@@ -28,6 +28,7 @@ package final class EmailSender: Sendable {
     private static let unreadableAttemptsMax: UInt64 = 3
 
     private let gateway: Gateway
+    private let links: QueuedInvitationLink
     private let leadership: Leadership
     private let metrics: Metrics
     private let logger: Logger
@@ -37,9 +38,14 @@ package final class EmailSender: Sendable {
     private let isCancelled = Shared(false)
     private let nextWarning = Shared(MonotonicTime.zero)
 
-    package init(_ gateway: Gateway, _ leadership: Leadership, _ metrics: Metrics, _ logger: Logger)
-    {
-        (self.gateway, self.leadership) = (gateway, leadership)
+    package init(
+        _ accounts: AccountService,
+        _ leadership: Leadership,
+        _ metrics: Metrics,
+        _ logger: Logger
+    ) {
+        (gateway, self.leadership) = (accounts.gateway, leadership)
+        links = QueuedInvitationLink(accounts: accounts)
         (self.metrics, self.logger) = (metrics, logger)
         let (timeline, canSend) = (
             gateway.reading.settings.timelineNumber, gateway.settings.smtp != nil
@@ -140,7 +146,14 @@ package final class EmailSender: Sendable {
             return (nil, isLost ? email.expired(at: gateway.time) : email.progress)
         }
         guard try isCurrent(email, to: payload.address) else { return (nil, discarded) }
-        let message = payload.content.message(
+        var content = payload.content
+        if email.header.kind == .invitation, let button = content.button, let url = button.url {
+            let active = try gateway.waiting { [links, email] in
+                try await links.activate(url, of: email.id.userID)
+            }
+            content.button = EmailContent.Button(button.label, url: active)
+        }
+        let message = content.message(
             to: payload.address,
             id: "\(email.header.queuedAt.milliseconds).\(String(email.id.number, radix: 16))",
             date: email.header.queuedAt,

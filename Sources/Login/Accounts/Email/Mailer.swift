@@ -77,7 +77,7 @@ package struct Mailer: Sendable {
             number: node.random(8).reduce(0) { $0 << 8 | UInt64($1) }
         )
         let payload = EmailPayload(content, to: address).encoded(
-            under: try wrapper(for: kind),
+            under: kind == .passwordReset ? try wrapKey() : nil,
             random: node.random
         )
         let command = Command(
@@ -100,10 +100,9 @@ package struct Mailer: Sendable {
         }
     }
 
-    /// Anyone can request a password reset, so a reader of the backups must not find its link. Other
-    /// messages use no wrap key, because they must outlive the key's rotation.
-    private func wrapper(for kind: EmailKind) throws -> WrapKey? {
-        guard kind == .passwordReset else { return nil }
+    /// Returns the key that keeps links from a reader of the backups. It encrypts only password
+    /// resets, because other messages must outlive its rotation.
+    func wrapKey() throws -> WrapKey {
         guard let wrapper = gateway.node.keys.wrapper else {
             throw MatrixError.unavailable("The node is updating its keys. Try again later.")
         }

@@ -102,7 +102,7 @@ package struct InvitationMailer: Sendable {
             ],
             button: .init(
                 usesSSO ? language.t("Sign in") : language.t("Set up your account"),
-                url: link
+                url: QueuedInvitationLink(accounts: accounts).inactiveCopy(of: link)
             ),
             notes: usesSSO ? [] : [validity]
         )
