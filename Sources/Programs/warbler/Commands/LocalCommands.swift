@@ -2,6 +2,7 @@ import AdminProtocol
 import ArgumentParser
 import Configuration
 import Glibc
+import Localization
 import MatrixModel
 import Observability
 import Primitives
@@ -100,6 +101,10 @@ struct ConfigCheck: ParsableCommand {
 
     func run() throws {
         let configuration = try load(file, node, allowsTesting: false)
+        guard PageLanguage(rawValue: configuration.email.language) != nil else {
+            let tags = PageLanguage.allCases.map(\.rawValue).joined(separator: ", ")
+            throw Outcome.fail("`email.language` must be one of \(tags).", Outcome.configuration)
+        }
         let note = configuration.oauthDisabledReason
         let ldapResult = configuration.ldap.addresses.isEmpty ? nil : try testLDAP()
         if node.json {

@@ -114,7 +114,10 @@ extension Installation {
     private func startFailure() -> SetupError {
         if usesSystemd { _ = try? runTool(["journalctl", "--sync"]) }
         let lines = ((try? lastLogLines()) ?? "").split(separator: "\n")
-        let words = lines.joined(separator: " ").split { !$0.isLetter && !$0.isNumber && $0 != "-" }
+        // A warning never stops the server, so its remedy would mislead.
+        let words = lines.filter { !$0.contains(" warning ") }.joined(separator: " ").split {
+            !$0.isLetter && !$0.isNumber && $0 != "-"
+        }
         let entry = words.reversed().lazy.compactMap { ErrorCatalogue.entry(for: String($0)) }.first
         return SetupError(
             "The server failed to start. Its log ends with:\n\n"
