@@ -245,6 +245,9 @@ def test_scim_token_cannot_redirect_the_reset_link(context):
     Client.login(node.port, "anna", PASSWORD)
     node.cli("user", "recover", "anna")
     scim.patch(anna, replace(emails=[{"value": "intruder@corp.example"}]), status=403)
+    # A provider may change the address of a leaver, which must not delay the lock.
+    scim.patch(anna, replace(active=False, emails=[{"value": "left@corp.example"}]), status=403)
+    assert cli_json(node, "user", "show", "anna")["locked"]
 
 
 def test_recovery_of_a_compromised_account_warns_without_a_key_backup(context):

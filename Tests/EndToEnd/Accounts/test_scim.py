@@ -62,7 +62,7 @@ def test_okta_creates_updates_deactivates_and_reactivates(scim):
     assert scim.patch(anna, replace(active=False))["active"] is False
     assert token_refusal(client.sync)
     assert cli_json(node, "user", "unlock", "anna")["locked_by_provider"]
-    assert scim.expect(200, "PUT", path_of(anna), {"userName": "anna"})["active"] is False
+    assert scim.expect(200, "PUT", path_of(anna), {"userName": "anna", "emails": emails})["active"] is False
     node.cli("user", "lock", "anna")
     assert scim.expect(200, "PUT", path_of(anna), anna | {"userName": "anna.ott@corp.example"})["active"] is True
     assert refusal(Client.login, node.port, "anna", password).errcode == "M_USER_LOCKED"

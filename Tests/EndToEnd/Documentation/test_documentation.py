@@ -42,7 +42,8 @@ def test_reference_page_is_up_to_date(name):
 
 def test_every_critical_rule_has_a_built_in_alert_and_every_local_condition_is_watched():
     assert [rule["name"] for rule in reference.data()["prometheus_only"] if rule["severity"] == "critical"] == []
-    watched = re.findall(r"alerts\.watch\(\.(\w+)", (ROOT / "Sources/Programs/warblerd/Service+Alerts.swift").read_text())
+    daemon = "".join(file.read_text() for file in ROOT.glob("Sources/Programs/warblerd/*.swift"))
+    watched = re.findall(r"alerts\.watch\(\.(\w+)", daemon)
     local = [alert["name"].replace("_", "") for alert in reference.data()["alerts"] if alert["source"] == "node"]
     assert sorted(name.lower() for name in watched) == sorted(local)
 
