@@ -50,6 +50,7 @@ EVERYWHERE = re.compile(
 #: Public routes. All other routes count as `chat`.
 OPEN = re.compile(
     r"\w+ /(warbler/.*|login|login/sso/.*|register.*|auth/.*/fallback/web)"
+    r"|\w+ /(account|invite|link|provider/.*|reset|unsubscribe)"
     r"|GET /|GET /\.well-known/matrix/support|GET /(metrics|directory/room/.*|directory/list/.*|_matrix/federation/v1/openid/userinfo)"
     # The delay ID is the credential of these routes (MSC4140), so that a media server can use them.
     r"|POST /delayed_events/.*"

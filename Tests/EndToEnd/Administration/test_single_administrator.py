@@ -148,7 +148,8 @@ def attack_integrations(eve, node, room, tag):
 
 def take_over(attempt, name):
     attempt("user.reset-password", name=name, generate_password=True)
-    attempt("user.recover", name=name)
+    for command in ("user.recover", "user.recover-password", "user.recover-mfa"):
+        attempt(command, name=name)
     attempt("user.sign-in-links", name=name)
     attempt("user.edit", name=name, email="eve@example.org")
     attempt("user.link", name=name, provider="company", subject="eve")
