@@ -198,10 +198,12 @@ def test_stopping_node_finishes_running_requests_and_refuses_new_ones(context):
         # New connections get the same response, because a load balancer uses its own for health checks.
         assert _request(node, "/readyz").json()["reasons"] == ["draining"]
         assert _request(node, "/livez").status == 200
+        # An unready node serves until it has handed over its work. It then releases the long polls.
+        threads[1].join(20)
         path = f"/_matrix/client/v3/rooms/{quote(room)}/send/m.room.message/late"
         response = old.request("PUT", path, {"msgtype": "m.text", "body": "x"}, token=anna.token)
         _check_unavailable(response, "stopping")
-        assert "ben" not in outcome, "the slow request was not slow enough to be observed"
+        assert "user" not in outcome, "the slow request was not slow enough to be observed"
     for thread in threads:
         thread.join(40)
     assert outcome.get("user", "").startswith("@ben:"), f"the request was cut off: {outcome}"
