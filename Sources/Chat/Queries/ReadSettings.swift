@@ -10,6 +10,8 @@ package struct ReadSettings: Sendable {
     package var storageCacheBytes: Int
     /// A value for `historyBytes` that does not depend on `storageCacheBytes`, for tests.
     package var historyBytesOverride: Int?
+    /// The sizes of the caches.
+    package var caches = CacheBudget()
     /// The default number of timeline events per room in an initial sync.
     package var firstTimelineEvents = 20
     /// The default number of timeline events per room in an incremental sync.
