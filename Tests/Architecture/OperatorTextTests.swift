@@ -42,13 +42,13 @@ struct OperatorTextTests {
 
     @Test("Every declared metric is used")
     func metricsAreFed() throws {
-        let namesFile = "System/Observability/MetricNames.swift"
-        let named = try SourceTree.words(#"static let (\w+) = MetricName"#, in: [namesFile])
+        let definitions = SourceTree.swiftFiles(under: "System/Observability")
+        let named = try SourceTree.words(#"static let (\w+) = MetricName"#, in: definitions)
         #expect(named.count > 10)
         let files = ModuleTable.modules.flatMap { SourceTree.swiftFiles(under: $0.path) }
         let fed = try SourceTree.words(
             #"\b(?:counter|gauge|histogram|family)\(\s*\.(\w+)"#,
-            in: files.filter { $0 != namesFile }
+            in: files
         )
         #expect(named.subtracting(fed).isEmpty)
     }

@@ -35,6 +35,8 @@ package final class ReadService: Sendable {
 
     package let settings: ReadSettings
     package let map: PartitionMap
+    /// The numbers of sync responses and room sections since the start.
+    package let counters = SyncCounters()
     let feed: ChangeFeed
     let now: @Sendable () -> WallTime
     let caches: DecryptedCaches

@@ -9,8 +9,10 @@ import KeyFiles
 import MultiRaft
 import NodeStorage
 import Observability
+import Platform
 import Primitives
 import Queries
+import RocksKeyValue
 
 /// Registers the metrics of a node's storage, users and audit log. Apart from the latencies, they
 /// are computed on each scrape.
@@ -35,6 +37,15 @@ extension Metrics {
         counter(.logSyncs) { Double(node.storageStatistics.syncs) }
         counter(.logEntries) { Double(node.storageStatistics.entries) }
         counter(.logAppendedBytes) { Double(node.storageStatistics.bytes) }
+        for (store, counters) in ["log": files.log.counters, "state": files.state.counters] {
+            for origin in WorkOrigin.allCases {
+                let reads = counters.reads(origin)
+                counter(.storeReads, origin.rawValue, store, "get") { Double(reads.gets) }
+                counter(.storeReads, origin.rawValue, store, "scan") { Double(reads.scans) }
+                counter(.storeScannedRows, origin.rawValue, store) { Double(reads.scannedRows) }
+            }
+            counter(.storeWrittenBytes, store) { Double(counters.writtenBytes) }
+        }
         gauge(.diskFreeBytes) { Double(disk.freeBytes) }
         gauge(.diskSizeBytes) { Double(disk.totalBytes) }
         gauge(.diskState) { Double(disk.level.rawValue) }
@@ -46,6 +57,13 @@ extension Metrics {
     /// Registers the metrics of user activity, rejected requests and audit log forwarding.
     func registerActivity(_ gateway: Gateway, _ audit: AuditService) {
         counter(.messagesDropped) { Double(gateway.reading.messagesDropped) }
+        let syncs = gateway.reading.counters
+        for cause in SyncCounters.Cause.allCases {
+            counter(.syncResponses, cause.rawValue) { Double(syncs.responses(cause)) }
+        }
+        for source in SyncCounters.Source.allCases {
+            counter(.syncSections, source.rawValue) { Double(syncs.sections(source)) }
+        }
         gauge(.activeUsers) {
             let start = gateway.time.subtracting(milliseconds: Self.activeUserMilliseconds)
             return Double(gateway.lastSeen.users(since: start).count)

@@ -6,6 +6,7 @@ import KeyValue
 final class RocksDatabase: @unchecked Sendable {
     // The unchecked `Sendable` conformance is safe because the C API may be called from any thread.
     let pointer: OpaquePointer
+    let counters = StoreCounters()
 
     init(_ options: RocksOptions) throws(StoreError) {
         var opened: OpaquePointer?

@@ -10,6 +10,8 @@ package final class RocksKeyValueStore: KeyValueStore, Sendable {
     private let database: RocksDatabase
     package var databasePointer: OpaquePointer { database.pointer }
     package let path: String
+    /// The reads and writes since the store was opened.
+    package var counters: StoreCounters { database.counters }
 
     /// Opens the store, and creates its directory (but not the parents) if necessary. Files that
     /// were torn before they held any data are moved to the subdirectory `quarantine/`.
@@ -62,6 +64,7 @@ package final class RocksKeyValueStore: KeyValueStore, Sendable {
 
     package func write(_ batch: WriteBatch, sync: Bool) throws(StoreError) {
         try check(wdb_write(database.pointer, batch.rep, batch.rep.count, sync))
+        counters.countWrite(bytes: batch.rep.count)
     }
 
     package func flush(wait: Bool) throws(StoreError) {

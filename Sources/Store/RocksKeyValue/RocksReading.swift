@@ -8,6 +8,7 @@ extension RocksDatabase {
         in family: ColumnFamily,
         at snapshot: OpaquePointer?
     ) throws(StoreError) -> [UInt8]? {
+        counters.countGets(1)
         var found: [UInt8]?
         let result = withUnsafeMutablePointer(to: &found) { found in
             wdb_get(pointer, snapshot, family.id, key, key.count, found) {
@@ -30,6 +31,7 @@ extension RocksDatabase {
     ) throws(StoreError) -> [[UInt8]?] {
         var found = [[UInt8]?](repeating: nil, count: keys.count)
         guard !keys.isEmpty else { return found }
+        counters.countGets(keys.count)
         let counts = keys.map(\.count)
         var joined: [UInt8] = []
         joined.reserveCapacity(counts.reduce(0, +))
@@ -60,9 +62,14 @@ extension RocksDatabase {
         at snapshot: OpaquePointer?,
         _ body: (UnsafeRawBufferPointer, UnsafeRawBufferPointer) -> Bool
     ) throws(StoreError) {
-        typealias Body = (UnsafeRawBufferPointer, UnsafeRawBufferPointer) -> Bool
+        struct Visit {
+            let body: (UnsafeRawBufferPointer, UnsafeRawBufferPointer) -> Bool
+            var rows = 0
+        }
         let result = withoutActuallyEscaping(body) { body in
-            withUnsafePointer(to: body) { body in
+            var visit = Visit(body: body)
+            defer { counters.countScan(rows: visit.rows) }
+            return withUnsafeMutablePointer(to: &visit) { visit in
                 wdb_scan(
                     pointer,
                     snapshot,
@@ -72,10 +79,12 @@ extension RocksDatabase {
                     upper,
                     upper.count,
                     reverse,
-                    UnsafeMutableRawPointer(mutating: body)
+                    visit
                 ) { context, key, keyCount, value, valueCount in
                     guard let context else { return false }
-                    return context.assumingMemoryBound(to: Body.self).pointee(
+                    let visit = context.assumingMemoryBound(to: Visit.self)
+                    visit.pointee.rows += 1
+                    return visit.pointee.body(
                         UnsafeRawBufferPointer(start: key, count: keyCount),
                         UnsafeRawBufferPointer(start: value, count: valueCount)
                     )

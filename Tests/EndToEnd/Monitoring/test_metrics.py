@@ -11,7 +11,7 @@ from harness.eventually import eventually
 from harness.matrix import Client, Refused
 from harness.prerequisites import unpacked_command
 
-DEFINITIONS = Path(__file__).resolve().parents[3] / "Sources/System/Observability/MetricNames.swift"
+DEFINITIONS = list(Path(__file__).resolve().parents[3].glob("Sources/System/Observability/MetricNames*.swift"))
 
 
 @pytest.mark.ci
@@ -43,7 +43,7 @@ def test_every_metric_is_exported_and_passes_promtool(context):
     checked = subprocess.run([*promtool, "check", "metrics"], input=text, capture_output=True, text=True)
     assert checked.returncode == 0, checked.stdout + checked.stderr
 
-    defined = set(re.findall(r'"((?:warbler|process)_\w+)"', DEFINITIONS.read_text()))
+    defined = set(re.findall(r'"((?:warbler|process)_\w+)"', "".join(path.read_text() for path in DEFINITIONS)))
     assert set(re.findall(r"^# TYPE (\w+)", text, re.MULTILINE)) == defined
     # This node has no peers, no TLS and no syslog receiver.
     unused = ("warbler_peer_", "warbler_certificate_", "warbler_audit_syslog_")

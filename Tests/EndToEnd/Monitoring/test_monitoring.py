@@ -48,7 +48,7 @@ def test_every_alert_rule_has_a_passing_unit_test_and_a_runbook_entry():
         assert rule["annotations"]["runbook"] == f"warbler guide Runbook#{rule['alert'].lower()}"
 
     # The unit tests supply their own series, so they would not notice a renamed metric.
-    definitions = (REPOSITORY / "Sources/System/Observability/MetricNames.swift").read_text()
+    definitions = "".join(path.read_text() for path in REPOSITORY.glob("Sources/System/Observability/MetricNames*"))
     for rule in RULES:
         for metric in re.findall(r"\b(?:warbler|process)_\w+", rule["expr"]):
             assert f'"{metric.removesuffix("_bucket")}"' in definitions, metric

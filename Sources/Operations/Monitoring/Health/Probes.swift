@@ -4,6 +4,7 @@ package import GatewayCore
 package import HTTPService
 import Homeserver
 package import Observability
+import Platform
 import Primitives
 
 /// The routes `/livez`, `/readyz` (also `/health`) and `/metrics`.
@@ -67,10 +68,8 @@ package struct Probes: Sendable {
                 if let gateway, !gateway.admits(request.remoteAddress, as: nil, at: .metrics) {
                     return gateway.rejectBlockedAddress(request.remoteAddress, responder)
                 }
-                var response = HTTPResponse(
-                    status: 200,
-                    body: Array(metrics.prometheusText().utf8)
-                )
+                let text = WorkOrigin.current.withValue(.periodic) { metrics.prometheusText() }
+                var response = HTTPResponse(status: 200, body: Array(text.utf8))
                 response.headers.append(HTTPHeader("Content-Type", Metrics.contentType))
                 responder.respond(response)
             }

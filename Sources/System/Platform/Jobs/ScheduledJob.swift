@@ -51,7 +51,9 @@ package final class ScheduledJob: @unchecked Sendable {
 
     /// Runs the job if it is due on this node, and returns the time until the next step.
     @discardableResult
-    package func step() -> Duration {
+    package func step() -> Duration { WorkOrigin.current.withValue(.periodic) { runIfDue() } }
+
+    private func runIfDue() -> Duration {
         switch job.nodes {
         case .all: return run()
         case .leader(let leads), .allAndNewLeader(let leads):
