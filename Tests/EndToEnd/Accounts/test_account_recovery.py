@@ -2,13 +2,14 @@
 
 import http.client
 import re
+import time
 from urllib.parse import quote, urlsplit
 
 import pytest
 
 from harness import clock
 from harness.admin_commands import assert_command_refused, audit_entries, cli_json, wait_for_audit_entry
-from harness.backups import restore, wait_for_backup
+from harness.backups import restore, restore_point, wait_for_backup
 from harness.browser import Browser, redirect_parameters
 from harness.cluster import Cluster
 from harness.console import CONSOLE, ConsoleCluster
@@ -31,6 +32,8 @@ pytestmark = pytest.mark.timeout(240)
 SETTINGS = FEW | {"server": {"public_base_url": SERVER, "notices": True}}
 NEW = "another long password"
 SUBJECT = "Reset your password"
+CONFIRM = "Confirm your"
+BLOCKED = b"receives no password reset links"
 EXPIRED = b"no longer valid"
 
 
@@ -66,6 +69,27 @@ def wait_for_text(mail, address, text):
 
 def link_for(node, name, kind="password"):
     return cli_json(node, "user", f"recover-{kind}", name)["link"]
+
+
+def recover(node, name):
+    """Recovers a compromised account, and returns My account after a login with the new password."""
+    visit(node, cli_json(node, "user", "recover", name)["link"]).fill(password=NEW)
+    return open_my_account(node, name, NEW)
+
+
+def assert_reset_blocked(node, mail, name):
+    def links():
+        return [each for each in mail.to(f"{name}@corp.example") if SUBJECT in each.subject]
+
+    before = links()
+    assert request_reset(node, name).body == request_reset(node, "unknown").body
+    # A refused request leaves no trace to wait for, and the node delays it by up to 1.2 s.
+    time.sleep(1.2)
+    witness = f"witness{len(mail.received)}"
+    create(node, witness)
+    request_reset(node, witness)
+    mail.wait_for(f"{witness}@corp.example", SUBJECT)
+    assert links() == before
 
 
 @pytest.mark.ci
@@ -250,6 +274,66 @@ def test_scim_token_cannot_redirect_the_reset_link(context):
     assert cli_json(node, "user", "show", "anna")["locked"]
 
 
+@pytest.mark.ci
+def test_recovery_blocks_a_managed_address_until_the_user_confirms_it(context):
+    mail, address = MailServer(context), "anna@corp.example"
+    node = context.node(settings=SETTINGS | mail.settings).start()
+    scim, file = SCIM.with_new_owner(node), context.scratch / "users.csv"
+    anna = scim.user("anna", emails=[{"value": address}])
+    # The first password is no recovery.
+    node.cli("user", "reset-password", "anna", input=PASSWORD + "\n")
+    request_reset(node, "anna")
+    stolen = mail.wait_for(address, SUBJECT).link("/reset?")
+    recover(node, "anna").send(do="changeEmail", address=address)
+    early = mail.wait_for(address, CONFIRM).link("email=")
+    account = recover(node, "anna")
+    assert BLOCKED in account.page.body and EXPIRED in visit(node, stolen).page.body
+    assert account.send(do="confirmEmail", token=redirect_parameters(early)["email"]).status == 400
+    assert account.send(do="changeEmail", address="other@corp.example").status == 403
+
+    scim.patch(anna, replace(emails=[{"value": address.upper()}]))
+    file.write_text(f"username,email\nanna,{address}\n")
+    node.cli("user", "import", str(file), "--allow-sign-in-changes")
+    for text in "", address:
+        node.cli("user", "edit", "anna", "--email", text)
+    account.send(do="changeEmail", address=address)
+    link = mail.wait_for(address, CONFIRM).link("email=")
+    assert b"Forgot password?" in visit(node, link).send(do="confirmEmail", token=redirect_parameters(link)["email"]).body
+    assert_reset_blocked(node, mail, "anna")
+
+    account.open(link)
+    assert b"has been confirmed" in account.fill().body and BLOCKED not in account.page.body
+    assert account.open(link).status == 400
+    request_reset(node, "anna")
+    assert visit(node, mail.wait_for(address, SUBJECT).link("/reset?")).fill(password=PASSWORD).status == 200
+
+
+def test_block_outlasts_a_restore_stops_sign_in_links_and_ends_with_another_address(context):
+    mail, key = MailServer(context), context.scratch / "recovery.key"
+    node = context.node("old", settings=SETTINGS | mail.settings).start()
+    node.cli("backup", "start", str(context.scratch / "backups"), "--recovery-file", str(key))
+    create(node, "anna")
+    node.create_account("ben", PASSWORD)
+    node.cli("user", "edit", "ben", "--email", "ben@corp.example")
+    wait_for_backup(node)
+    moment = restore_point()
+    node.cli("user", "reset-password", "anna", input=NEW + "\n")
+    node.cli("user", "recover", "ben")
+    wait_for_backup(node)
+    node.stop()
+    node = context.node("new", settings=SETTINGS | mail.settings)
+    assert restore(node, key, moment=moment).returncode == 0
+    assert BLOCKED in open_my_account(node.start(), "anna", NEW).page.body
+    assert_reset_blocked(node, mail, "anna")
+    assert cli_json(node, "user", "sign-in-links", "--send")["emailed"] == 0
+
+    for name in "anna", "ben":
+        node.cli("user", "edit", name, "--email", f"{name}2@corp.example")
+    request_reset(node, "anna2")
+    mail.wait_for("anna2@corp.example", SUBJECT)
+    assert cli_json(node, "user", "sign-in-links", "--send")["emailed"] == 1
+
+
 def test_recovery_of_a_compromised_account_warns_without_a_key_backup(context):
     node = context.node(settings=SETTINGS).start()
     anna, ben = create(node, "anna"), create(node, "ben")
@@ -323,6 +407,13 @@ def test_pages_in_each_language_with_tls_and_default_limits(context, name, nodes
         window.save_screenshot(console.web.pictures / f"recovery-{name}-9-email-{page}.png")
     assert visit(node, f"{SERVER}/account").fill(user=name, password=NEW).status == 200
     device.sync()
+
+    window.open(cli_json(node, "user", "recover", name)["link"])
+    log_in(window, PASSWORD)
+    window.open(f"{SERVER}/account")
+    look("10-blocked")
+    click("[name=address][type=hidden] ~ button")
+    wait_for_text(mail, address, "?email=")
 
 
 def test_page_names_the_support_contact_without_email(context):

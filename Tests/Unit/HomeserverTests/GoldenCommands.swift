@@ -206,7 +206,7 @@ struct GoldenCommand: Sendable, CustomStringConvertible {
         ),
         GoldenCommand(
             action: .setEmail(SetEmail(of: alice, to: EmailAddress("A@t"))),
-            hex: "72010440613a74010361407400"
+            hex: "72010440613a7401036140740000"
         ),
         GoldenCommand(
             action: .setEmailDigest(

@@ -65,7 +65,8 @@ struct GoldenRowTests {
 
     @Test("An email address and a digest subscription have their golden bytes")
     func emailAddress() throws {
-        try check(EmailRow([1, 2], setAt: 5, isChosenByUser: true), "010201020501")
+        try check(EmailRow([1, 2], setAt: 5, isChosenByUser: true), "01020102050100")
+        try check(EmailRow([], setAt: 5, isBlocked: true), "0100050001")
         try check(EmailDigestRow(isSubscribed: false, coveredUntil: 5), "01000500")
     }
 

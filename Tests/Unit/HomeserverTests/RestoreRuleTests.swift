@@ -112,6 +112,20 @@ struct RestoreRuleTests {
         #expect(appended(later: [address([2])]) == appended(later: []))
     }
 
+    @Test("The block of an email address outlasts a restore, whatever follows it")
+    func blockedAddress() {
+        func address(_ bytes: [UInt8], isBlocked: Bool = true) -> Fact {
+            .emailSet(EmailSet(userID: alice, row: EmailRow(bytes, setAt: 0, isBlocked: isBlocked)))
+        }
+        let (first, second) = (address([1], isBlocked: false), address([2], isBlocked: false))
+        #expect(appended(before: [first], later: [address([1]), first]).contains(address([1])))
+        #expect(appended(before: [first], later: [second, address([1])]).contains(address([])))
+        #expect(appended(before: [address([1])], later: [second]).contains(address([])))
+        let unchanged = appended(before: [address([1])], later: [])
+        #expect(appended(before: [address([1])], later: [first]) == unchanged)
+        #expect(appended(later: [first, address([1])]).contains(address([])))
+    }
+
     @Test("A later unsubscription stays in effect, unless the user has subscribed again")
     func unsubscription() {
         let off = Fact.emailDigestSet(.init(userID: alice, row: .init(isSubscribed: false)))

@@ -134,7 +134,7 @@ package struct AccountView: Sendable {
     package func emailRow() throws(MatrixError) -> EmailRow {
         try view.mappingErrors {
             let rows = view.home(of: userID)
-            return try rows[rows.keys.email(userID)] ?? EmailRow([], setAt: .zero)
+            return try rows[rows.keys.email(userID)] ?? .unset
         }
     }
 
@@ -154,8 +154,7 @@ package struct AccountView: Sendable {
     /// Whether a device has ever logged in to the account, or a browser session is on record.
     package var hasSignedIn: Bool {
         get throws(MatrixError) {
-            guard networks.isEmpty, try deviceIDs().isEmpty else { return true }
-            return try !view.credentialHashes(.browserSession, of: userID).isEmpty
+            try view.mappingErrors { try view.home(of: userID).hasSignedIn(userID, row) }
         }
     }
 

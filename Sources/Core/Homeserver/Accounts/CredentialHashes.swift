@@ -37,6 +37,12 @@ extension StateReader {
     {
         try self[keys.credentialHashes(kind, user)]?.names ?? []
     }
+
+    /// Returns whether a device has ever logged in to an account, or a browser session is on record.
+    package func hasSignedIn(_ user: UserID, _ account: AccountRow) throws -> Bool {
+        guard account.networks.isEmpty, try devices(user).isEmpty else { return true }
+        return try !credentialHashes(.browserSession, of: user).isEmpty
+    }
 }
 
 /// A fact that replaces the hashes of a user's credentials of one kind.

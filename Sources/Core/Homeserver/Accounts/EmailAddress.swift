@@ -22,10 +22,16 @@ package struct EmailAddress: Sendable, Hashable {
 
 /// A command that sets or removes the email address of an account. It does not check whether the
 /// address is unique.
+///
+/// The block from a recovery ends if the user sets any address, or if an address directly replaces
+/// a different one.
 package struct SetEmail: UserCommand {
     package var userID: UserID
     package var address: String?
     package var isChosenByUser: Bool
+    /// The earlier row to write instead of `address`, if the command reverts a change.
+    package var revertsTo: EmailRow?
+
     package init(of userID: UserID, to address: EmailAddress?, isChosenByUser: Bool = false) {
         self.isChosenByUser = isChosenByUser
         self.userID = userID
@@ -39,20 +45,38 @@ package struct SetEmail: UserCommand {
         writer.string(userID)
         writer.optional(address)
         writer.bool(isChosenByUser)
+        writer.bool(revertsTo != nil)
+        revertsTo?.encode(into: &writer)
     }
 
     package init(from reader: inout ByteReader) throws(DecodeError) {
         userID = try reader.string()
         address = try reader.optionalString()
         isChosenByUser = try reader.bool()
+        if try reader.bool() { revertsTo = try EmailRow(from: &reader) }
     }
 
     package var scopes: [ByteString] { [ByteString(userID)] }
 
     package func decide(in decider: inout Decider, _ context: DecisionContext) throws -> Decision {
         try decider.withKey(userID) { decider, key in
-            let sealed = address.map { decider.encrypt(Array($0.utf8), .email(userID), key) }
-            let row = EmailRow(sealed ?? [], setAt: context.now, isChosenByUser: isChosenByUser)
+            let current = try decider.rows[decider.rows.keys.email(userID)] ?? .unset
+            if case .absent = decider.userKey(key.id.raw, toOpen: current.ciphertext) {
+                return .parked
+            }
+            let old = decider.decrypt(current.ciphertext, .email(userID), key)
+            let new = address.map { Array($0.utf8) }
+            // The same address keeps its row, so that a confirmation leaves it managed.
+            var row = revertsTo ?? current
+            if revertsTo != nil {
+                row.isBlocked = row.isBlocked || current.isBlocked
+            } else if new == nil || new != old {
+                row.ciphertext = new.map { decider.encrypt($0, .email(userID), key) } ?? []
+                row.isChosenByUser = isChosenByUser
+                if old != nil, new != nil { row.isBlocked = false }
+            }
+            if isChosenByUser { row.isBlocked = false }
+            row.setAt = context.now
             return .append([.emailSet(EmailSet(userID: userID, row: row))], .done)
         }
     }
@@ -65,21 +89,36 @@ package struct EmailRow: Row {
     package var setAt: WallTime
     /// Whether the address was set in My account, and therefore possibly by an intruder.
     package var isChosenByUser: Bool
+    /// Whether the address receives no links that open the account, because the account was
+    /// recovered and an intruder may read the mailbox. Without an address, the block applies to the
+    /// next one, which may be the same mailbox.
+    package var isBlocked: Bool
 
-    package init(_ ciphertext: [UInt8], setAt: WallTime, isChosenByUser: Bool = false) {
-        (self.ciphertext, self.setAt, self.isChosenByUser) = (ciphertext, setAt, isChosenByUser)
+    /// The row of an account that has never had an address.
+    package static let unset = EmailRow([], setAt: .zero)
+
+    package init(
+        _ ciphertext: [UInt8],
+        setAt: WallTime,
+        isChosenByUser: Bool = false,
+        isBlocked: Bool = false
+    ) {
+        (self.ciphertext, self.setAt) = (ciphertext, setAt)
+        (self.isChosenByUser, self.isBlocked) = (isChosenByUser, isBlocked)
     }
 
     package func encode(into writer: inout ByteWriter) {
         writer.blob(ciphertext)
         writer.varint(setAt)
         writer.bool(isChosenByUser)
+        writer.bool(isBlocked)
     }
 
     package init(from reader: inout ByteReader) throws(DecodeError) {
         ciphertext = Array(try reader.blob())
         setAt = try reader.wallTime()
         isChosenByUser = try reader.bool()
+        isBlocked = try reader.bool()
     }
 }
 

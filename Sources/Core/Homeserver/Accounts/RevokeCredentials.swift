@@ -24,7 +24,8 @@ package struct RevokeCredentials: UserCommand {
     /// The device that stays logged in.
     package var retainedDevice: DeviceID?
     /// Whether to also remove second factors, recovery codes, and the provider links and the email
-    /// address that the user added. Only administrators may set this.
+    /// address that the user added, and to block any other address. Only administrators may set
+    /// this.
     package var resetsFactors: Bool
 
     package init(
@@ -77,9 +78,12 @@ package struct RevokeCredentials: UserCommand {
             facts.append(decider.store(factorsRemaining(of: factors), of: userID, key))
 
             let rows = decider.rows
-            if resetsFactors, try rows[rows.keys.email(userID)]?.isChosenByUser == true {
-                let removal = EmailSet(userID: userID, row: EmailRow([], setAt: context.now))
-                facts.append(.emailSet(removal))
+            if resetsFactors, var email = try rows[rows.keys.email(userID)],
+                try email.isChosenByUser || !setsFirstPassword(in: decider, key, factors)
+            {
+                if email.isChosenByUser { email = EmailRow([], setAt: context.now) }
+                email.isBlocked = true
+                facts.append(.emailSet(EmailSet(userID: userID, row: email)))
             }
             let devices = try rows.devices(userID).map(\.deviceID).filter { $0 != retainedDevice }
             facts += try decider.remove(devices, of: userID)
@@ -97,6 +101,19 @@ package struct RevokeCredentials: UserCommand {
             }
             return .append(facts, .done)
         }
+    }
+
+    /// Returns whether the command gives an unused account its password, which is no recovery.
+    private func setsFirstPassword(
+        in decider: Decider,
+        _ key: UserKey,
+        _ factors: Factors
+    ) throws -> Bool {
+        guard passwordHash?.isEmpty == false, !factors.requiresSecondFactor,
+            let account = try decider.rows.account(userID),
+            try !decider.rows.hasSignedIn(userID, account)
+        else { return false }
+        return decider.decrypt(account.encryptedCredentials, .credentials(userID), key) == []
     }
 
     private func factorsRemaining(of factors: Factors) -> Factors {

@@ -7,7 +7,7 @@ import MatrixModel
 import Primitives
 package import Queries
 
-/// The steps with which users change their own email address.
+/// The steps with which users change their own email address, or confirm it after a recovery.
 ///
 /// An unconfirmed address exists only in its link. The link works only with a browser session of
 /// its user, so the recipient of a mistyped address cannot use it.
@@ -24,6 +24,13 @@ package struct AddressChanges: Sendable {
     /// Returns whether a user may change the address.
     package func isAllowed(for account: AccountView) throws -> Bool {
         try Mailer(accounts).isAvailable && !account.isSuspended && !account.hasManagedEmail
+    }
+
+    /// Returns the address that a recovery has blocked, if the user can confirm it now.
+    package func blockedAddress(of account: AccountView) throws -> String? {
+        guard Mailer(accounts).isAvailable, !account.isSuspended, try account.emailRow().isBlocked
+        else { return nil }
+        return try account.email()
     }
 
     /// Sends a confirmation link. To reveal no account, it does not check whether the address is free.
@@ -73,9 +80,11 @@ package struct AddressChanges: Sendable {
     package func address(in token: String, for account: AccountView) throws -> EmailAddress? {
         let prefix = try prefix(for: account)
         guard let content = accounts.oauth.links.open(token.utf8, now: gateway.time)?.content,
-            content.starts(with: prefix), try isAllowed(for: account)
+            content.starts(with: prefix)
         else { return nil }
-        return EmailAddress(String(decoding: content.dropFirst(prefix.count), as: UTF8.self))
+        let text = String(decoding: content.dropFirst(prefix.count), as: UTF8.self)
+        guard try isAllowed(for: account) || text == blockedAddress(of: account) else { return nil }
+        return EmailAddress(text)
     }
 
     /// Returns the state to which a link is bound. A new address or password revokes the link.

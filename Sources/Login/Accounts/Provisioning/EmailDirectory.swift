@@ -70,8 +70,8 @@ package struct EmailDirectory: Sendable {
             try await gateway.retryingOnConflict {
                 let current = try await entry(address)
                 if let current, current != user, try await has(current, address) {
-                    let wasChosen = try account.emailRow().isChosenByUser
-                    let undo = SetEmail(of: user, to: previous, isChosenByUser: wasChosen)
+                    var undo = SetEmail(of: user, to: previous)
+                    undo.revertsTo = try account.emailRow()
                     try await perform(.setEmail(undo), for: user)
                     throw MatrixError.emailInUse(by: current)
                 }

@@ -13,7 +13,7 @@ package struct InvitationMailer: Sendable {
         case queued
         /// An earlier email to the same address has not expired.
         case alreadySent
-        /// The account has no address, is locked or is in use.
+        /// The account has no usable address, is locked or is in use.
         case skipped
     }
 
@@ -42,27 +42,34 @@ package struct InvitationMailer: Sendable {
         again: Bool,
         makeLink: () async throws -> String?
     ) async throws -> Outcome {
-        guard account.locks.isEmpty, let text = try account.email(),
-            let address = EmailAddress(text)
-        else { return .skipped }
+        guard account.locks.isEmpty, let address = try recipient(of: account) else {
+            return .skipped
+        }
         let (user, issued) = (account.userID, IssuedCredentials(gateway.commands))
         let usesSSO = try !account.factors().identities.isEmpty
         // The marker is stored with the hashes of the user's links, and expires with its link. It
         // changes when a restore or a change of the account revokes the link.
         let timeline = gateway.reading.settings.timelineNumber
         let name = accounts.oauth.externalNames.name(
-            of: "\(user) \(text) \(account.passwordVersion) \(usesSSO) \(timeline)",
+            of: "\(user) \(address.raw) \(account.passwordVersion) \(usesSSO) \(timeline)",
             at: "invitation email"
         )
         let marker = CredentialHash(.accountLink, of: user, name.utf8)
         if !again, try await issued.hasIssued(marker) { return .alreadySent }
-        // A link must not go to an address that was replaced after the account was read.
-        guard let link = try await makeLink(), try await gateway.account(user)?.email() == text
+        // A link must not go to an address that was replaced or blocked after the account was read.
+        guard let link = try await makeLink(), let latest = try await gateway.account(user),
+            try recipient(of: latest) == address
         else { return .skipped }
         let id = again ? nil : CommandID(of: Array(name.utf8))
         try await send(link, to: address, for: user, usesSSO: usesSSO, id: id)
         try await issued.recordIssue(of: marker, until: expiry)
         return .queued
+    }
+
+    private func recipient(of account: AccountView) throws -> EmailAddress? {
+        // A recovery removes the password, so an account can await its first sign-in again.
+        guard try !account.emailRow().isBlocked, let text = try account.email() else { return nil }
+        return EmailAddress(text)
     }
 
     /// Sends the link of an invitation.

@@ -56,7 +56,7 @@ extension ResetLinks {
     ) async throws {
         guard let user = try await EmailDirectory(accounts).owner(of: address),
             let account = try await gateway.account(user), account.mayHaveCredentials,
-            try obstacle(to: .password, for: account) == nil
+            try !account.emailRow().isBlocked, try obstacle(to: .password, for: account) == nil
         else { return }
         let holder = try await RoleDirectory(gateway).holder(user)
         let links = try gateway.reading.localView().credentialHashes(.resetLink, of: user)

@@ -208,7 +208,7 @@ extension AdminCommands {
             }
             guard request.name == nil || outcomes == [.queued] else {
                 throw .badArgument(
-                    "The account has no email address, is locked or is in use. See `warbler user show`."
+                    "The account has no usable email address, is locked or is in use. See `warbler user show`."
                 )
             }
             var response = SignInLinksResponse(validDays: days, links: [])

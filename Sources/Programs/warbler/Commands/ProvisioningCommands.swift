@@ -118,7 +118,9 @@ struct UserSignInLinks: ParsableCommand {
             "Emails queued: \(emailed). Already invited: \(result.alreadyEmailed ?? 0)."
         )
         for user in result.notEmailed ?? [] {
-            Terminal.note("Skipped \(user): the account has no email address or is locked.\n")
+            Terminal.note(
+                "Skipped \(user): the account has no usable email address or is locked.\n"
+            )
         }
     }
 }

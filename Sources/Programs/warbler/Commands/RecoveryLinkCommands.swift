@@ -38,7 +38,7 @@ struct UserRecoverMFA: ParsableCommand {
 }
 
 extension NodeOptions {
-    /// Warns of a missing key backup, and of an address that an intruder may control.
+    /// Warns of a missing key backup, and names the address that the recovery blocks.
     ///
     /// - Parameter asks: Whether a terminal must confirm. A script never needs to confirm.
     func warnBeforeRecovery(of name: String, asks: Bool) throws {
@@ -46,8 +46,8 @@ extension NodeOptions {
         guard case .response(let user) = try attempt(\.userShow, .init(name: name)) else { return }
         if let address = user.summary.email {
             Terminal.note(
-                "Check that only this user can read \(address), because it can receive password "
-                    + "reset links. To change it, run `warbler user edit`.\n"
+                "After a recovery, \(address) receives no password reset links until the user "
+                    + "confirms the address in My account.\n"
             )
         }
         guard user.risksHistoryLoss else { return }

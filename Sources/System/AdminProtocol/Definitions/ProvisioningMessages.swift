@@ -106,7 +106,7 @@ package struct SignInLinksResponse: Codable, Sendable {
     /// The number of queued emails. Only a request with `send` has this field and the next two.
     package var emailed: Int64?
     package var alreadyEmailed: Int64?
-    /// The users who have no address or are locked.
+    /// The users who have no usable address or are locked.
     package var notEmailed: [String]?
     package init(validDays: Int64, links: [SignInLink]) {
         (self.validDays, self.links) = (validDays, links)

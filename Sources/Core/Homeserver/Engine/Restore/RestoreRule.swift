@@ -105,7 +105,7 @@ package enum RestoreRule: Sendable {
         /// The latest kind of a restored account is applied again if it gives less access.
         case narrowKind(AccountKindSet)
         /// An email address that changed later is removed. An address can reset the password, and
-        /// either of the two mailboxes may belong to an intruder.
+        /// either of the two mailboxes may belong to an intruder. A later block stays in effect.
         case removeChangedEmail(EmailSet)
         /// A user who is unsubscribed from the email digest in the latest state stays unsubscribed.
         case keepUnsubscription(EmailDigestSet)

@@ -20,8 +20,8 @@ struct RestoredSessions {
     private var deactivations: [UserID: Bool] = [:]
     /// The accounts whose later credentials are discarded, with the latest password version.
     private var discardedCredentials: [UserID: UInt64] = [:]
-    /// The encrypted email addresses at the restore point.
-    private var addresses: [UserID: [UInt8]] = [:]
+    /// The email addresses at the restore point, narrowed by the later changes so far.
+    private var addresses: [UserID: EmailRow] = [:]
     /// The users who have had a remote CLI login.
     private var cliUsers: Set<UserID> = []
     /// The users who have had an OpenID token.
@@ -56,7 +56,7 @@ struct RestoredSessions {
             recordKeys(of: user, id, last: try OneTimeKeyRow(Array(value)).key)
         case .email:
             guard let user = key.last(as: UserID.self) else { return }
-            addresses[user] = try EmailRow(Array(value)).ciphertext
+            addresses[user] = try EmailRow(Array(value))
         case .cliLogins:
             if let user = key.last(as: UserID.self) { cliUsers.insert(user) }
         case .openIDTokens:
@@ -109,7 +109,7 @@ struct RestoredSessions {
         case .narrowKind(let fact): accounts[fact.userID]?.kind = fact.kind
         case .lockUnlessErased(let fact): accounts[fact.userID]?.isDeactivated = true
         case .undoReactivation(let user): accounts[user]?.isDeactivated = false
-        case .removeChangedEmail(let fact): addresses[fact.userID] = fact.row.ciphertext
+        case .removeChangedEmail(let fact): addresses[fact.userID] = fact.row
         case .keepPusherRemoval, .keepUnsubscription: break
         case .revokeReplacedToken(let fact): devices[fact.userID, default: []].insert(fact.deviceID)
         case .signOut(let fact): devices[fact.userID]?.subtract(fact.deviceIDs)
@@ -172,11 +172,16 @@ struct RestoredSessions {
 
     private mutating func narrow(to latest: EmailSet) {
         let user = latest.userID
-        guard let restored = addresses[user], !restored.isEmpty, restored != latest.row.ciphertext,
-            concernsRestoredAccount(.emailSet(latest), of: user)
-        else { return }
-        let removal = EmailSet(userID: user, row: EmailRow([], setAt: latest.row.setAt))
-        revocations[.email(user)] = .emailSet(removal)
+        let restored = addresses[user] ?? .unset
+        var row = restored
+        if !row.ciphertext.isEmpty, row.ciphertext != latest.row.ciphertext {
+            row = EmailRow([], setAt: latest.row.setAt)
+        }
+        row.isBlocked = restored.isBlocked || latest.row.isBlocked
+        guard row != restored, concernsRestoredAccount(.emailSet(latest), of: user) else { return }
+        addresses[user] = row
+        revocations[.email(user)] = .emailSet(EmailSet(userID: user, row: row))
+        requiredLevel = max(requiredLevel, EmailSet.introduced)
     }
 
     private mutating func narrow(to latest: EmailDigestSet) {

@@ -12,6 +12,8 @@ import Queries
 struct EmailOptions: Sendable {
     let address: String?
     let mayChange: Bool
+    /// The address, if the user needs to confirm it after a recovery.
+    let blockedAddress: String?
     /// Nil if the user cannot receive a digest.
     let isSubscribed: Bool?
 }
@@ -26,6 +28,13 @@ extension AccountPages {
         let current: HTML =
             email.address.map { "<p><strong>\($0)</strong></p>" }
             ?? "<p class=\"empty\">\(language.t("Your account has no email address."))</p>"
+        let confirmation: HTML? = email.blockedAddress.map { address in
+            let hidden: HTML = "<input type=\"hidden\" name=\"address\" value=\"\(address)\">"
+            return """
+                <p>\(language.t("Your account was recovered, so this address receives no password reset links. Make sure that only you can read the mailbox, and then confirm the address."))</p>
+                \(form(.changeEmail, language.t("Confirm address"), hidden))
+                """
+        }
         let change: HTML =
             email.mayChange
             ? form(.changeEmail, language.t("Send confirmation link"), isQuiet: true, field)
@@ -38,7 +47,7 @@ extension AccountPages {
             """
         }
         return
-            "<h2 id=\"email\">\(language.t("Email address"))</h2>\(current)\(change)\(digest ?? "")"
+            "<h2 id=\"email\">\(language.t("Email address"))</h2>\(current)\(confirmation ?? "")\(change)\(digest ?? "")"
     }
 }
 
@@ -63,6 +72,7 @@ extension AccountCall {
         return try EmailOptions(
             address: address,
             mayChange: AddressChanges(accounts).isAllowed(for: account),
+            blockedAddress: AddressChanges(accounts).blockedAddress(of: account),
             isSubscribed: hasDigest ? account.emailDigest().isSubscribed : nil
         )
     }
@@ -74,12 +84,14 @@ extension AccountCall {
         in language: PageLanguage
     ) async throws -> String {
         let changes = AddressChanges(accounts)
-        guard try changes.isAllowed(for: owner.account) else {
+        let text = (fields["address"] ?? "").lowercased()
+        let isBlocked = try text == changes.blockedAddress(of: owner.account)
+        guard try isBlocked || changes.isAllowed(for: owner.account) else {
             throw MatrixError.forbidden(language.managedAddress)
         }
         guard let address = EmailAddress(fields["address"] ?? ""),
             MailboxAddress(address.raw) != nil,
-            try address.raw != owner.account.email()
+            try isBlocked || address.raw != owner.account.email()
         else {
             throw MatrixError.invalidParam(
                 language.t("Enter a new email address in the form name@example.org.")
@@ -87,7 +99,7 @@ extension AccountCall {
         }
         try await changes.request(address, for: owner.account, in: language)
         return language.t(
-            "A link has been sent to \(address.raw). Open it within one hour to complete the change."
+            "A link has been sent to \(address.raw). Open it within one hour to confirm the address."
         )
     }
 
@@ -142,6 +154,9 @@ extension AccountCall {
             throw MatrixError.invalidParam(
                 language.t("Another account uses this email address. Choose another address.")
             )
+        }
+        guard try address.raw != account.email() else {
+            return language.t("Your email address has been confirmed.")
         }
         notify(account.userID, .emailChanged, about: address.raw)
         return language.t("Your email address has been changed.")

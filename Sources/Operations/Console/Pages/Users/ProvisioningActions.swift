@@ -180,7 +180,7 @@ extension ConsoleAction {
                 (c.t("Already invited"), "\(c.number(result.alreadyEmailed ?? 0))")
             ]
             if let names = result.notEmailed, !names.isEmpty {
-                facts.append((c.t("Locked or without an address"), c.list(names)))
+                facts.append((c.t("Locked or without a usable address"), c.list(names)))
             }
             return .done(
                 c.t("Emails queued: \(c.number(result.emailed ?? 0))."),

@@ -64,10 +64,9 @@ extension ConsoleAction {
             )
             : c.hint(c.t("The user will need their recovery key to read old encrypted messages."))
         let mailbox: HTML? = user.summary.email.map { address in
-            c.notice(
-                .warning,
+            c.hint(
                 c.t(
-                    "Check that only this user can read \(address), because it can receive password reset links."
+                    "\(address) will receive no password reset links until the user confirms the address in My account."
                 )
             )
         }
