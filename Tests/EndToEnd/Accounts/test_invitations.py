@@ -121,6 +121,13 @@ def test_repeated_bulk_send_reaches_only_users_without_a_valid_link(context):
     assert READY in browser.follow("").body
 
 
+def test_address_that_smtp_cannot_carry_is_not_reported_as_emailed(context):
+    node = context.node(settings=SETTINGS | MailServer(context).settings).start()
+    assert cli_json(node, "user", "invite", "anna", "--email", "anna%relay@corp.example")["emailed"] is False
+    import_users(context, node, "username,email", "ben,ben..ott@corp.example")
+    assert cli_json(node, "user", "sign-in-links", "--send")["not_emailed"] == [f"@ben:{SERVER_NAME}"]
+
+
 def test_recipients_that_are_refused_with_421_delay_no_other_invitation(context):
     mail = MailServer(context)
     node = context.node(settings=SETTINGS | mail.settings).start()

@@ -1,4 +1,5 @@
 import Commands
+import Configuration
 import Credentials
 import Encryption
 import GatewayCore
@@ -111,6 +112,9 @@ package struct Mailer: Sendable {
 }
 
 extension EmailAddress {
+    /// Whether the server can send to the address. Any other address is only a login name.
+    package var isMailable: Bool { MailboxAddress(raw) != nil }
+
     /// The address without a tag after `+`, which usually does not change the mailbox.
     fileprivate var mailbox: String {
         String(raw.prefix { $0 != "+" && $0 != "@" }) + raw.drop { $0 != "@" }

@@ -194,7 +194,7 @@ extension AdminCommands {
             validDays: Int64(AccountAdministration.invitationDays)
         )
         guard let text = request.email, let address = EmailAddress(text) else { return response }
-        response.emailed = Mailer(accountService).isAvailable
+        response.emailed = Mailer(accountService).isAvailable && address.isMailable
         if response.emailed == true {
             try waiting { [accounts] in
                 try await mailer.sendInvitation(link, to: address, for: accounts.userID(name))

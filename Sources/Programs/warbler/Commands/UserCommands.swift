@@ -273,7 +273,8 @@ struct UserInvite: ParsableCommand {
         guard !node.json, case .completed(let invitation) = response else { return }
         if invitation.emailed == false {
             Terminal.note(
-                "Email is off, so send the link yourself. See `warbler guide SendEmail`.\n"
+                "Email is off or cannot reach this address, so send the link yourself. "
+                    + "See `warbler guide SendEmail`.\n"
             )
         }
         if invitation.emailed != true { Terminal.endWithQRCode(of: invitation.link) }

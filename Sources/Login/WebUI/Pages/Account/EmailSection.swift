@@ -89,8 +89,7 @@ extension AccountCall {
         guard try isBlocked || changes.isAllowed(for: owner.account) else {
             throw MatrixError.forbidden(language.managedAddress)
         }
-        guard let address = EmailAddress(fields["address"] ?? ""),
-            MailboxAddress(address.raw) != nil,
+        guard let address = EmailAddress(fields["address"] ?? ""), address.isMailable,
             try isBlocked || address.raw != owner.account.email()
         else {
             throw MatrixError.invalidParam(
