@@ -57,8 +57,7 @@ extension AccountAdministration {
                 userID: user,
                 invitedRole: role,
                 passwordVersion: row.serial,
-                creator: creator,
-                serviceToken: serviceToken,
+                creator: LinkCreator(creator, serviceToken: serviceToken, in: self),
                 email: address,
                 groups: groups
             ),
@@ -92,7 +91,7 @@ extension AccountAdministration {
             let groups = try await gateway.reading.latestGroups().groups().filter {
                 $0.source == .local && link.groups.contains($0.id)
             }
-            let event = AuditEvent("group.add", actor: link.creator, subject: user)
+            let event = AuditEvent("group.add", actor: link.creator?.userID, subject: user)
             try await AuditScope.recording(event) {
                 try await GroupAdministration(gateway).commit(
                     adding: groups.map { (user, $0) },
@@ -116,7 +115,7 @@ extension AccountAdministration {
 
     private func assignRole(of link: AccountLink) async throws {
         guard let role = link.invitedRole, role != .user, role != .owner else { return }
-        let event = AuditEvent("role.assign", actor: link.creator, subject: link.userID)
+        let event = AuditEvent("role.assign", actor: link.creator?.userID, subject: link.userID)
         try await gateway.retryingOnConflict {
             let holder = try await RoleDirectory(gateway).holder(link.userID)
             var row = holder.row
@@ -178,8 +177,7 @@ extension AccountAdministration {
                 kind: .recovery,
                 userID: recovered.userID,
                 passwordVersion: recovered.passwordVersion,
-                creator: creator,
-                serviceToken: serviceToken
+                creator: LinkCreator(creator, serviceToken: serviceToken, in: self)
             ),
             for: Self.hour
         )
@@ -333,10 +331,6 @@ extension AccountAdministration {
                 `server.public_base_url` to an https URL.
                 """
             )
-        }
-        var link = link
-        if let creator = link.creator {
-            link.creatorRevocations = try await find(creator.raw).factors().revocationCount
         }
         let end = gateway.time.adding(milliseconds: milliseconds)
         let text = link.sealed(

@@ -30,14 +30,7 @@ package struct AccountLink: Sendable, Hashable {
     /// The password version of the account that is being recovered, or the serial number of an
     /// invitation.
     package let passwordVersion: UInt64
-    /// The administrator who created the link through the remote CLI. The link works only while
-    /// that administrator is still permitted to create it.
-    package let creator: UserID?
-    /// The creator's `Factors.revocationCount`. Recovering the creator's account revokes the link.
-    package var creatorRevocations: UInt64 = 0
-    /// The ID of the service token that created the link. The link works only while that token is
-    /// valid and its role permits the link.
-    package var serviceToken: String?
+    package let creator: LinkCreator?
     /// The address that an invited account receives.
     package var email: EmailAddress?
     /// The local groups that an invited account joins.
@@ -59,11 +52,7 @@ package struct AccountLink: Sendable, Hashable {
             writer.u8(UInt8(groups.count))
             for group in groups { writer.string(group) }
         }
-        if let creator {
-            writer.string(creator)
-            writer.varint(creatorRevocations)
-            if let serviceToken { writer.string(serviceToken) }
-        }
+        creator?.encode(into: &writer)
         return codec.seal(writer.bytes, until: end, nonce: nonce)
     }
 
@@ -94,9 +83,7 @@ package struct AccountLink: Sendable, Hashable {
             userID: userID,
             invitedRole: kind == .invitation ? role : nil,
             passwordVersion: version,
-            creator: try? reader.string(),
-            creatorRevocations: (try? reader.varint()) ?? 0,
-            serviceToken: try? reader.string(),
+            creator: LinkCreator(from: &reader),
             email: email,
             groups: groups
         )

@@ -222,12 +222,11 @@ package struct AccountProvisioning: Sendable {
         }
         let holder = try await RoleDirectory(gateway).holder(user)
         try await roles.require(.manageUsers, on: holder)
-        let link = AccountLink(
+        let link = try await AccountLink(
             kind: .firstSignIn,
             userID: user,
             passwordVersion: account.passwordVersion,
-            creator: roles.actor,
-            serviceToken: serviceToken
+            creator: LinkCreator(roles.actor, serviceToken: serviceToken, in: administration)
         )
         let lifetime = UInt64(AccountAdministration.invitationDays) * millisecondsPerDay
         let text = try await administration.link(link, for: lifetime)

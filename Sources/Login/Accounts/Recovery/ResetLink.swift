@@ -19,10 +19,7 @@ package struct ResetLink: Sendable {
     package let passwordVersion: UInt64
     let roleGeneration: UInt64
     let expiresAt: WallTime
-    /// These fields have the same meaning as in `AccountLink`.
-    var creator: UserID?
-    var creatorRevocations: UInt64 = 0
-    var serviceToken: String?
+    var creator: LinkCreator?
 
     var encoded: [UInt8] {
         var writer = ByteWriter(reserving: 128)
@@ -30,9 +27,7 @@ package struct ResetLink: Sendable {
         writer.string(userID)
         writer.varint(passwordVersion)
         writer.varint(roleGeneration)
-        writer.optional(creator)
-        writer.varint(creatorRevocations)
-        writer.optional(serviceToken)
+        creator?.encode(into: &writer)
         return writer.bytes
     }
 }
@@ -47,9 +42,7 @@ extension ResetLink {
         userID = try reader.string()
         passwordVersion = try reader.varint()
         roleGeneration = try reader.varint()
-        creator = try reader.optionalString()
-        creatorRevocations = try reader.varint()
-        serviceToken = try reader.optionalString()
+        creator = LinkCreator(from: &reader)
         try reader.expectEnd()
     }
 }

@@ -31,11 +31,7 @@ package struct ResetLinks: Sendable {
             throw MatrixError.invalidParam("\(user) \(reason)")
         }
         var link = try await newLink(kind, for: account, RoleDirectory(gateway).holder(user))
-        if let creator = roles.actor {
-            (link.creator, link.serviceToken) = (creator, serviceToken)
-            link.creatorRevocations = try await administration.find(creator.raw).factors()
-                .revocationCount
-        }
+        link.creator = try await .init(roles.actor, serviceToken: serviceToken, in: administration)
         try await roles.provisioning(user, by: .supportUsers, isNew: false) {}
         let token = try await issue(link)
         await accounts.sendSecurityNotice(user, .resetLinkMade)
@@ -64,18 +60,10 @@ package struct ResetLinks: Sendable {
             try await issued.hasIssued(CredentialHash(.resetLink, of: link.userID, token.utf8))
         else { return nil }
         let subject = try await RoleDirectory(gateway).holder(link.userID)
-        guard subject.row.roleGeneration == link.roleGeneration else { return nil }
-        if let creator = link.creator {
-            guard
-                let holder = try await accounts.linkCreator(
-                    creator,
-                    revocations: link.creatorRevocations,
-                    serviceToken: link.serviceToken
-                ),
-                Access.decide(.remoteCLI(holder), .supportUsers, on: subject, giving: nil).outcome
-                    == .yes
-            else { return nil }
-        }
+        guard subject.row.roleGeneration == link.roleGeneration,
+            try await link.creator?.isPermitted(.supportUsers, on: link.userID, in: accounts)
+                ?? true
+        else { return nil }
         return (link, account)
     }
 

@@ -149,23 +149,13 @@ extension AccountCall {
                 try LoginRules(gateway).mayResetPassword(of: account)
             else { return nil }
         }
-        if let creator = link.creator {
-            guard
-                let holder = try await accounts.linkCreator(
-                    creator,
-                    revocations: link.creatorRevocations,
-                    serviceToken: link.serviceToken
-                )
-            else { return nil }
-            let decision = try await Access.decide(
-                .remoteCLI(holder),
-                link.kind == .recovery ? .supportUsers : .manageUsers,
-                on: RoleDirectory(gateway).holder(link.userID),
-                giving: link.invitedRole
-            )
-            guard decision.outcome == .yes else { return nil }
-        }
-        return link
+        let isPermitted = try await link.creator?.isPermitted(
+            link.kind == .recovery ? .supportUsers : .manageUsers,
+            on: link.userID,
+            giving: link.invitedRole,
+            in: accounts
+        )
+        return isPermitted == false ? nil : link
     }
 
     fileprivate func redeem(
