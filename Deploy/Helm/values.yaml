@@ -102,6 +102,7 @@ restore:
   # To change them after the restore, also delete the volume of pod 0.
   options: []
 
+# The node sizes its threads and caches from `limits`, or without them from the host (`warbler guide Resources`).
 resources:
   requests:
     cpu: 250m

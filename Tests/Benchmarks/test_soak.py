@@ -39,7 +39,11 @@ def test_working_day_soak_loses_nothing(context, load_generators):
     settings = SETTINGS | {
         "testing": {"snapshot_interval_seconds": max(1, seconds // 6)},
         # With the default sizes, these buffers would fill for most of the hour and hide a leak.
-        "storage": dict.fromkeys(("cache_bytes", "log_write_buffer_bytes", "state_write_buffer_bytes"), 16 * MIB),
+        "storage": {
+            "cache_budget_bytes": 96 * MIB,
+            "log_write_buffer_bytes": 16 * MIB,
+            "state_write_buffer_bytes": 16 * MIB,
+        },
     }
     cluster = Cluster(context, 3, settings)
     # A restart would hide a leak, so one node is never killed.

@@ -339,8 +339,10 @@ Status OpenStore(const wdb_options& options, wdb* store) {
     store->owned_env = rocksdb::NewCompositeEnv(CompactionGuard::Wrap(files));
     store->env = store->owned_env.get();
     store->compaction_guard = std::make_shared<CompactionGuard>();
-    // Two shard bits at 32 MiB. With more shards, none would be large enough for one big block.
-    store->cache = rocksdb::NewLRUCache(std::max<uint64_t>(options.cache_bytes, 1 << 20), 2);
+    // Each shard has its own lock, but must be large enough for big blocks.
+    int shard_bits = 2;
+    while (shard_bits < 6 && options.cache_bytes >> shard_bits >= 32 << 20) shard_bits++;
+    store->cache = rocksdb::NewLRUCache(std::max<uint64_t>(options.cache_bytes, 1 << 20), shard_bits);
     store->statistics = rocksdb::CreateDBStatistics();
     store->statistics->set_stats_level(rocksdb::StatsLevel::kExceptHistogramOrTimers);
     store->error_listener = std::make_shared<BackgroundErrorListener>(store->callbacks);

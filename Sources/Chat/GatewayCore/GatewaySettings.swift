@@ -63,7 +63,7 @@ package struct GatewaySettings: Sendable {
     /// The maximum number of requests on the request threads, including waiting ones. Further
     /// requests receive status 503.
     package var requestsMax = 4_096
-    package var sessionsCachedMax = 100_000
+    package var sessionsCachedMax: Int
     /// The time for which a cached session is trusted without contact with its account's partition.
     package var accountContact: TokenFreshnessLimits
     /// The time for which a command is retried under its ID before the client receives an error.
@@ -81,6 +81,7 @@ package struct GatewaySettings: Sendable {
         limits = configuration.limits
         calls = configuration.calls
         media = configuration.media
+        sessionsCachedMax = CacheBudget(configuration).entries(for: .sessions, bytesEach: 200)
         isMCPEnabled = configuration.mcp.isEnabled
         rates = isBench ? .unlimited : Rates(configuration)
         configuredPolicies = Policies(configuration)

@@ -18,7 +18,7 @@ package final class MediaLibrary: Sendable {
     private let isQuorum: @Sendable (PartitionID, Set<NodeID>) -> Bool
     private let hasSpace: @Sendable () -> Bool
 
-    private static let threads = 4
+    private static let threads = max(4, ProcessResources.cores / 2)
 
     /// Creates the library of a cluster node.
     ///
@@ -37,7 +37,7 @@ package final class MediaLibrary: Sendable {
         self.thumbnails = thumbnails
         self.isQuorum = isQuorum
         self.hasSpace = hasSpace
-        pool = WorkerPool(threads: Self.threads)
+        pool = WorkerPool(name: "files", threads: Self.threads)
     }
 
     /// Creates the library of a single-node server.

@@ -30,7 +30,7 @@ package final class SharedJobs<Key: Hashable & Sendable, Outcome: Sendable>: Sen
     package init(threads: Int, waitingMax: Int, perUserMax: Int, niceness: Int32 = 0) {
         self.waitingMax = waitingMax
         self.perUserMax = perUserMax
-        let pool = WorkerPool(threads: threads, niceness: niceness)
+        let pool = WorkerPool(name: "previews", threads: threads, niceness: niceness)
         self.pool = pool
         // After the pool has stopped, a job runs inline and only resumes its waiters with nil.
         fairQueue = FairQueue(on: { job in if !pool.submit(job) { job() } })

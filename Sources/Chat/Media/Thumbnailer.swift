@@ -33,7 +33,7 @@ package final class Thumbnailer: Sendable {
 
     package let status: Status
 
-    private static let threads = 2
+    private static let threads = ProcessResources.threads(forJobsOfBytes: 1 << 30)
     private static let waitingMax = 500
     private static let perUserMax = 100
     private static let cacheBytesMax = 1 << 30

@@ -11,13 +11,14 @@ final class DecryptedCaches: Sendable {
     let recentRooms = RecentRoomCache()
     let initialSyncRooms: InitialSyncRoomCache
     let histories: RoomHistoryCache
-    let sortKeys = RoomSortKeyCache()
+    let sortKeys: RoomSortKeyCache
     let roomConfigurations = RoomSyncConfigurationCache()
     let slidingRequests = SlidingRequestCache()
 
     init(
         renderer: EventRenderer,
         accounts: AccountCache,
+        sortKeys: RoomSortKeyCache,
         unread: UnreadCounter,
         directory: DirectoryCache,
         initialSyncRooms: InitialSyncRoomCache,
@@ -25,6 +26,7 @@ final class DecryptedCaches: Sendable {
     ) {
         self.renderer = renderer
         self.accounts = accounts
+        self.sortKeys = sortKeys
         self.unread = unread
         self.directory = directory
         self.initialSyncRooms = initialSyncRooms

@@ -1,4 +1,5 @@
 package import ChangeFeeds
+import Configuration
 package import Homeserver
 import KeyValue
 package import MatrixModel
@@ -96,18 +97,25 @@ package final class ReadService: Sendable {
         let caches = DecryptedCaches(
             renderer: EventRenderer(
                 decryptor: EventDecryptor(keys: keys),
-                cacheBytes: settings.cacheBytes,
+                cacheBytes: settings.caches.bytes(for: .events),
                 failed: failed
             ),
-            accounts: AccountCache(max: settings.accountsMax),
+            accounts: AccountCache(bytes: settings.caches.bytes(for: .accounts)),
+            sortKeys: RoomSortKeyCache(
+                max: settings.caches.entries(for: .roomSortKeys, bytesEach: 96)
+            ),
             unread: UnreadCounter(settings),
             directory: DirectoryCache(bytes: settings.directoryBytes),
-            initialSyncRooms: InitialSyncRoomCache(bytes: settings.initialSyncCacheBytes),
+            initialSyncRooms: InitialSyncRoomCache(
+                bytes: settings.caches.bytes(for: .initialSyncs)
+            ),
             histories: RoomHistoryCache(bytes: settings.historyBytes)
         )
         self.caches = caches
         syncMemory = SyncMemory(settings)
-        roomAccessCache = RoomAccessCache(max: settings.roomAccessEntriesMax)
+        roomAccessCache = RoomAccessCache(
+            max: settings.caches.entries(for: .roomAccess, bytesEach: 768)
+        )
         // The reference is weak to avoid a retain cycle between the node and its readers.
         feed.observe { [weak caches] change in
             switch change {

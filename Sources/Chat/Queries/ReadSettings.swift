@@ -5,13 +5,10 @@ package struct ReadSettings: Sendable {
     package var serverName: String
     /// The cluster's timeline. A token from another timeline results in an initial sync.
     package var timelineNumber: UInt64
-    /// The value of `storage.cache_bytes`. The caches that grow with the number of messages are
-    /// sized in proportion to it.
-    package var storageCacheBytes: Int
-    /// A value for `historyBytes` that does not depend on `storageCacheBytes`, for tests.
+    /// A value for `historyBytes` that does not depend on `caches`, for tests.
     package var historyBytesOverride: Int?
     /// The sizes of the caches.
-    package var caches = CacheBudget()
+    package var caches: CacheBudget
     /// The default number of timeline events per room in an initial sync.
     package var firstTimelineEvents = 20
     /// The default number of timeline events per room in an incremental sync.
@@ -36,46 +33,35 @@ package struct ReadSettings: Sendable {
     package var publicRoomsMax: Int
     /// The size of the room directory cache.
     package var directoryBytes = 16 << 20
-    /// The size of the cache of the room sections that initial syncs share.
-    package var initialSyncCacheBytes = 24 << 20
     /// The languages whose inflected forms a message search finds.
     package var searchLanguages: [String]
     /// The work of one search request, in scanned events. `SearchWork` defines the other costs.
     package var searchWorkMax: Int
     package var aliasesMax = 100
-    /// The number of users whose memberships and push rules are cached. Every sync needs them, so
-    /// one generation of the cache, which is half of this number, must hold all connected users.
-    package var accountsMax = 32_768
-    /// The number of user and room pairs whose history visibility is cached.
-    package var roomAccessEntriesMax = 4_096
-    /// The number of user and room pairs whose unread counts are cached.
-    package var unreadMax = 131_072
 
     package init(
         serverName: String,
         timelineNumber: UInt64,
-        configuration: Configuration = Configuration()
+        configuration: Configuration = Configuration(),
+        caches: CacheBudget = CacheBudget()
     ) {
         self.serverName = serverName
         self.timelineNumber = timelineNumber
         pageEventsMax = configuration.limits.pageItems
         publicRoomsMax = min(500, configuration.limits.pageItems)
-        storageCacheBytes = configuration.storage.cacheBytes
+        self.caches = caches
         searchLanguages = configuration.search.languages
         searchWorkMax = configuration.testing.searchWorkLimit
     }
 
-    /// The size of the cache of decrypted events.
-    package var cacheBytes: Int { storageCacheBytes / 2 }
-
     /// The size of the cache of recently read history. It shares most of its events with the event
     /// cache.
-    package var historyBytes: Int { historyBytesOverride ?? storageCacheBytes / 8 * 3 }
+    package var historyBytes: Int { historyBytesOverride ?? caches.bytes(for: .history) }
 
-    /// The size of each of the two caches for push rule evaluation: parsed events and room contexts.
-    package var pushCacheBytes: Int {
+    /// Returns the size of a cache for push rule evaluation: parsed events or room contexts.
+    func pushCacheBytes(for share: CacheBudget.Share) -> Int {
         // A smaller cache would refuse an event of the maximum size, and every member of its room
         // would parse that event again.
-        max(4 << 20, storageCacheBytes / 4)
+        max(4 << 20, caches.bytes(for: share))
     }
 }

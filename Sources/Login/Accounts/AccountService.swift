@@ -4,6 +4,7 @@ package import Credentials
 import Encryption
 package import GatewayCore
 package import IdentityProviders
+import Platform
 import Queries
 import Synchronization
 
@@ -50,7 +51,8 @@ package final class AccountService: Sendable {
         networks = NetworkHasher(key: node.permanentKey)
         notices = Mutex(NoticeQueue(interval: settings.noticeIntervalMilliseconds))
         passwords = PasswordHasher(
-            threads: settings.passwords.concurrentHashes,
+            threads: settings.passwords.concurrentHashes
+                ?? ProcessResources.threads(forJobsOfBytes: settings.passwords.memoryBytes),
             waitingMax: settings.passwords.waitingHashes,
             cost: settings.passwordCost,
             pepper: node.pepper,

@@ -43,7 +43,7 @@ package final class EgressClient: Sendable {
     /// The threads for DNS lookups, which block.
     private let resolverPool: WorkerPool
     /// A separate thread for names that were slow to resolve, so that they delay only each other.
-    private let slowResolverPool = WorkerPool(threads: 1, waitingMax: 1_024)
+    private let slowResolverPool = WorkerPool(name: "dns", threads: 1, waitingMax: 1_024)
     private let dnsCache = Mutex<[ByteString: DNSCacheEntry]>([:])
 
     private struct DNSCacheEntry {
@@ -63,7 +63,7 @@ package final class EgressClient: Sendable {
 
     package init(_ settings: Settings) {
         self.settings = settings
-        resolverPool = WorkerPool(threads: settings.resolverThreads, waitingMax: 1_024)
+        resolverPool = WorkerPool(name: "dns", threads: settings.resolverThreads, waitingMax: 1_024)
     }
 
     private func context(verifiesHost: Bool) throws -> NIOSSLContext {

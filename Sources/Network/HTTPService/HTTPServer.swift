@@ -49,7 +49,7 @@ package final class HTTPServer: Sendable {
         certificates = try tls.map { try TLSCertificates($0) }
         var settings = settings
         settings.limits.connections = DescriptorLimit.connectionsMax(
-            wanted: settings.limits.connections
+            wanted: settings.limits.connectionsMax
         )
         service = ServiceCore(
             settings: settings,
@@ -142,6 +142,9 @@ package final class HTTPServer: Sendable {
         loops.stop()
         try? await group.shutdownGracefully()
     }
+
+    /// The settings in effect, in which the open file limit has capped the connections.
+    package var settings: HTTPSettings { service.settings }
 
     /// The limiter that admits the connections of all listeners.
     package var connectionLimiter: ConnectionLimiter { service.connectionLimiter }

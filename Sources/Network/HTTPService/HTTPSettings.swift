@@ -1,4 +1,5 @@
 package import Configuration
+import Platform
 package import Primitives
 
 /// The limits and timeouts of the HTTP server. Limits are inclusive: a request exactly at a limit
@@ -57,7 +58,7 @@ package struct HTTPSettings: Sendable {
     package var virtualHost: (name: String, router: Router<HTTPRoute>)?
 
     /// The number of event loop threads.
-    package var eventLoops = 2
+    package var eventLoops = max(2, ProcessResources.cores / 2)
     package var listenBacklog = 1024
     /// The resolution of all timeouts.
     package var tickMilliseconds = 250

@@ -55,7 +55,7 @@ package final class StaticFiles: Sendable {
 
     private let directory: String
     private let requiresIndex: Bool
-    private let pool = WorkerPool(threads: 1, waitingMax: 32_768)
+    private let pool = WorkerPool(name: "web-files", threads: 1, waitingMax: 32_768)
 
     /// - Parameter requiresIndex: Whether to serve nothing unless the directory has an `index.html`,
     ///   so that a mistyped setting does not publish other files.

@@ -30,6 +30,7 @@ package final class SearchIndexService: @unchecked Sendable {
     private let disk: DiskReserve
     private let logger: Logger
     private let path: String
+    private let cacheBytes: Int
     private let writer: SearchIndexWriter?
     private var store: RocksKeyValueStore?
     /// The data key epoch that all files of the open store use, or nil if it is not known.
@@ -47,6 +48,7 @@ package final class SearchIndexService: @unchecked Sendable {
         _ metrics: Metrics,
         _ logger: Logger
     ) {
+        cacheBytes = CacheBudget(configuration).bytes(for: .searchBlocks)
         self.files = files
         self.disk = disk
         self.logger = logger
@@ -132,8 +134,7 @@ package final class SearchIndexService: @unchecked Sendable {
             durability: .noWAL,
             encryption: files.encryption
         )
-        // This holds the blocks of more than a million messages, and only searches fill it.
-        options.cacheBytes = 64 << 20
+        options.cacheBytes = cacheBytes
         options.writeBufferBytes = 4 << 20
         options.maxOpenFiles = 64
         let opened = try RocksKeyValueStore(options)

@@ -87,7 +87,8 @@ extension Service {
             settings: ReadSettings(
                 serverName: configuration.server.name,
                 timelineNumber: node.timeline.number,
-                configuration: configuration
+                configuration: configuration,
+                caches: CacheBudget(configuration)
             ),
             feed: feed,
             presence: configuration.server.presence

@@ -52,7 +52,7 @@ final class Service: Sendable {
     let replicator = Shared<BlobReplicator?>(nil)
     let reread: @Sendable () throws -> Configuration
     /// The number of threads that read the store. They block on the disk, not on each other.
-    private static let requestThreads = 4
+    private static var requestThreads: Int { max(4, ProcessResources.cores) }
     /// The largest lag of the system clock, in milliseconds, that is not logged. Small adjustments
     /// are routine.
     private static let timeBehindMax: UInt64 = 10_000
@@ -72,6 +72,7 @@ final class Service: Sendable {
             let tags = PageLanguage.allCases.map(\.rawValue).joined(separator: ", ")
             throw StartFailure(.config, "`email.language` must be one of \(tags).")
         }
+        if let cores = configuration.server.cores { ProcessResources.cores = cores }
         self.configuration = configuration
         self.mode = mode
         self.reread = reread
@@ -126,9 +127,25 @@ final class Service: Sendable {
             try SeedBootstrap(configuration, mode, health, logger).run(reread: reread)
         }
         let (frontend, admin) = try listeners ?? listen(signals)
+        logSizes(of: frontend.server.settings)
         let files = try openFiles()
         notifier.reportStarted()
         try serve(files, frontend, admin, signals)
+    }
+
+    private func logSizes(of http: HTTPSettings) {
+        logger.log(
+            .info,
+            "resource limits",
+            [
+                .cores: LogValue(ProcessResources.cores),
+                .requestThreads: LogValue(Self.requestThreads),
+                .eventLoops: LogValue(http.eventLoops),
+                .memoryBytes: LogValue(ProcessResources.memoryBytes),
+                .cacheBytes: LogValue(CacheBudget(configuration).totalBytes),
+                .connections: LogValue(http.limits.connectionsMax),
+            ]
+        )
     }
 
     /// Logs an error from which the node cannot recover, and ends the process.
@@ -214,6 +231,7 @@ final class Service: Sendable {
         let previewer = try URLPreviewer.start(configuration, EgressPolicy(configuration.outbound))
         // The gateway's request threads, which also run woken sync requests.
         let pool = WorkerPool(
+            name: "request",
             threads: Self.requestThreads,
             batchScope: HTTPServer.batchingResponses
         )

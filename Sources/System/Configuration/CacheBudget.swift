@@ -1,3 +1,5 @@
+import Platform
+
 /// The memory for all of a node's caches that grow with its users, rooms or messages.
 ///
 /// Each cache has a fixed share. A share is a limit, not a reservation, so a node with few users
@@ -13,15 +15,16 @@ package struct CacheBudget: Sendable, Equatable {
         fileprivate var percent: Int {
             switch self {
             // This is the only cache with an entry for each room of each user.
-            case .unreadCounts: 28
-            case .stateBlocks, .accounts: 12
+            case .unreadCounts: 26
+            case .stateBlocks: 17
+            case .accounts: 12
             case .rooms: 9
             case .lastResponses: 8
             case .events: 6
-            case .initialSyncs, .searchBlocks: 4
-            case .history, .sessions, .pushRooms: 3
-            case .pushEvents, .defaultNotifications, .filters: 2
-            case .roomSortKeys, .roomAccess: 1
+            case .searchBlocks, .initialSyncs: 4
+            case .history: 3
+            case .sessions, .pushRooms, .defaultNotifications, .filters: 2
+            case .pushEvents, .roomSortKeys, .roomAccess: 1
             }
         }
     }
@@ -32,6 +35,13 @@ package struct CacheBudget: Sendable, Equatable {
     ///
     /// The upper limit exists because messages eventually fill a cache of any size.
     package init(memoryBytes: Int = 1 << 30) { totalBytes = min(memoryBytes / 8 * 3, 1 << 30) }
+
+    /// Creates the configured budget, or the default one for this process.
+    package init(_ configuration: Configuration) {
+        totalBytes =
+            configuration.storage.cacheBudgetBytes
+            ?? Self(memoryBytes: ProcessResources.memoryBytes).totalBytes
+    }
 
     package init(totalBytes: Int) { self.totalBytes = totalBytes }
 

@@ -26,6 +26,11 @@ extension Configuration {
         var shared = ConfigurationSchema.settings.filter { path, _ in
             names.contains(path) || sections.contains { path.hasPrefix($0) }
         }.mapValues { $0.show(self) }
+        // These settings depend on the size of each machine.
+        for name in [
+            "limits.connections", "limits.connections_per_trusted_address",
+            "passwords.max_concurrent_hashes",
+        ] { shared[name] = nil }
         let providers = ConfigurationSchema.openIDProviders
         for entry in openIDProviders.indices {
             // The location of a secret may differ between nodes.

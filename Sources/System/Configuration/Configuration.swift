@@ -1,3 +1,4 @@
+import Platform
 package import Primitives
 
 /// All settings of a node, with their defaults.
@@ -68,6 +69,8 @@ package struct Configuration: Sendable, Equatable {
         package var notices = true
         package var emailDigest = DigestPolicy.withoutText
         package var shutdownGraceSeconds = 20
+        /// Replaces the detected value of `ProcessResources.cores`.
+        package var cores: Int?
     }
 
     /// The content of the email digest, from the weakest to the strictest choice.
@@ -185,7 +188,10 @@ package struct Configuration: Sendable, Equatable {
 
     /// The sizes of the database buffers and the disk space reserves.
     package struct Storage: Sendable, Equatable {
-        package var cacheBytes = 64 << 20
+        /// The total of `CacheBudget`. Nil derives it from the available memory.
+        package var cacheBudgetBytes: Int?
+        /// Replaces the share of the budget for the blocks of the state store.
+        package var cacheBytes: Int?
         package var logWriteBufferBytes = 64 << 20
         package var stateWriteBufferBytes = 64 << 20
         package var reserveLowBytes = 1 << 30
@@ -197,7 +203,7 @@ package struct Configuration: Sendable, Equatable {
         package var charactersMin = 8
         package var memoryBytes = 19 << 20
         package var passes = 2
-        package var concurrentHashes = 2
+        package var concurrentHashes: Int?
         package var waitingHashes = 256
     }
 
@@ -214,9 +220,10 @@ package struct Configuration: Sendable, Equatable {
         package var bodyBytesPerSecond = 1 << 10
         package var bodyGraceSeconds = 5
         package var idleSeconds = 75
-        package var connections = 20_000
+        /// Nil derives the limit from the available memory. See `connectionsMax`.
+        package var connections: Int?
         package var connectionsPerAddress = 200
-        package var connectionsPerTrustedAddress = 20_000
+        package var connectionsPerTrustedAddress = 1_000_000
         package var http2Streams = 100
         package var http2ResetsPer10Seconds = 200
         package var longPollsPerDevice = 2
@@ -233,6 +240,15 @@ package struct Configuration: Sendable, Equatable {
         package var megabytesPerUserPerDay = 1_024
         package var unknownNetworkLoginsPerUserPerDay = 50
         package var pushGlobCharacters = 256
+
+        /// The lowest default of `connections`.
+        package static let defaultConnectionsMin = 20_000
+
+        /// The configured connection limit, or the default one for this process.
+        package var connectionsMax: Int {
+            connections
+                ?? max(Self.defaultConnectionsMin, ProcessResources.memoryBytes / (64 << 10))
+        }
     }
 
     /// The external servers for voice and video calls.
@@ -305,7 +321,6 @@ package struct Configuration: Sendable, Equatable {
         server.notices = false
         limits.connections = 1_000_000
         limits.connectionsPerAddress = 1_000_000
-        limits.connectionsPerTrustedAddress = 1_000_000
         limits.longPollsPerDevice = 1_000_000
         limits.longPollsPerUser = 1_000_000
         limits.devicesPerUser = 1_000_000

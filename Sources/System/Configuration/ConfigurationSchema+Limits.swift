@@ -99,14 +99,15 @@ extension ConfigurationSchema {
                 1...86_400,
                 "The time after which the server closes a connection that has no active request."
             ),
-            .integer(
+            .optionalInteger(
                 "limits.connections",
                 \.limits.connections,
                 10...1_000_000,
                 """
                 The maximum number of open client connections on this node. The node closes
                 further connections. The effective limit is at most three quarters of the open
-                file limit of the process.
+                file limit of the process. With null, the node allows one connection for every
+                64 KiB of memory, and at least 20,000.
                 """
             ),
             .integer(

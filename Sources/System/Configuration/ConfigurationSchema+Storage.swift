@@ -173,14 +173,24 @@ extension ConfigurationSchema {
         name: "storage",
         documentation: "Memory use of the databases, and protection against a full disk.",
         settings: [
-            .bytes(
+            .optionalBytes(
+                "storage.cache_budget_bytes",
+                \.storage.cacheBudgetBytes,
+                1 << 20...1 << 40,
+                """
+                The memory budget for the caches of database blocks, messages, rooms, accounts and
+                unread counts. The caches use this memory only as they fill. With null, the budget
+                is three eighths of the memory of the machine or container, and at most 1 GiB
+                (`warbler guide Resources`).
+                """
+            ),
+            .optionalBytes(
                 "storage.cache_bytes",
                 \.storage.cacheBytes,
                 1 << 20...1 << 40,
                 """
-                The size of the in-memory cache for database blocks that were read from disk. The
-                caches of decrypted messages grow and shrink with this setting. Together, they use
-                about 1.4 times this size in addition.
+                The size of the cache for database blocks that were read from disk. With null, this
+                cache receives its share of `cache_budget_bytes`.
                 """
             ),
             .bytes(

@@ -280,6 +280,16 @@ package enum ConfigurationSchema {
                 0, the node does not wait.
                 """
             ),
+            .optionalInteger(
+                "server.cores",
+                \.server.cores,
+                1...256,
+                """
+                The number of CPU cores for which the node sizes its thread pools. With null, the
+                node uses its CPU affinity and the CPU quota of its container or service, up to 64
+                cores (`warbler guide Resources`).
+                """
+            ),
         ]
     )
 
@@ -414,14 +424,15 @@ package enum ConfigurationSchema {
                 crack, but makes logins slower.
                 """
             ),
-            .integer(
+            .optionalInteger(
                 "passwords.max_concurrent_hashes",
                 \.passwords.concurrentHashes,
                 1...64,
                 """
                 The maximum number of password hashes that the node computes at the same time.
                 Each hash uses one CPU core and `argon2_memory_bytes` of memory. On a machine with
-                several cores, one core is always left for other work.
+                several cores, one core is always left for other work. With null, the limit is half
+                of the cores, and at least 2.
                 """
             ),
             .integer(

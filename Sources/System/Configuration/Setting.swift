@@ -78,16 +78,37 @@ package struct Setting<Root: Sendable>: Sendable {
         _ documentation: String
     ) -> Setting {
         Setting(path: path, documentation: documentation) { root, raw throws(SettingProblem) in
-            let text = try scalar(raw, wanted: "a size")
-            guard let count = ByteCount.parse(text) else {
-                throw SettingProblem(
-                    message: "must be a size such as 65536, 64 KiB, 1 MiB or 2 GiB, not \"\(text)\""
-                )
-            }
-            root[keyPath: field] = try checked(count, range, ByteCount.text)
+            root[keyPath: field] = try parseBytes(raw, in: range)
         } show: {
             ByteCount.text($0[keyPath: field])
         }
+    }
+
+    /// Returns a setting like `optionalInteger` for a size.
+    static func optionalBytes(
+        _ path: String,
+        _ field: Field<Int?>,
+        _ range: ClosedRange<Int>,
+        _ documentation: String
+    ) -> Setting {
+        Setting(path: path, documentation: documentation) { root, raw throws(SettingProblem) in
+            root[keyPath: field] = raw == .null ? nil : try parseBytes(raw, in: range)
+        } show: {
+            $0[keyPath: field].map(ByteCount.text) ?? "null"
+        }
+    }
+
+    private static func parseBytes(
+        _ raw: RawValue,
+        in range: ClosedRange<Int>
+    ) throws(SettingProblem) -> Int {
+        let text = try scalar(raw, wanted: "a size")
+        guard let count = ByteCount.parse(text) else {
+            throw SettingProblem(
+                message: "must be a size such as 65536, 64 KiB, 1 MiB or 2 GiB, not \"\(text)\""
+            )
+        }
+        return try checked(count, range, ByteCount.text)
     }
 
     static func number(

@@ -10,6 +10,11 @@ package enum LogKey: String, Sendable, CaseIterable {
     case address, bytes, code, command, count, epoch, file, from, index, level, limit
     case method, name, node, partition, pid, port, reason, records, replica, request, role, route
     case source, state, status, target, term, to, version
+    case cores, connections
+    case requestThreads = "request_threads"
+    case eventLoops = "event_loops"
+    case memoryBytes = "memory_bytes"
+    case cacheBytes = "cache_budget_bytes"
     case duration = "duration_ms"
     case stages = "stages_ms"
     case notBefore = "not_before"

@@ -10,7 +10,13 @@ package final class DedicatedThread: @unchecked Sendable {
     private let body: @Sendable () -> Void
     private let isJoined = Mutex(false)
 
-    package init(_ body: @escaping @Sendable () -> Void) { self.body = body }
+    /// - Parameter name: The name that `top -H` shows after `wbl-`. Linux keeps 11 bytes of it.
+    package init(name: String = "task", _ body: @escaping @Sendable () -> Void) {
+        self.body = {
+            setThreadName("wbl-" + name)
+            body()
+        }
+    }
 
     /// Starts the thread. The caller must then call `join` or `detach`.
     package func start() {
@@ -41,6 +47,14 @@ package final class DedicatedThread: @unchecked Sendable {
     package func detach() { pthread_detach(handle) }
 }
 
+/// Names the calling thread if `/proc` is available. Swift cannot import `pthread_setname_np`.
+private func setThreadName(_ name: String) {
+    let descriptor = open("/proc/thread-self/comm", O_WRONLY | O_CLOEXEC)
+    guard descriptor >= 0 else { return }
+    _ = write(descriptor, name, name.utf8.count)
+    close(descriptor)
+}
+
 /// Sets the nice value of the calling thread only, up to 19.
 package func lowerThreadPriority(by niceness: Int32) {
     setpriority(__priority_which_t(PRIO_PROCESS.rawValue), 0, niceness)
@@ -49,11 +63,12 @@ package func lowerThreadPriority(by niceness: Int32) {
 /// A holder for a thread that its owner starts after initialisation, or never.
 package final class DeferredThread: Sendable {
     private let thread = Mutex<DedicatedThread?>(nil)
+    private let name: String
 
-    package init() {}
+    package init(name: String) { self.name = name }
 
     package func start(_ body: @escaping @Sendable () -> Void) {
-        let thread = DedicatedThread(body)
+        let thread = DedicatedThread(name: name, body)
         self.thread.withLock { $0 = thread }
         thread.start()
     }

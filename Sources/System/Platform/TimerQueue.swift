@@ -9,7 +9,7 @@ package final class TimerQueue: Sendable {
     private let wakeSignal = WakeSignal()
 
     package init() {
-        let thread = DedicatedThread { [self] in run() }
+        let thread = DedicatedThread(name: "timers") { [self] in run() }
         thread.start()
         thread.detach()
     }

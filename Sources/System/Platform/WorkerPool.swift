@@ -45,6 +45,7 @@ package final class WorkerPool: Sendable {
     /// - Parameter batchScope: Wraps each slice of a batch, so that the output of its jobs can be
     ///   sent together.
     package init(
+        name: String = "worker",
         threads: Int,
         waitingMax: Int = .max,
         niceness: Int32 = 0,
@@ -56,7 +57,7 @@ package final class WorkerPool: Sendable {
         self.niceness = niceness
         self.batchScope = batchScope
         for _ in 0..<threads {
-            let thread = DedicatedThread { [self] in run() }
+            let thread = DedicatedThread(name: name) { [self] in run() }
             thread.start()
             thread.detach()
         }
@@ -167,6 +168,3 @@ package final class Semaphore: @unchecked Sendable {
         semaphore_wait_until(raw, deadline.nanoseconds) != 0
     }
 }
-
-/// The number of online processors.
-package var processorCount: Int { max(1, sysconf(Int32(_SC_NPROCESSORS_ONLN))) }

@@ -176,7 +176,7 @@ class Walk:
 @pytest.mark.long_timeout(1800)
 def test_bad_input_to_every_route_causes_no_server_error(context):
     # Use small buffers, so that buffered writes do not look like memory growth.
-    small = {"cache_bytes": 4 << 20, "log_write_buffer_bytes": 2 << 20}
+    small = {"cache_budget_bytes": 24 << 20, "log_write_buffer_bytes": 2 << 20}
     settings = {
         "limits": {"long_poll_timeout_seconds": 1},
         "storage": {**small, "state_write_buffer_bytes": 2 << 20},

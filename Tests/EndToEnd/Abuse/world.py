@@ -15,7 +15,7 @@ SETTINGS = {
     "detection": None,
     "passwords": None,
     "storage": {
-        "cache_bytes": 8 << 20,
+        "cache_budget_bytes": 48 << 20,
         "log_write_buffer_bytes": 8 << 20,
         "state_write_buffer_bytes": 8 << 20,
         "reserve_low_bytes": 0,

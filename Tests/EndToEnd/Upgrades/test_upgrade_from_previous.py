@@ -119,6 +119,8 @@ def test_integrations_are_refused_until_the_upgrade_from_the_previous_release_is
         # The release keeps the row layout, so Raft snapshots continue.
         wait_for_upgrade(cluster, state=state, feature_level=1, rollback_possible=True, snapshots_paused=False)
         assert "cluster-settings" not in check_ids(run_doctor(node))
+        # Node c runs the previous release for the longest time.
+        assert "on this node" not in str(cluster.status(c)["config_differences"])
         _check_integrations_are_refused(context, node, room, model)
 
     for node in reversed(nodes):

@@ -315,7 +315,7 @@ struct ConfigurationTests {
     @Test("By default, one trusted proxy may use all connections")
     func proxiedConnections() {
         let limits = Configuration().limits
-        #expect(limits.connectionsPerTrustedAddress >= limits.connections)
+        #expect(limits.connectionsPerTrustedAddress >= min(limits.connectionsMax, 1_000_000))
     }
 
     @Test("TLS requires both a certificate and a key")

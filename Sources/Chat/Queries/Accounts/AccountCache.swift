@@ -18,6 +18,13 @@ final class AccountCache: Sendable {
         var memberships: [RoomMembership] { rooms.value.all }
         var preferences: NotificationPreferences { cachedPreferences.value }
         var devices: Devices { known.value }
+
+        /// The approximate size in bytes.
+        fileprivate var cost: Int {
+            let users: Int = devices.keyChanges.count + preferences.ignored.count
+            let rows: Int = memberships.count + devices.counts.count
+            return (preferences.areDefaults ? 512 : 2_048) + 112 * rows + 64 * users
+        }
     }
 
     /// The key and message counts of the account's devices, and the device list changes for the
@@ -52,9 +59,12 @@ final class AccountCache: Sendable {
         let ignored: Set<UserID>
     }
 
-    private let cache: Mutex<GenerationalCache<UserID, Account>>
+    private let cache: Mutex<CostBoundedCache<UserID, Account>>
 
-    init(max: Int) { cache = Mutex(GenerationalCache(max: max)) }
+    init(bytes: Int) {
+        // A smaller cache would refuse an account with thousands of rooms.
+        cache = Mutex(CostBoundedCache(max: max(8 << 20, bytes)))
+    }
 
     /// Returns the cached account, after reloading the parts that have changed.
     ///
@@ -81,7 +91,7 @@ final class AccountCache: Sendable {
                 ?? ValueAtIndex(value: preferences(), index: index),
             known: try keys ?? ValueAtIndex(value: devices(), index: index)
         )
-        cache.withLock { $0.keep(account, userID) }
+        cache.withLock { $0.keep(account, userID, cost: account.cost) }
         return account
     }
 

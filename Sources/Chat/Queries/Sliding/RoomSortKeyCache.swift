@@ -24,7 +24,9 @@ final class RoomSortKeyCache: Sendable {
         var attributes: RoomAttributes?
     }
 
-    private let cache = Mutex(GenerationalCache<RoomID, RoomSortKey>(max: 65_536))
+    private let cache: Mutex<GenerationalCache<RoomID, RoomSortKey>>
+
+    init(max: Int) { cache = Mutex(GenerationalCache(max: max)) }
 
     func removeAll() { cache.withLock { $0.removeAll() } }
 

@@ -1,3 +1,4 @@
+import Configuration
 import Homeserver
 import MatrixModel
 import MatrixRules
@@ -105,16 +106,20 @@ final class UnreadCounter: Sendable {
     private let entries: Shards<GenerationalCache<Key, Entry>>
     let events: PushEventCache
     private let rooms: Mutex<CostBoundedCache<RoomKey, Room>>
-    private let shared = Shards(
-        UnreadCounter.parts,
-        of: CostBoundedCache<RoomKey, DefaultRuleNotifications>(max: 1 << 20)
-    )
+    private let shared: Shards<CostBoundedCache<RoomKey, DefaultRuleNotifications>>
 
     init(_ settings: ReadSettings) {
         rowsMax = settings.unreadRowsMax
-        entries = Shards(Self.parts, of: GenerationalCache(max: settings.unreadMax / Self.parts))
-        events = PushEventCache(bytes: settings.pushCacheBytes)
-        rooms = Mutex(CostBoundedCache(max: settings.pushCacheBytes))
+        let entriesMax = settings.caches.entries(for: .unreadCounts, bytesEach: 256)
+        entries = Shards(Self.parts, of: GenerationalCache(max: entriesMax / Self.parts))
+        // A smaller shard would refuse the results for a room with many unread events.
+        let shardBytes = max(
+            1 << 20,
+            settings.caches.bytes(for: .defaultNotifications) / Self.parts
+        )
+        shared = Shards(Self.parts, of: CostBoundedCache(max: shardBytes))
+        events = PushEventCache(bytes: settings.pushCacheBytes(for: .pushEvents))
+        rooms = Mutex(CostBoundedCache(max: settings.pushCacheBytes(for: .pushRooms)))
     }
 
     func removeAll() {

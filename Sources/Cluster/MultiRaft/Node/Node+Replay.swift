@@ -58,8 +58,8 @@ extension Node {
         _ body: @escaping @Sendable (PartitionID) throws -> Void
     ) throws {
         let work = PartitionQueue(partitions)
-        let threads = (0..<min(processorCount, partitions.count)).map { _ in
-            DedicatedThread {
+        let threads = (0..<min(ProcessResources.cores, partitions.count)).map { _ in
+            DedicatedThread(name: "replay") {
                 while let partition = work.state.withLock({ $0.remaining.popFirst() }) {
                     do { try body(partition) } catch { work.state.withLock { $0 = ([], error) } }
                 }

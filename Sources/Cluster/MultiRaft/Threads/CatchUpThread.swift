@@ -6,7 +6,7 @@ import Platform
 final class CatchUpThread: Sendable {
     /// The pending reads, at most one for each partition and follower.
     let inbox = Inbox<LogRead>()
-    private let thread = DeferredThread()
+    private let thread = DeferredThread(name: "catch-up")
     /// A low priority that still gets a tenth of a busy core. The thread must make progress,
     /// because a lagging follower is not a reliable copy.
     private static let niceness: Int32 = 10

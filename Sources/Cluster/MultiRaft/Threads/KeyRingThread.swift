@@ -22,7 +22,7 @@ package final class KeyRingThread<Store: KeyValueStore>: Sendable {
     private let failed: @Sendable (any Error) -> Void
     private let observers = Mutex(Observers())
     private let isStopping = Atomic(false)
-    private let thread = DeferredThread()
+    private let thread = DeferredThread(name: "key-ring")
 
     /// - Parameter failed: Receives the error of a failed step. The step is retried later.
     package init(_ loop: KeyRingLoop<Store>, failed: @escaping @Sendable (any Error) -> Void) {

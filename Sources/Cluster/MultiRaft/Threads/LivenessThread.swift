@@ -10,7 +10,7 @@ final class LivenessThread: Sendable {
     let impairments = Mutex<[NodeID: Impairment]>([:])
     private let failed: @Sendable (any Error) -> Void
     private let awaitsDisk = Atomic(false)
-    private let thread = DeferredThread()
+    private let thread = DeferredThread(name: "liveness")
 
     init(failed: @escaping @Sendable (any Error) -> Void) { self.failed = failed }
 

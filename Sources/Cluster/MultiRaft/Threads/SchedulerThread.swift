@@ -12,7 +12,7 @@ import Platform
 final class SchedulerThread: @unchecked Sendable {
     let inbox = Inbox<SchedulerLoop.Item>()
     private let failed: @Sendable (any Error) -> Void
-    private let thread = DeferredThread()
+    private let thread = DeferredThread(name: "scheduler")
     private var loop: SchedulerLoop!
 
     init(failed: @escaping @Sendable (any Error) -> Void) { self.failed = failed }

@@ -13,7 +13,7 @@ final class SnapshotThread: Sendable {
     private static let throttleMilliseconds: UInt64 = 8
 
     func start(deliver: @escaping @Sendable (SchedulerInput) -> Void) {
-        let thread = DedicatedThread { [inbox] in
+        let thread = DedicatedThread(name: "snapshot") { [inbox] in
             var tasks: [SnapshotTask] = []
             while inbox.take(into: &tasks, until: nil) {
                 guard let task = tasks.popLast() else { continue }

@@ -16,7 +16,7 @@ package final class StorageThread: Sendable {
     private let watermarkThread: WatermarkThread
     private let watermarkInterval: UInt64
     private let counters = Mutex(StorageCounters())
-    private let thread = DeferredThread()
+    private let thread = DeferredThread(name: "storage")
 
     /// - Parameter write: Writes rows to the log database. If `sync` is true, it returns once they
     ///   are durable.

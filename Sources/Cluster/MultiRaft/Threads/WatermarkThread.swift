@@ -13,7 +13,7 @@ final class WatermarkThread: Sendable {
     private let hasFailed = Atomic(false)
     private let write: @Sendable ([WatermarkEntry]) throws -> Void
     private let failed: @Sendable (any Error) -> Void
-    private let thread = DeferredThread()
+    private let thread = DeferredThread(name: "watermark")
 
     init(
         write: @escaping @Sendable ([WatermarkEntry]) throws -> Void,

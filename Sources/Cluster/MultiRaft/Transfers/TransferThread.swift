@@ -71,7 +71,7 @@ final class TransferThread: Sendable {
 
     let inbox = Inbox<Item>()
     let failed: @Sendable (any Error) -> Void
-    private let thread = DeferredThread()
+    private let thread = DeferredThread(name: "transfer")
     private let counters = Mutex(TransferStatistics())
     private let events = Mutex<[(partition: PartitionID, event: TransferEvent)]>([])
 

@@ -51,7 +51,7 @@ package final class EmailSender: Sendable {
             gateway.reading.settings.timelineNumber, gateway.settings.smtp != nil
         )
         state = Shared(State(schedule: EmailSchedule(timelineNumber: timeline, canSend: canSend)))
-        workers = WorkerPool(threads: canSend ? EmailSchedule.inFlightMax : 1)
+        workers = WorkerPool(name: "email", threads: canSend ? EmailSchedule.inFlightMax : 1)
         metrics.gauge(.emailsWaiting) { [state] in
             Double(state.withLock { $0.schedule.waitingCount })
         }

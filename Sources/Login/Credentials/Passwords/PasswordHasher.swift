@@ -53,8 +53,8 @@ package final class PasswordHasher: Sendable {
         keyGeneration: @escaping @Sendable () -> UInt32,
         random: @escaping @Sendable (Int) -> [UInt8]
     ) {
-        let threads = Self.threads(wanted: threads, processors: processorCount)
-        let pool = WorkerPool(threads: threads, niceness: Self.niceness)
+        let threads = Self.threads(wanted: threads, processors: ProcessResources.cores)
+        let pool = WorkerPool(name: "password", threads: threads, niceness: Self.niceness)
         self.pool = pool
         // A job that was admitted while the pool was stopping runs on the current thread.
         fairQueue = FairQueue { job in if !pool.submit(job) { job() } }

@@ -42,7 +42,7 @@ package final class LDAPDirectory: Sendable {
 
     package init(_ settings: LDAPSettings) {
         self.settings = settings
-        pool = WorkerPool(threads: Self.threads, waitingMax: Self.waitingMax)
+        pool = WorkerPool(name: "ldap", threads: Self.threads, waitingMax: Self.waitingMax)
     }
 
     package func stop() {

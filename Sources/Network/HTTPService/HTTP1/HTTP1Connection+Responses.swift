@@ -256,7 +256,7 @@ extension HTTP1Connection: ExchangeCarrier, Flushable {
             }
             // A flood of rejected requests must not occupy the last quarter of the connections.
             let limits = self.settings.limits
-            let capacity = min(limits.connections, limits.connectionsPerTrustedAddress)
+            let capacity = min(limits.connectionsMax, limits.connectionsPerTrustedAddress)
             let open = self.context.counters.connectionsOpen.load(ordering: .relaxed)
             if lingers, !self.inputClosed, open * self.settings.eventLoops <= capacity / 4 * 3 {
                 channelContext.close(mode: .output, promise: nil)

@@ -50,7 +50,7 @@ package final class ConnectionLimiter: Sendable {
     package init(_ settings: HTTPSettings) {
         perAddressMax = settings.limits.connectionsPerAddress
         perTrustedAddressMax = settings.limits.connectionsPerTrustedAddress
-        totalMax = settings.limits.connections
+        totalMax = settings.limits.connectionsMax
         trusted = settings.trustedProxies
     }
 

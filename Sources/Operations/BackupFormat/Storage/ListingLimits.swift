@@ -1,4 +1,3 @@
-import Glibc
 import Platform
 
 /// The limits on the listing of one directory of a target.
@@ -6,17 +5,7 @@ import Platform
 /// A real backup can have any number of files, and a hostile target can list files without end. The
 /// limits therefore follow the available memory.
 enum ListingLimits {
-    /// The memory of the machine or the limit of this process's control group, whichever is lower.
-    private static let memoryBytes: Int = {
-        let line = kernelFileLines("/proc/self/cgroup").first { $0.hasPrefix("0::") } ?? ""
-        var groups = ["/sys/fs/cgroup"]
-        for name in line.dropFirst(3).split(separator: "/") {
-            groups.append("\(groups[groups.count - 1])/\(name)")
-        }
-        let limits = groups.flatMap { kernelFileLines($0 + "/memory.max") }.compactMap { Int($0) }
-        let machine: Int = sysconf(Int32(_SC_PHYS_PAGES)) * sysconf(Int32(_SC_PAGESIZE))
-        return min(machine, limits.min() ?? .max)
-    }()
+    private static let memoryBytes = ProcessResources.memoryBytes
 
     /// The maximum number of entries in a local directory.
     static var entriesMax: Int { memoryBytes / 1_024 }

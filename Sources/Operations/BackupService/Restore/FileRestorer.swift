@@ -38,7 +38,7 @@ package final class FileRestorer: Sendable {
         /// The files whose downloads clients or other nodes wait for, newest last.
         let requested = Shared<[Digest]>([])
         let waiters = Shared<[Digest: [Waiter]]>([:])
-        let pool = WorkerPool(threads: FileRestorer.requestThreads)
+        let pool = WorkerPool(name: "restore", threads: FileRestorer.requestThreads)
 
         deinit { pool.stop() }
     }

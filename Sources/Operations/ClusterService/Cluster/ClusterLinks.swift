@@ -110,7 +110,7 @@ package final class ClusterLinks: Sendable {
         self.logger = logger
         state = Mutex(State(file: try PeersFile.read(files.keyRings.seal)))
         handle(SharedSettings.self) { [weak self] settings, sender in
-            self?.state.withLock { $0.settings[sender] = settings }
+            self?.state.withLock { $0.settings[sender] = settings.withoutFormerDefaults }
         }
     }
 
@@ -359,7 +359,7 @@ package final class ClusterLinks: Sendable {
         }
         state.withLock { $0.links = links }
         // Peers that connected before `links` was stored have not received the settings.
-        for other in file.others { send(settings, to: other.peer.node) }
+        for other in file.others { send(settings.withFormerDefaults, to: other.peer.node) }
         logger.log(
             .notice,
             "listening for peer connections",
@@ -515,7 +515,7 @@ package final class ClusterLinks: Sendable {
                 [.node: LogValue(peer), .reason: LogValue(failure.description)]
             )
         case .connected(let peer, .requests):
-            send(settings, to: peer)
+            send(settings.withFormerDefaults, to: peer)
             for handler in state.withLock({ $0.connectionHandlers }) { handler(peer) }
         case .connected, .failed: break
         case .refused(let refusal, let caller):

@@ -8,12 +8,35 @@ extension SharedSettings {
     private static let defaults = SharedSettings(Configuration())
     /// The name of an additional value, which lists the policies that the node locks.
     static let locksName: ByteString = "locked_policies"
+    /// The defaults of release 0.9.0 that have changed. That release warns about any other value.
+    private static let formerDefaults: [ByteString: String] = [
+        "limits.connections": "20000", "limits.connections_per_trusted_address": "20000",
+        "passwords.max_concurrent_hashes": "2",
+    ]
+    /// The name of an additional value, which lists the settings that are sent as former defaults.
+    private static let replacedName: ByteString = "former_defaults"
 
     init(_ configuration: Configuration) {
         let values = configuration.displayedSettings.map { (ByteString($0), $1) }
         self.init(Dictionary(uniqueKeysWithValues: values))
         let locked = Policy.allCases.filter(configuration.locks).map(\.rawValue)
         if !locked.isEmpty { self.values[Self.locksName] = locked.joined(separator: " ") }
+    }
+
+    /// The settings as they are sent, in which release 0.9.0 recognises every default.
+    var withFormerDefaults: SharedSettings {
+        let former = Self.formerDefaults.filter { values[$0.key] == Self.defaults.values[$0.key] }
+        var sent = SharedSettings(values.merging(former) { $1 })
+        sent.values[Self.replacedName] = former.keys.map(\.raw).sorted().joined(separator: " ")
+        return sent
+    }
+
+    /// The actual settings of the peer that sent these.
+    var withoutFormerDefaults: SharedSettings {
+        var actual = self
+        let names = actual.values.removeValue(forKey: Self.replacedName) ?? ""
+        for name in names.split(separator: " ") { actual.values[ByteString(String(name))] = nil }
+        return actual
     }
 
     /// Returns whether the node ignores the stored value of a policy.

@@ -30,13 +30,15 @@ extension DoctorCheck {
                 """
         ) { snapshot in
             let limit = try snapshot.process.get().openFilesMax
-            let wanted = try snapshot.configuration.get().limits.connections
+            let configured = try snapshot.configuration.get().limits.connections
+            let wanted = configured ?? Configuration.Limits.defaultConnectionsMin
             // The node keeps a quarter of its descriptors for files and peers.
             let allowed = limit / 4 * 3
             guard allowed < UInt64(wanted) else { return nil }
             return """
                 The node can accept only \(allowed) connections, but `limits.connections` is \
-                \(wanted). The operating system limits the node to \(limit) open files.
+                \(configured == nil ? "at least " : "")\(wanted). \
+                The operating system limits the node to \(limit) open files.
                 """
         },
         DoctorCheck(

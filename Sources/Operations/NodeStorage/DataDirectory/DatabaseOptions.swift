@@ -1,6 +1,7 @@
 import Configuration
 import KeyValue
 import MessageLog
+import Platform
 import Projections
 import RocksKeyValue
 
@@ -49,7 +50,9 @@ extension RocksOptions {
             durability: .noWAL,
             encryption: encryption
         )
-        options.cacheBytes = configuration.storage.cacheBytes
+        options.cacheBytes =
+            configuration.storage.cacheBytes ?? CacheBudget(configuration).bytes(for: .stateBlocks)
+        options.backgroundJobs = min(8, max(2, ProcessResources.cores / 2))
         options.writeBufferBytes = configuration.storage.stateWriteBufferBytes
         return options
     }

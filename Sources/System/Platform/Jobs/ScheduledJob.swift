@@ -96,7 +96,7 @@ package final class ScheduledJob: @unchecked Sendable {
 
     func start() {
         guard case .thread(let niceness) = job.executor else { return schedule(after: job.delay) }
-        let thread = DedicatedThread { [self] in
+        let thread = DedicatedThread(name: job.name) { [self] in
             lowerThreadPriority(by: niceness)
             var pause = job.delay
             while stopRequested.wait(timeout: pause.fromNow) == .timedOut { pause = step() }
