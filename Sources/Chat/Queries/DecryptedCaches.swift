@@ -8,7 +8,6 @@ final class DecryptedCaches: Sendable {
     let directory: DirectoryCache
     let users = UserDirectoryCache()
     let tails: RoomTailCache
-    let recentRooms = RecentRoomCache()
     let initialSyncRooms: InitialSyncRoomCache
     let histories: RoomHistoryCache
     let sortKeys: RoomSortKeyCache
@@ -20,6 +19,7 @@ final class DecryptedCaches: Sendable {
         accounts: AccountCache,
         sortKeys: RoomSortKeyCache,
         unread: UnreadCounter,
+        tails: RoomTailCache,
         directory: DirectoryCache,
         initialSyncRooms: InitialSyncRoomCache,
         histories: RoomHistoryCache
@@ -28,10 +28,10 @@ final class DecryptedCaches: Sendable {
         self.accounts = accounts
         self.sortKeys = sortKeys
         self.unread = unread
+        self.tails = tails
         self.directory = directory
         self.initialSyncRooms = initialSyncRooms
         self.histories = histories
-        tails = RoomTailCache(max: 2_048, parsed: unread.events)
     }
 
     func removeAll() {
@@ -42,7 +42,6 @@ final class DecryptedCaches: Sendable {
         directory.removeAll()
         users.removeAll()
         tails.removeAll()
-        recentRooms.removeAll()
         initialSyncRooms.removeAll()
         histories.removeAll()
         sortKeys.removeAll()

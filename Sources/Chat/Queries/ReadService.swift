@@ -105,6 +105,7 @@ package final class ReadService: Sendable {
                 max: settings.caches.entries(for: .roomSortKeys, bytesEach: 96)
             ),
             unread: UnreadCounter(settings),
+            tails: RoomTailCache(bytes: settings.caches.bytes(for: .rooms)),
             directory: DirectoryCache(bytes: settings.directoryBytes),
             initialSyncRooms: InitialSyncRoomCache(
                 bytes: settings.caches.bytes(for: .initialSyncs)

@@ -14,6 +14,8 @@ package struct ReadView: Sendable {
     var unreadPool: UnreadBudget.Pool?
     /// Limits the memory of a sync response.
     var syncMemory: SyncMemory.Reservation?
+    /// False for `ReadService.syncFromRows`.
+    var usesRoomTails = true
 
     var settings: ReadSettings { service.settings }
     var decryptor: EventDecryptor { service.renderer.decryptor }

@@ -48,6 +48,8 @@ package enum PlantedBug: String, CaseIterable, Sendable {
     case snapshotNotConverted = "snapshot-not-converted"
     /// An impaired leader does not count followers as possible successors, so it never hands over.
     case slowLeaderStays = "slow-leader-stays"
+    /// The cached receipts that all members of a room receive include the private ones.
+    case privateReceiptShared = "private-receipt-shared"
 
     /// The enabled bug. Only the simulator sets it, before anything else runs.
     package nonisolated(unsafe) static var active: PlantedBug?

@@ -32,13 +32,8 @@ package struct RoomSection: Sendable {
     package var ephemeral: [[UInt8]] = []
     package var accountData: [AccountDataItem] = []
     package var summary: RoomSummary?
-    /// The preceding fields except the room ID, already serialised by `serializeSharedFields(now:)`
-    /// so that many responses can share them.
-    package var serialized: [UInt8]?
     package var unread: UnreadCounts?
     package var countsThreads = false
-    /// Whether no state and no device list has changed since the reader's last sync.
-    package var hasOnlyMessages = false
 
     package init(roomID: RoomID, previousBatch: String, form: StateForm) {
         self.roomID = roomID
@@ -49,7 +44,7 @@ package struct RoomSection: Sendable {
     /// Whether the section has no updates. Unread counts alone do not end a long poll.
     package var isEmpty: Bool {
         timeline.isEmpty && state.isEmpty && ephemeral.isEmpty && accountData.isEmpty
-            && summary == nil && !isLimited && serialized == nil
+            && summary == nil && !isLimited
     }
 }
 
@@ -58,26 +53,6 @@ extension RoomSection {
     package func writeJoined(into writer: inout JSONWriter, now: WallTime) {
         writer.key(roomID)
         writer.beginObject()
-        if let serialized {
-            writer.raw(serialized)
-        } else {
-            writeSharedFields(into: &writer, now: now)
-        }
-        if let unread { write(unread, into: &writer) }
-        writer.endObject()
-    }
-
-    /// Returns all fields except the unread counts, as JSON object members without braces.
-    package func serializeSharedFields(now: WallTime) -> [UInt8] {
-        var writer = JSONWriter(reserving: 512)
-        writer.beginObject()
-        writeSharedFields(into: &writer, now: now)
-        writer.endObject()
-        return Array(writer.finish().dropFirst().dropLast())
-    }
-
-    private func writeSharedFields(into writer: inout JSONWriter, now: WallTime) {
-        if form == .required { return writeSliding(into: &writer, now: now) }
         writeAccountData(into: &writer)
         writer.key("ephemeral")
         writer.beginObject()
@@ -89,6 +64,8 @@ extension RoomSection {
         writeState(into: &writer, now: now)
         if let summary { write(summary, into: &writer) }
         writeTimeline(into: &writer, now: now)
+        if let unread { write(unread, into: &writer) }
+        writer.endObject()
     }
 
     /// Writes the section for `rooms.leave`.

@@ -87,11 +87,6 @@ package struct ReadPositions: Hashable, Sendable {
         return position <= threads[ByteString(thread)] ?? 0
     }
 
-    /// Returns whether nothing at or after `position` has been read.
-    package func isBelow(_ position: UInt64) -> Bool {
-        everything < position && main < position && threads.allSatisfy { $0.value < position }
-    }
-
     /// Returns the position of the threaded receipt for `main` or for a thread root.
     package subscript(_ thread: ByteString) -> UInt64 {
         thread == "main" ? main : threads[thread] ?? 0

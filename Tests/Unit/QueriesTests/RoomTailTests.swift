@@ -15,6 +15,63 @@ private let bob: UserID = "@bob:t"
 /// A room in the same partition. Its events advance every reader's position in that partition.
 private let neighbour = PartitionMap(count: 4).neighbour(of: room)
 
+private let webFilter =
+    #"{"room":{"state":{"lazy_load_members":true},"timeline":{"unread_thread_notifications":true}}}"#
+
+/// A device that syncs in one particular way and remembers its token.
+private final class Reader {
+    private let makeRequest: (_ token: String?) -> SyncRequest
+    private var token: String?
+
+    init(_ user: Requester, filter: String?, _ form: StateForm = .before) {
+        makeRequest = { SyncRequest(requester: user, since: $0, filter: filter, stateForm: form) }
+    }
+
+    /// Creates a reader with a sliding sync request like that of Element X.
+    init(sliding user: Requester, limit: Int) throws {
+        let body = """
+            {"lists":{"all":{"ranges":[[0,19]],"timeline_limit":\(limit),"required_state":
+            [["m.room.name",""],["m.room.member","$LAZY"],["m.room.member","$ME"]]}},
+            "extensions":{"receipts":{"enabled":true,"rooms":["*"]},"typing":{"enabled":true},
+            "account_data":{"enabled":true},"e2ee":{"enabled":true}}}
+            """
+        let root = try JSONDocument(parsing: Array(body.utf8)).root
+        let request = SlidingRequest(try SlidingSyncParameters(parsing: root))
+        makeRequest = { SyncRequest(requester: user, position: $0, request) }
+    }
+
+    /// Syncs, and checks that the response equals the one that is built from rows.
+    ///
+    /// - Returns: The response, and the number of rows that were read for it.
+    @discardableResult
+    func sync(_ world: SyncWorld) throws -> (text: String, reads: Int) {
+        let request = makeRequest(token)
+        var response: [UInt8] = []
+        let reads = try world.reads.during { response = try world.service.sync(request) }
+        let text = String(decoding: response, as: UTF8.self)
+        if token != nil {
+            let reference = String(decoding: try world.service.syncFromRows(request), as: UTF8.self)
+            try #require(text == reference)
+        }
+        let root = try JSONDocument(parsing: response).root
+        token = (root["next_batch"] ?? root["pos"])?.string
+        return (text, reads)
+    }
+}
+
+extension SyncWorld {
+    fileprivate func setTyping(_ isTyping: Bool, for user: UserID, in room: RoomID) {
+        let now = clock.withLock { $0 }
+        let until = isTyping ? now.adding(milliseconds: 30_000) : nil
+        feed.setTyping(roomID: room, userID: user, until: until, now: now)
+    }
+
+    fileprivate func mute(_ sender: UserID, for user: UserID) {
+        let rules = #"{"global":{"sender":[{"rule_id":"\#(sender)","actions":[],"enabled":true}]}}"#
+        setAccountData(user, "m.push_rules", rules)
+    }
+}
+
 /// Tests that syncs served from `RoomTailCache` equal the syncs that each reader would get without
 /// the cache.
 @Suite("The room tail cache")
@@ -40,13 +97,12 @@ struct RoomTailTests {
             world.append(event, to: room)
             sent.append(event.eventID)
         }
-        switch Int.random(in: 0..<22, using: &random) {
+        switch Int.random(in: 0..<44, using: &random) {
         case 0: world.setState(room, sender, "m.room.topic", #"{"topic":"\#(sent.count)"}"#)
         case 1: world.member(room, sender, "join")
         case 2:
             if let event = sent.randomElement(using: &random) { world.redact(room, sender, event) }
-        case 3:
-            if let event = sent.randomElement(using: &random) { world.receipt(room, sender, event) }
+        case 3: message(#"{"body":"all","m.mentions":{"room":true},"msgtype":"m.text"}"#)
         case 4:
             message(#"{"body":"hey","m.mentions":{"user_ids":["\#(bob)"]},"msgtype":"m.text"}"#)
         case 5:
@@ -56,9 +112,8 @@ struct RoomTailTests {
                 Relation(kind: "m.thread", eventID: root)
             )
         case 6:
-            // The larger of the two sizes is too long to be cached.
-            let words = Int.random(in: 1...2, using: &random) * 5_000
-            message(#"{"body":"\#(String(repeating: "long", count: words))"}"#)
+            // A tail has room for only two such events.
+            message(#"{"body":"\#(String(repeating: "long", count: 11_000))"}"#)
         case 7: message(#"{"body":"quiet","msgtype":"m.notice"}"#)
         case 8:
             world.member(room, users.last!, "leave")
@@ -66,11 +121,42 @@ struct RoomTailTests {
             world.member(room, users.last!, "join")
         case 9:
             guard let event = sent.randomElement(using: &random) else { break }
-            let kind = (["m.annotation", "m.reference"] as [ByteString]).randomElement(
+            let kind = (["m.annotation", "m.reference", "m.replace"] as [ByteString]).randomElement(
                 using: &random
             )!
             message(#"{"body":"related"}"#, Relation(kind: kind, eventID: event))
         case 10...12: world.send(neighbour, alice, "elsewhere")
+        case 13...22:
+            guard let event = sent.suffix(3).randomElement(using: &random) else { break }
+            let type: ByteString = random.next() % 3 == 0 ? "m.read.private" : "m.read"
+            let thread = ["", "main", ByteString(sent[0])].randomElement(using: &random)!
+            world.receipt(room, sender, event, type: type, thread: thread)
+        case 23...25: world.setTyping(Bool.random(using: &random), for: sender, in: room)
+        case 26: world.setState(room, alice, "m.room.power_levels", #"{"users":{"\#(sender)":50}}"#)
+        case 27:
+            let name = Bool.random(using: &random) ? "Name" : ""
+            world.setState(room, sender, "m.room.name", #"{"name":"\#(name)"}"#)
+        case 28:
+            let content = #"{"history_visibility":"joined"}"#
+            world.setState(room, sender, "m.room.history_visibility", content)
+        case 29, 30:
+            // The account's partition does not learn of the change.
+            let membership = Bool.random(using: &random) ? "join" : "leave"
+            world.member(room, users.last!, membership, isLate: true)
+        case 31: world.member(room, UserID(trusted: "@new\(sent.count):t"), "join")
+        case 32: world.setState(room, sender, "m.room.encryption", "{}")
+        case 33:
+            let change = DeviceListChanged(userID: sender, roomID: room)
+            world.apply([.deviceListChanged(change)], in: world.map.partition(of: room))
+        case 34: world.setAccountData(sender, "m.fully_read", "{}", in: room)
+        case 35:
+            let rows = world.makeView().home(of: room)
+            let positions = sent.compactMap { try? rows.location(of: $0)?.position }
+            guard let end = positions.last?.next else { break }
+            let expired = EventsExpired(roomID: room, positions: positions, end: end)
+            world.apply([.eventsExpired(expired)], in: rows.partition)
+            sent = []
+        case 36: world.service.clearDecryptedCaches()
         default: message(#"{"body":"m\#(sent.count)","msgtype":"m.text"}"#)
         }
     }
@@ -91,83 +177,80 @@ struct RoomTailTests {
             "m.ignored_user_list",
             #"{"ignored_users":{"\#(alice)":{}}}"#
         )
-        world.setAccountData(
-            "@dave:t",
-            "m.push_rules",
-            #"{"global":{"sender":[{"rule_id":"\#(bob)","actions":[],"enabled":true}]}}"#
-        )
+        world.mute(bob, for: "@dave:t")
+        let lazy = #""state":{"lazy_load_members":true}"#
         let filters = [
-            nil, #"{"room":{"state":{"lazy_load_members":true}}}"#,
-            #"{"room":{"timeline":{"limit":3}}}"#,
-            #"{"room":{"timeline":{"not_types":["m.room.topic"],"unread_thread_notifications":true}}}"#,
+            nil, webFilter, #"{"room":{\#(lazy),"timeline":{"limit":1}}}"#,
+            #"{"room":{\#(lazy),"timeline":{"not_types":["m.room.topic","m.room.member"]}}}"#,
             #"{"room":{"ephemeral":{"types":[]}}}"#,
+            #"{"room":{"ephemeral":{"not_senders":["\#(bob)"]}}}"#,
         ]
-        let readers = (0..<20).map { (world.user(users[$0 % 5]), filters[$0 / 4]) }
-        var since: [String?] = try readers.map { try world.sync($0, filter: $1).nextBatch }
+        let readers = try users.map(world.user).flatMap { user in
+            try filters.shuffled(using: &random).prefix(2).map { Reader(user, filter: $0) } + [
+                Reader(user, filter: filters.randomElement(using: &random)!, .after),
+                Reader(sliding: user, limit: Int.random(in: 1...3, using: &random)),
+            ]
+        }
         var sent: [EventID] = []
-        for _ in 0..<30 {
-            // Advancing the clock makes the output that was cached for other readers stale.
-            world.clock.withLock {
-                $0 = $0.adding(milliseconds: UInt64.random(in: 10..<100, using: &random))
+        for _ in 0..<60 {
+            for reader in readers.shuffled(using: &random).prefix(10) {
+                world.clock.withLock { $0 = $0.adding(milliseconds: 1) }
+                try reader.sync(world)
             }
             for _ in 0..<Int.random(in: 1...4, using: &random) {
                 applyRandomChange(world, users, &sent, &random)
             }
-            for (number, (user, filter)) in readers.enumerated() where random.next() % 3 > 0 {
-                let request = SyncRequest(requester: user, since: since[number], filter: filter)
-                let response = try world.service.sync(request)
-                let uncached = try world.restarted().0.sync(request)
-                #expect(
-                    String(decoding: response, as: UTF8.self)
-                        == String(decoding: uncached, as: UTF8.self)
-                )
-                since[number] = try JSONDocument(parsing: response).root.nextBatch
+        }
+        let counters = world.service.counters
+        #expect(counters.sections(.cache) > counters.sections(.rows))
+    }
+
+    @Test("Only the first member reads the rows of messages, receipts and harmless state events")
+    func sharedReads() throws {
+        let world = SyncWorld()
+        world.room(room, by: alice)
+        world.setState(room, alice, "m.room.encryption", "{}")
+        let users = [bob, "@carol:t", "@dave:t"]
+        for user in users { world.member(room, user, "join") }
+        world.mute(bob, for: "@dave:t")
+        let readers = try users.map(world.user).flatMap {
+            [Reader($0, filter: webFilter, .after), try Reader(sliding: $0, limit: 20)]
+        }
+        for reader in readers { try reader.sync(world) }
+        for round in 0..<3 {
+            let root = world.send(room, bob, "question")
+            world.setTyping(round != 1, for: alice, in: room)
+            world.receipt(room, alice, root)
+            world.receipt(room, alice, root, type: "m.read.private")
+            world.setState(room, alice, "m.room.topic", #"{"topic":"\#(round)"}"#)
+            world.send(room, alice, "answer", relation: Relation(kind: "m.thread", eventID: root))
+            // Some readers miss a round, and are then at other positions.
+            let results = try readers.dropLast(round == 1 ? 3 : 0).map { try $0.sync(world) }
+            #expect(results.dropFirst().map(\.reads).max() == 0)
+            for (text, _) in results {
+                #expect(text.contains("answer") && text.contains("m.receipt"))
+                #expect(!text.contains("m.read.private"))
             }
         }
     }
 
-    @Test("Syncs with receipts and typing equal syncs without caches", arguments: 0..<4)
-    func ephemeralMatchesUncached(seed: UInt64) throws {
-        var random = SeededGenerator(seed: seed)
+    @Test("Readers behind the cached events or receipts receive all of them", arguments: [1, 4])
+    func overflow(batchesPerSync: Int) throws {
         let world = SyncWorld()
-        // The room has more receipts than the cache holds.
-        let users = [alice, bob] + (0..<18).map { UserID(trusted: "@user\($0):t") }
         world.room(room, by: alice)
-        world.room(neighbour, by: alice)
-        for member in users.dropFirst() { world.member(room, member, "join") }
-        let readers = users.prefix(4).map(world.user)
-        var since: [String?] = try readers.map { try world.sync($0).nextBatch }
-        var sent = [world.send(room, alice, "first")]
-        var typist: UserID?
-        func type(on feed: ChangeFeed, _ isTyping: Bool) {
-            let now = world.clock.withLock { $0 }
-            let until = isTyping ? now.adding(milliseconds: 1_000_000) : nil
-            if let typist { feed.setTyping(roomID: room, userID: typist, until: until, now: now) }
-        }
-        for _ in 0..<80 {
-            world.clock.withLock { $0 = $0.adding(milliseconds: 100) }
-            switch Int.random(in: 0..<10, using: &random) {
-            case 0: applyRandomChange(world, users, &sent, &random)
-            case 1, 2: sent.append(world.send(room, users.last!, "message"))
-            case 3: for user in users.dropFirst(2) { world.receipt(room, user, sent.last!) }
-            default: world.receipt(room, users.randomElement(using: &random)!, sent.last!)
+        world.member(room, bob, "join")
+        let readers = [alice, bob].map { Reader(world.user($0), filter: nil) }
+        for reader in readers { try reader.sync(world) }
+        let event = world.send(room, alice, "first")
+        for addsEvents in [false, true] {
+            for batch in 0..<5 {
+                for number in 0..<(addsEvents ? 20 : 130) {
+                    if addsEvents { world.send(room, alice, "more") }
+                    world.receipt(room, UserID(trusted: "@u\(batch).\(number):t"), event)
+                }
+                if batch.isMultiple(of: batchesPerSync) { try readers[0].sync(world) }
             }
-            if Bool.random(using: &random) {
-                type(on: world.feed, false)
-                typist = users.dropLast().randomElement(using: &random)
-                type(on: world.feed, true)
-            }
-            for (number, user) in readers.enumerated() where random.next() % 3 > 0 {
-                let request = SyncRequest(requester: user, since: since[number])
-                let response = try world.service.sync(request)
-                let (uncached, feed) = world.restarted()
-                type(on: feed, true)
-                #expect(
-                    String(decoding: response, as: UTF8.self)
-                        == String(decoding: try uncached.sync(request), as: UTF8.self)
-                )
-                since[number] = try JSONDocument(parsing: response).root.nextBatch
-            }
+            try readers[1].sync(world)
         }
     }
 
@@ -191,8 +274,8 @@ struct RoomTailTests {
         #expect(reads[0] > 0 && reads[1] == 0)
     }
 
-    @Test("An incremental sync of a known room reads only the new event")
-    func oneRead() throws {
+    @Test("An incremental sync of a known room reads only the head and the new event")
+    func twoReads() throws {
         let world = SyncWorld()
         world.room(room, by: alice)
         world.room(neighbour, by: alice)
@@ -225,8 +308,8 @@ struct RoomTailTests {
                 token = response.next
                 let timeline = response.rooms?.at(room)?["timeline"]
                 #expect((timeline?["events"] ?? timeline).bodies == [text])
-                // The first incremental sync also has to check the reader's access.
-                if text != "one" { #expect(reads == 1) }
+                // The first incremental sync also has to create the tail.
+                if text != "one" { #expect(reads == 2) }
                 world.send(neighbour, alice, "elsewhere")
                 token = try perform(token).next
             }
@@ -243,7 +326,7 @@ struct RoomTailTests {
         let reader = world.user(bob)
         world.member(room, bob, "join")
         var token = try world.sync(reader).nextBatch
-        let long = String(repeating: "x", count: 40_000)
+        let long = String(repeating: "x", count: 140_000)
         for text in ["one", long, "two", "three"] {
             if isState, text == long {
                 world.setState(room, alice, "m.room.topic", #"{"topic":"\#(long)"}"#)

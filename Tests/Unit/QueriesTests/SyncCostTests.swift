@@ -143,7 +143,7 @@ struct SyncCostTests {
         var known = try world.sync(other).nextBatch
         for number in 0..<30 {
             world.setState("!large:t", bob, "m.room.topic", #"{"topic":"\#(number)"}"#)
-            known = try world.sync(other, since: known).nextBatch
+            known = try world.sync(other, since: known, full: true).nextBatch
         }
         #expect(try rowsRead() > whileCached)
     }

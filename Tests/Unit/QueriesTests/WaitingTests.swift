@@ -65,6 +65,42 @@ struct WaitingTests {
         #expect(world.feed.statistics.waiters == 1)
     }
 
+    @Test("Costly push rules are not evaluated on the calling thread", arguments: [false, true])
+    func costlyRules(isCostly: Bool) throws {
+        let world = SyncWorld()
+        let (sender, reader) = (world.user(alice), world.user("@bob:t"))
+        world.room(room, by: alice)
+        world.member(room, reader.userID, "join")
+        let rules = (0..<20).map {
+            #"{"rule_id":"r\#($0)","pattern":"word\#($0)","actions":[],"enabled":true}"#
+        }.joined(separator: ",")
+        world.setAccountData(reader.userID, "m.push_rules", #"{"global":{"content":[\#(rules)]}}"#)
+        let jobs = Jobs()
+        let waiter = SyncWaiter(
+            service: world.service,
+            execute: { job in jobs.waiting.withLock { $0.append(job) } },
+            schedule: { _, _ in {} }
+        )
+        func poll(_ since: String?) throws -> (response: JSONView, usedPool: Bool) {
+            let body = Mutex<[UInt8]>([])
+            waiter.start(SyncRequest(requester: reader, since: since, timeout: 30_000)) { result in
+                body.withLock { $0 = (try? result.get()) ?? [] }
+            }
+            let usedPool = jobs.waiting.withLock { !$0.isEmpty }
+            jobs.runAll()
+            return (try JSONDocument(parsing: body.withLock { $0 }).root, usedPool)
+        }
+        let since = try poll(nil).response.nextBatch
+        let senderSince = try world.sync(sender).nextBatch
+        world.send(room, alice, String(repeating: "x", count: isCostly ? 20_000 : 20))
+        // The sender's sync caches the message, so the reader's sync needs no rows.
+        _ = try world.sync(sender, since: senderSince)
+        let (response, usedPool) = try poll(since)
+        #expect(usedPool == isCostly)
+        let unread = response.joined(room)?.at("unread_notifications", "notification_count")
+        #expect(unread?.integer == 1)
+    }
+
     @Test("A poll fails with status 503 when a Raft snapshot replaces its account's partition")
     func interrupted() throws {
         let world = SyncWorld()
@@ -320,8 +356,8 @@ struct WaitingTests {
                 let (bodies, jobs) = poll(number)
                 #expect(bodies == [text])
                 // The first user's sync caches the event. The second user's membership has been
-                // cached since the previous message.
-                #expect(jobs == (text == "two" && number == 1 ? 0 : 1))
+                // cached since the initial sync.
+                #expect(jobs == (number == 1 ? 0 : 1))
             }
         }
     }

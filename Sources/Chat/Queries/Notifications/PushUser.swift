@@ -63,7 +63,7 @@ extension RoomRows {
         _ userID: UserID,
         _ preferences: AccountCache.NotificationPreferences
     ) throws -> PushRecipient {
-        guard !preferences.areDefaults,
+        guard preferences.rules.usesDisplayName,
             let member = try currentState("m.room.member", ByteString(userID))
         else {
             return PushRecipient(userID)

@@ -32,7 +32,7 @@ extension SectionBuilder {
             for event in page.hiddenState.reversed() { try states.replace(event) }
         }
         if filter.lazyLoadMembers {
-            var wanted = distinctSenders(page.events)
+            var wanted = page.events.map { $0.sender }
             // With `state_after`, clients do not take members from the timeline's member events.
             if isFullState, usesStateAfter {
                 wanted += page.events.compactMap(\.member)
@@ -41,7 +41,7 @@ extension SectionBuilder {
             // A sliding sync sends heroes with their names and avatars instead.
             if request.filter.required == nil { wanted += section.summary?.heroes ?? [] }
             var seen: Set<UserID> = []
-            wanted = wanted.filter { seen.insert($0).inserted }
+            if wanted.count > 1 { wanted = wanted.filter { seen.insert($0).inserted } }
             try addMembers(wanted, to: &states, before: stateStart)
         }
         // State events from the gap include the content that they replaced. A full state does not.
@@ -133,7 +133,8 @@ extension SectionBuilder {
             latest[StateSlot(row.type.raw, row.stateKey.raw)] = position
         }
         for position in latest.values.sorted() {
-            if let event = try rows.event(at: position) { try states.add(event) }
+            let event = try tail?.stateEvent(at: position)?.event ?? rows.event(at: position)
+            if let event { try states.add(event) }
         }
     }
 
@@ -146,8 +147,11 @@ extension SectionBuilder {
     ) throws {
         for sender in wanted where !states.contains("m.room.member", ByteString(sender)) {
             let member =
-                try tail?.member(sender)
-                ?? rows.state("m.room.member", ByteString(sender), before: start)
+                if let tail {
+                    try tail.member(sender, before: start, in: rows)
+                } else {
+                    try rows.state("m.room.member", ByteString(sender), before: start)
+                }
             if let member { try states.add(member) }
         }
     }
@@ -173,12 +177,12 @@ extension SectionBuilder {
             extras.transactionID = event.transactionID
         }
         if let redaction = event.redactedBy { extras.redactedBecause = try rows.event(redaction) }
-        if let stateKey = event.stateKey {
-            extras.replaced = try rows.state(
-                event.type,
-                stateKey,
-                before: StreamPosition(event.position)
-            )
+        guard let stateKey = event.stateKey else { return extras }
+        let position = StreamPosition(event.position)
+        if let cached = tail?.stateEvent(at: position) {
+            extras.replaced = cached.replaced
+        } else {
+            extras.replaced = try rows.state(event.type, stateKey, before: position)
         }
         return extras
     }

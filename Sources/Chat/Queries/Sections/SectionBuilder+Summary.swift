@@ -18,19 +18,16 @@ extension ReceiptText {
     }
 }
 
-extension SectionRequest {
-    /// Returns the typing event and the receipts that the reader may see and has asked for.
-    func ephemeral(receipts: () throws -> [Receipt]) rethrows -> [[UInt8]] {
-        let filter = filter.filter.ephemeral
-        var events: [[UInt8]] = []
-        if filter.permits(ephemeral: "m.receipt", in: roomID) {
-            let visible = try receipts()
-                .filter { $0.type != "m.read.private" || $0.userID == requester.userID }
-                .filter { filter.permits(sender: $0.userID) }
-            if !visible.isEmpty { events += receiptEvents(visible.map(ReceiptText.init)) }
-        }
-        if let typing { events.append(typingEvent(typing)) }
-        return filter.limited(events)
+extension RoomRows {
+    /// Returns whether the room has a name or a canonical alias.
+    func isNamed() throws -> Bool {
+        try hasText("m.room.name", "name") || hasText("m.room.canonical_alias", "alias")
+    }
+
+    private func hasText(_ type: ByteString, _ key: String) throws -> Bool {
+        guard let event = try currentState(type) else { return false }
+        let content = try? JSONDocument(parsing: event.content).root
+        return content?[key]?.string?.isEmpty == false
     }
 }
 
@@ -38,15 +35,31 @@ extension SectionBuilder {
     /// Returns the receipts since the start of the window, and the typing event.
     func ephemeral(_ head: RoomHeadRow) throws -> [[UInt8]] {
         let since = request.window.since ?? .zero
-        return try request.ephemeral {
-            head.lastReceipt > since ? try rows.reader.receipts(in: rows.room, since: since) : []
+        var events = head.lastReceipt > since ? try visibleReceipts(since: since) : []
+        if let typing = request.typing { events.append(typingEvent(typing)) }
+        return events.isEmpty ? events : filter.ephemeral.limited(events)
+    }
+
+    /// Returns the `m.receipt` events that the reader may see and has asked for.
+    private func visibleReceipts(since: LogIndex) throws -> [[UInt8]] {
+        let filter = filter.ephemeral
+        guard filter.permits(ephemeral: "m.receipt", in: rows.roomID) else { return [] }
+        if filter.senders == nil, filter.notSenders.isEmpty,
+            let shared = tail?.receipts.sharedEvents(since: since, for: user)
+        {
+            return shared
         }
+        let visible = try rows.reader.receipts(in: rows.room, since: since).filter {
+            (!$0.isPrivate || $0.userID == user) && filter.permits(sender: $0.userID)
+        }
+        return receiptEvents(visible.map(ReceiptText.init))
     }
 
     /// Returns whether the reader set a receipt in the window, which can change the unread counts.
     func hasOwnReceipt(_ head: RoomHeadRow) throws -> Bool {
         guard let since = request.window.since, head.lastReceipt > since else { return false }
-        return try rows.reader.receipts(in: rows.room, since: since).contains { $0.userID == user }
+        return try tail?.receipts.contains(user, since: since)
+            ?? rows.reader.receipts(in: rows.room, since: since).contains { $0.userID == user }
     }
 
     /// Returns whether messages that the reader had not read have expired since the token, in
@@ -79,9 +92,7 @@ extension SectionBuilder {
         return summary
     }
 
-    func isNamed() throws -> Bool {
-        try hasText("m.room.name", "name") || hasText("m.room.canonical_alias", "alias")
-    }
+    func isNamed() throws -> Bool { try tail?.isNamed ?? rows.isNamed() }
 
     /// Returns a list of members that contains the heroes for any reader.
     func heroCandidates() throws -> [(userID: UserID, isPresent: Bool)] {
@@ -91,12 +102,6 @@ extension SectionBuilder {
         let present = Array(members.filter(\.isPresent).prefix(most))
         return present.count > 1
             ? present : present + members.filter { !$0.isPresent }.prefix(most)
-    }
-
-    private func hasText(_ type: ByteString, _ key: String) throws -> Bool {
-        guard let event = try rows.currentState(type) else { return false }
-        let content = try? JSONDocument(parsing: event.content).root
-        return content?[key]?.string?.isEmpty == false
     }
 
     private static var memberRowsMax: Int { 1_000 }

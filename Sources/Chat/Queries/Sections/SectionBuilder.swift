@@ -1,4 +1,3 @@
-import ChangeFeeds
 import Homeserver
 import MatrixModel
 import MatrixRules
@@ -7,13 +6,15 @@ import Projections
 import Sync
 
 extension ReadView {
-    /// Returns a room's section of a sync without account data, or nil if there is nothing to send.
-    func section(_ request: SectionRequest) throws -> RoomSection? {
-        try sectionFromTail(request) ?? sectionWithoutEvents(request) ?? sectionFromRows(request)
+    /// Builds a room's section without account data from the state store. Returns nil if there is
+    /// nothing to send.
+    func sectionFromRows(_ request: SectionRequest) throws -> RoomSection? {
+        let section = try readSection(request)
+        if section != nil, usesRoomTails { service.counters.countSection(.rows) }
+        return section
     }
 
-    /// Builds the section from the state store.
-    func sectionFromRows(_ request: SectionRequest) throws -> RoomSection? {
+    private func readSection(_ request: SectionRequest) throws -> RoomSection? {
         if let section = try sharedInitialSection(request) { return section }
         guard let rows = try rows(of: request.roomID),
             var section = try section(request, rows)
@@ -58,170 +59,29 @@ extension ReadView {
                     ? request.emptySection : nil
             }
         }
-        // A continuous member receives the same events as all others. The tail can still contain
-        // expired messages.
-        let canUseTail =
-            access == nil && hasEvents && !request.fullState && head.expiredEnd <= lower
         let builder = SectionBuilder(
             request: request,
             view: self,
             rows: rows,
             access: access,
-            tail: canUseTail
-                ? service.caches.tails.tail(of: rows)
-                    .view(from: lower, to: upper, in: rows, service.feed) : nil,
+            tail: nil,
             range: lower..<max(lower, upper),
             stateEnd: isIn ? nil : upper,
             lastRelated: head.lastRelated
         )
-        let page = try hasEvents ? builder.timeline() : builder.emptyTimeline
-        let gap = try hasEvents ? builder.stateChanges(below: page) : []
-        var section = request.emptySection
-        if isIn {
-            let touchesSummary =
-                page.touchesSummary || gap.contains { TimelinePage.describesRoom($0.row.type) }
-            if try since == nil || request.fullState || touchesSummary
-                || builder.redactsSummary(page)
-            {
-                section.summary = try builder.summary(head)
-            }
-            section.ephemeral = try builder.ephemeral(head)
-        }
-        try builder.complete(&section, page, gap)
-        guard
-            try !section.isEmpty || request.isExpected || request.fullState
-                || isIn && (builder.hasOwnReceipt(head) || builder.hasExpiredUnread(head))
-        else { return nil }
-        section.countsThreads = request.filter.filter.unreadThreadNotifications
-        let unread = service.caches.unread
-        let room = try unread.room(rows, head)
+        guard var section = try builder.joinedSection(head) else { return nil }
+        let unread = usesRoomTails ? service.caches.unread : UnreadCounter(settings)
         section.unread = try unread.count(
             for: user,
             request.preferences,
             in: rows,
-            room,
+            unread.room(rows, head),
             lastReceipt: head.lastReceipt,
             member: own?.position.raw ?? 0,
             end: upper,
-            tail: builder.tail,
             pool: unreadPool
         )
-        builder.tail?.follow(user, since: own?.position.raw ?? 0, room)
         return section
-    }
-
-    /// Builds the section from the shared room tail if there were only messages and typing
-    /// notifications since the reader's last sync. A result implies that the reader is a member.
-    /// Returns nil if more must be read.
-    func sectionFromTail(_ request: SectionRequest) throws -> RoomSection? {
-        guard case .joined(let account) = request.membership, let since = request.window.since,
-            request.window.hasNoReceipts, !request.isExpected, !request.fullState,
-            !request.filter.filter.wantsEnvelopes, since < request.window.until
-        else { return nil }
-        let user = request.requester.userID
-        let range = StreamPosition.after(since)..<StreamPosition.after(request.window.until)
-        let known = service.caches.tails.tail(
-            of: request.roomID,
-            from: range.lowerBound,
-            to: range.upperBound,
-            in: self
-        )
-        guard let tail = known, let follower = tail.follower(user),
-            range.lowerBound.raw > max(account, follower.member),
-            let events = tail.events(from: range.lowerBound, to: range.upperBound),
-            let first = events.first?.position, let last = events.last?.position
-        else { return nil }
-        // Log indexes also advance with activity in other rooms, so the span is defined by the
-        // events.
-        let span = first..<last.next
-        let shared = tail.cached(span, request.filter).flatMap {
-            $0.exceptions.contains(user) ? nil : $0
-        }
-        let counted = try service.caches.unread.count(
-            for: user,
-            request.preferences,
-            follower,
-            in: range,
-            tail,
-            lastReceipt: service.feed.lastReceipt(
-                in: request.roomID,
-                of: tail.rows.reader.partition
-            ),
-            shared: shared.map { (from: first, unread: $0.unread) }
-        )
-        guard let unread = counted else { return nil }
-        let now = now()
-        let isShareable = request.preferences.ignored.isEmpty && request.typing == nil
-        var section = request.emptySection
-        section.hasOnlyMessages = true
-        if let shared, isShareable, shared.section.count < request.window.timelineBytes,
-            now < shared.now.adding(milliseconds: RoomTail.SharedSection.lifetimeMilliseconds)
-        {
-            section.serialized = shared.section
-        } else {
-            let builder = SectionBuilder(
-                request: request,
-                view: self,
-                rows: tail.rows,
-                access: nil,
-                tail: tail,
-                range: range,
-                stateEnd: nil
-            )
-            let page = try builder.timeline()
-            try builder.complete(&section, page, builder.stateChanges(below: page))
-            section.ephemeral = request.ephemeral { [] }
-            guard !section.isEmpty else { return nil }
-            if isShareable, !page.isLimited,
-                let kept = try keep(section, for: request, span, events, follower, tail, at: now)
-            {
-                section = request.emptySection
-                section.hasOnlyMessages = true
-                section.serialized = kept
-            }
-        }
-        section.countsThreads = request.filter.filter.unreadThreadNotifications
-        section.unread = unread
-        return section
-    }
-
-    /// Caches a section for other readers, unless it is specific to this reader.
-    ///
-    /// - Returns: The serialised section if it was cached.
-    private func keep(
-        _ section: RoomSection,
-        for request: SectionRequest,
-        _ span: Range<StreamPosition>,
-        _ events: ArraySlice<RoomTail.Event>,
-        _ follower: RoomTail.Follower,
-        _ tail: RoomTail.View,
-        at now: WallTime
-    ) throws -> [UInt8]? {
-        var exceptions: Set<UserID> = []
-        for each in events {
-            exceptions.insert(each.event.sender)
-            for user in each.parsed?.mentionedUsers ?? [] { exceptions.insert(user) }
-        }
-        guard !exceptions.contains(request.requester.userID),
-            let unread = try service.caches.unread.count(
-                events,
-                follower,
-                tail,
-                excluding: exceptions
-            )
-        else { return nil }
-        let written = section.serializeSharedFields(now: now)
-        tail.keep(
-            RoomTail.SharedSection(
-                span: span,
-                filter: request.filter,
-                now: now,
-                section: written,
-                unread: unread,
-                exceptions: exceptions
-            )
-        )
-        return written
     }
 
     private func left(
@@ -288,7 +148,7 @@ struct SectionBuilder {
     /// Nil if the reader was a member throughout and may see the whole range.
     let access: RoomAccess?
     /// The shared tail that covers the range, or nil if the rows must be read for this reader.
-    let tail: RoomTail.View?
+    let tail: RoomTail?
     let range: Range<StreamPosition>
     /// No state from after this position is sent. Nil if the reader is joined.
     let stateEnd: StreamPosition?
@@ -302,6 +162,30 @@ struct SectionBuilder {
     var isNew: Bool { request.window.since == nil }
     /// Whether the state is as of the end of the timeline instead of its start.
     var usesStateAfter: Bool { request.filter.stateForm.isAfter }
+
+    /// Builds a section for `rooms.join` without unread counts. Returns nil if there is nothing to
+    /// send.
+    func joinedSection(_ head: RoomHeadRow) throws -> RoomSection? {
+        let (isIn, hasEvents) = (stateEnd == nil, head.lastPosition >= range.lowerBound)
+        let page = try hasEvents ? timeline() : emptyTimeline
+        let gap = try hasEvents ? stateChanges(below: page) : []
+        var section = request.emptySection
+        if isIn {
+            let touchesSummary =
+                page.touchesSummary || gap.contains { TimelinePage.describesRoom($0.row.type) }
+            if try isNew || request.fullState || touchesSummary || redactsSummary(page) {
+                section.summary = try summary(head)
+            }
+            section.ephemeral = try ephemeral(head)
+        }
+        try complete(&section, page, gap)
+        guard
+            try !section.isEmpty || request.isExpected || request.fullState
+                || isIn && (hasOwnReceipt(head) || hasExpiredUnread(head))
+        else { return nil }
+        section.countsThreads = filter.unreadThreadNotifications
+        return section
+    }
 
     // MARK: Timeline
 
@@ -323,16 +207,21 @@ struct SectionBuilder {
         var page = emptyTimeline
         let timelineFilter = filter.timeline
         let isClosed = timelineFilter.matchesNothing || !timelineFilter.permits(room: rows.roomID)
-        if !isClosed, timelineFilter.matchesAllEvents,
+        if timelineFilter.containsURL == nil,
             let events = tail?.events(from: range.lowerBound, to: range.upperBound)
         {
             let ignored = request.preferences.ignored
             for each in events.reversed() {
-                let isWanted = ignored.isEmpty || !ignored.contains(each.event.sender)
+                let event = each.event
+                let isWanted =
+                    !isClosed && timelineFilter.permits(type: event.type, sender: event.sender)
+                    && !event.isUnwanted(ignoring: ignored)
                 let shouldContinue =
                     isWanted
-                    ? page.add(each.event, at: each.position)
-                    : page.skip(at: each.position, cost: timelineFilter.rowCost) { nil }
+                    ? page.add(event, at: each.position)
+                    : page.skip(at: each.position, cost: timelineFilter.rowCost) {
+                        event.isState ? event : nil
+                    }
                 guard shouldContinue else { break }
             }
             return page.finished()
@@ -390,11 +279,14 @@ struct SectionBuilder {
     func stateChanges(below page: TimelinePage) throws -> [StateChange] {
         guard !isNew else { return [] }
         var end = range.upperBound
-        if usesStateAfter {
-            guard tail?.events(from: range.lowerBound, to: end) == nil else { return [] }
-        } else {
+        if !usesStateAfter {
             guard page.isLimited, let start = page.start else { return [] }
             end = start
+        }
+        if let tail {
+            return tail.stateEvents(in: range.lowerBound..<end).map {
+                ($0.position, StateLogRow(type: $0.event.type, stateKey: $0.event.stateKey ?? ""))
+            }
         }
         return try rows.reader.stateChanges(
             in: rows.room,

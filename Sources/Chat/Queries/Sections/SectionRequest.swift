@@ -12,8 +12,6 @@ struct SectionWindow: Sendable {
     var until: LogIndex
     /// The size limit of the timeline's events. The first event is always sent.
     var timelineBytes: Int
-    /// Whether the change feed shows that no receipt of the room changed in the window.
-    var hasNoReceipts = false
 }
 
 /// A request for one room's section of a sync.
@@ -45,9 +43,6 @@ struct SectionRequest: Sendable {
     /// Whether the section is needed even if it is empty, because the caller has other data for the
     /// room.
     var isExpected = false
-    /// Whether the member event of `membership` is known to be a join. With a forged token, a sync
-    /// can request the joined section of a room that the user has left.
-    var isAccountJoined = false
 
     /// Whether a section is needed even if the room has no new activity.
     var isWanted: Bool { isExpected || typing != nil || fullState }

@@ -34,6 +34,9 @@ struct StateCollector {
     }
 
     mutating func contains(_ type: ByteString, _ stateKey: ByteString) -> Bool {
+        if events.count < 8 {
+            return events.contains { $0.stateKey == stateKey && $0.type == type }
+        }
         index()
         return indexes?[StateSlot(type.raw, stateKey.raw)] != nil
     }

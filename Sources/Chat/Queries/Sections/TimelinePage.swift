@@ -68,7 +68,7 @@ struct TimelinePage {
         start = start ?? position
     }
 
-    func finished() -> TimelinePage {
+    consuming func finished() -> TimelinePage {
         var page = self
         page.events.reverse()
         return page

@@ -46,7 +46,7 @@ extension SlidingFetch {
             if known != nil || base.sync.isReset {
                 try base.addLists(
                     draft.plan,
-                    excluding: messageOnlyRooms(draft),
+                    excluding: draft.messageOnlyRooms,
                     deferring: draft.deferred,
                     to: &section
                 )
@@ -127,24 +127,6 @@ extension SlidingFetch {
             .filter { !$0.value.isEmpty && included.contains($0.key) }
             .map { ($0.key, $0.value) }
         return data
-    }
-
-    /// Returns the membership indexes of the rooms that are known, without a read, to have had only
-    /// messages.
-    private func messageOnlyRooms(_ draft: Draft) -> Set<Int> {
-        var messageOnlyRooms: Set<Int> = []
-        for room in draft.plan.rooms where draft.activities[room.roomMembership] == .eventsOnly {
-            guard case .join(let since?, let until) = room.section else { continue }
-            let roomID = base.account.memberships[room.roomMembership].roomID
-            let tail = view.service.caches.tails.tail(
-                of: roomID,
-                from: .after(since),
-                to: .after(until),
-                in: view
-            )
-            if tail != nil { messageOnlyRooms.insert(room.roomMembership) }
-        }
-        return messageOnlyRooms
     }
 
     /// Returns the to-device messages after the request's `since` token, which acknowledges the

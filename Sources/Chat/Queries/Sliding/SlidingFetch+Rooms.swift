@@ -103,10 +103,11 @@ extension SlidingFetch {
                 let window = SectionWindow(
                     since: since,
                     until: until,
-                    timelineBytes: try base.timelineBytes(after: draft.body.byteCount),
-                    hasNoReceipts: draft.activities[room.entry] == .eventsOnly
+                    timelineBytes: try base.timelineBytes(after: draft.body.byteCount)
                 )
-                try addJoined(entry, selection, window, &draft)
+                if try !addCached(room.entry, selection, window, &draft) {
+                    try addJoined(entry, selection, window, &draft)
+                }
             }
             // Without new activity, the client still has everything that was sent earlier.
             return updates == nil || isLeaving(room) ? room.sent : way
@@ -144,7 +145,37 @@ extension SlidingFetch {
         }
     }
 
-    /// Adds a joined room. Returns false if there was nothing to send.
+    /// Adds the updates of a joined room from its tail. Returns false if the rows must be read.
+    private func addCached(
+        _ number: Int,
+        _ selection: RoomSelection.SelectedRoom,
+        _ window: SectionWindow,
+        _ draft: inout Draft
+    ) throws -> Bool {
+        let entry = base.account.memberships[number]
+        return try base.deferringOnFailure(entry) {
+            var request = base.request(entry, .joined(position: entry.position), window)
+            request.filter = selection.configuration.box
+            guard let since = window.since, let cached = try view.cachedSection(request) else {
+                return false
+            }
+            if cached.hasOnlyMessages { draft.messageOnlyRooms.insert(number) }
+            if var room = cached.section.map(SlidingRoom.init) {
+                if room.section.summary != nil { try describe(&room, entry) }
+                draft.body.add(room)
+            }
+            guard let scope = parameters.receipts, isWanted(entry, selection, scope) else {
+                return true
+            }
+            let events =
+                try cached.receipts.sharedEvents(since: since, for: user)
+                ?? receiptEvents(receipts(entry, selection, window).map(ReceiptText.init))
+            if let event = events.first { draft.receipts.append((entry.roomID, event)) }
+            return true
+        }
+    }
+
+    /// Adds a joined room from its rows. Returns false if there was nothing to send.
     @discardableResult
     private func addJoined(
         _ entry: RoomMembership,
@@ -155,10 +186,6 @@ extension SlidingFetch {
         try base.deferringOnFailure(entry) {
             var request = base.request(entry, .joined(position: entry.position), window)
             request.filter = selection.configuration.box
-            if let section = try view.sectionFromTail(request) {
-                draft.body.add(SlidingRoom(section))
-                return true
-            }
             // The room's partition may apply a removal before the account's partition does. The
             // position then moves past the removal, so the events up to it must be sent now.
             let isMember = try view.isMember(user, of: entry.roomID)
@@ -236,12 +263,11 @@ extension SlidingFetch {
         _ selection: RoomSelection.SelectedRoom,
         _ window: SectionWindow
     ) throws -> [Receipt] {
-        guard let scope = parameters.receipts, !window.hasNoReceipts,
-            isWanted(entry, selection, scope),
+        guard let scope = parameters.receipts, isWanted(entry, selection, scope),
             let rows = try view.rows(of: entry.roomID)
         else { return [] }
         return try rows.reader.receipts(in: rows.room, since: window.since ?? .zero)
-            .filter { $0.type != "m.read.private" || $0.userID == user }
+            .filter { !$0.isPrivate || $0.userID == user }
     }
 
     private func note(_ receipts: [Receipt], _ entry: RoomMembership, _ draft: inout Draft) {
@@ -346,7 +372,7 @@ extension SlidingFetch {
             let wasIn = entry.entered > .zero
             var request = base.request(entry, .left(last: last.raw, wasIn: wasIn), window)
             request.filter = configuration.box
-            guard var section = try view.section(request) else { return }
+            guard var section = try view.sectionFromRows(request) else { return }
             let event = try view.rows(of: entry.roomID)?.event(at: last)
             // Clients treat the user as joined unless the state contains the leave event, even if
             // they received that event before.

@@ -43,6 +43,8 @@ struct SlidingFetch {
         var receipts: [(roomID: RoomID, event: [UInt8])] = []
         /// The rooms that this response sends in full.
         var initial: [RoomID] = []
+        /// The membership indexes of the rooms whose updates cannot affect `device_lists`.
+        var messageOnlyRooms: Set<Int> = []
     }
 
     func compose(deferring deferred: Set<PartitionID>) throws -> SyncFetch.SyncResponse {

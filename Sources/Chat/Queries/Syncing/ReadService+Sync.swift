@@ -30,6 +30,8 @@ struct PreparedSync: Sendable {
     /// The number of read barriers that the request may still run for missing keys. Events with new
     /// keys can arrive during a barrier, but a key can also stay unavailable.
     var keyBarriersLeft = 3
+    /// False for `ReadService.syncFromRows`.
+    var usesRoomTails = true
 
     /// Whether the request waits until there is something to send.
     var mayWait: Bool { since != nil && !fullState && timeout > 0 }
@@ -155,9 +157,20 @@ struct CaughtUpPosition: Sendable {
 extension ReadService {
     /// Runs one pass without waiting, like a sync with a timeout of zero.
     package func sync(_ request: SyncRequest) throws(MatrixError) -> [UInt8] {
+        try sync(request, usesRoomTails: true)
+    }
+
+    /// Like `sync`, but without room tails and cached unread counts. Tests and the simulator use
+    /// the result as the reference for those caches.
+    package func syncFromRows(_ request: SyncRequest) throws(MatrixError) -> [UInt8] {
+        try sync(request, usesRoomTails: false)
+    }
+
+    private func sync(_ request: SyncRequest, usesRoomTails: Bool) throws(MatrixError) -> [UInt8] {
         try mappingErrors {
-            guard case .completed(let syncPass) = try syncPass(prepare(request), isLast: true)
-            else {
+            var sync = try prepare(request)
+            sync.usesRoomTails = usesRoomTails
+            guard case .completed(let syncPass) = try syncPass(sync, isLast: true) else {
                 preconditionFailure("the last sync pass did not complete")
             }
             return syncPass.body
@@ -317,7 +330,8 @@ extension ReadService {
             let staleness = stalenessCheck(for: sync.requester.userID, arrivingAt: sync.began)
             let listening = try listen(sync, isPeek: isPeek)
             var view = isPeek ? peek() : view()
-            view.unreadPool = UnreadBudget.Pool()
+            view.usesRoomTails = sync.usesRoomTails
+            view.unreadPool = UnreadBudget.Pool(mayBlock: !isPeek)
             view.syncMemory = syncMemory.reservation()
             // Rooms in these partitions are not reported as left. They resume when the partition is
             // back in service.
@@ -390,7 +404,6 @@ extension ReadService {
 
     private func peek() -> ReadView { ReadView(service: self, store: view().store.withoutRows()) }
 
-    private struct WouldBlock: Error {}
     private static let peekRoomsMax = 64
 
     private func listen(_ sync: PreparedSync, isPeek: Bool) throws -> FeedListenResult {
@@ -479,6 +492,9 @@ extension ReadView {
         return Stored(value: Set(users).subtracting([user]), index: stored.index)
     }
 }
+
+/// An error that ends `ReadService.peek`, because the pass needs a request thread.
+struct WouldBlock: Error {}
 
 /// An error for a room that cannot be served at present. Its partition is deferred to a later sync.
 struct PartitionDeferred: Error {

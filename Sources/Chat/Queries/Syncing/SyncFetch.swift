@@ -147,7 +147,6 @@ struct SyncFetch {
         }
         let messageOnlyRooms = try addJoined(
             plan,
-            known,
             &items,
             &typists,
             deferring: deferred,
@@ -240,7 +239,6 @@ struct SyncFetch {
     /// - Returns: The membership indexes of the rooms that had only messages.
     private func addJoined(
         _ plan: SyncPlan,
-        _ known: [FeedActivity],
         _ items: inout AccountItems,
         _ typists: inout [RoomID: [UserID]],
         deferring deferred: Set<PartitionID>,
@@ -254,8 +252,7 @@ struct SyncFetch {
             let window = SectionWindow(
                 since: since,
                 until: until,
-                timelineBytes: try timelineBytes(after: body.byteCount),
-                hasNoReceipts: known[room.roomMembership] == .eventsOnly
+                timelineBytes: try timelineBytes(after: body.byteCount)
             )
             let hasOnlyMessages = try addJoined(
                 entry,
@@ -313,7 +310,7 @@ struct SyncFetch {
         _ typing: [UserID]?,
         to body: inout SyncBody
     ) throws -> Bool {
-        let section = try deferringOnFailure(entry) {
+        try deferringOnFailure(entry) {
             // An initial sync has already read all account data. A room that is joined later may
             // have older items.
             let isNew = window.since == nil && since != nil
@@ -321,13 +318,13 @@ struct SyncFetch {
             var request = request(entry, .joined(position: entry.position), window)
             request.typing = typing
             request.isExpected = !data.isEmpty
-            request.isAccountJoined = entry.membership == .join
-            var section = try view.section(request)
-            section?.accountData = data
-            return section
+            let cached = try view.cachedSection(request)
+            if var section = try cached == nil ? view.sectionFromRows(request) : cached?.section {
+                section.accountData = data
+                body.addJoined(section)
+            }
+            return cached?.hasOnlyMessages ?? false
         }
-        if let section { body.addJoined(section) }
-        return section?.hasOnlyMessages ?? false
     }
 
     private func addLeft(
@@ -360,7 +357,7 @@ struct SyncFetch {
             }
             let wasIn = entry.entered > .zero
             let request = request(entry, .left(last: last, wasIn: wasIn), window)
-            guard var section = try deferringOnFailure(entry, { try view.section(request) })
+            guard var section = try deferringOnFailure(entry, { try view.sectionFromRows(request) })
             else { continue }
             section.accountData = items.byRoom[entry.roomID] ?? []
             body.addLeft(section)

@@ -19,19 +19,33 @@ final class UnreadCounter: Sendable {
         let roomID: RoomID
     }
 
+    /// The user's membership of the room at the end of a count, or later.
+    private struct Member {
+        /// The position of the member event, or zero if there is none.
+        var position: UInt64 = 0
+        /// The position of the last join. Earlier events count as read.
+        var lastJoin: UInt64 = 0
+        var isJoined = false
+
+        init(_ memberships: [VisibilityTimeline.Change<Membership>]) {
+            for change in memberships {
+                // A display name change is also a member event, but it is not a new join.
+                if change.value == .join, !isJoined { lastJoin = change.position }
+                (position, isJoined) = (change.position, change.value == .join)
+            }
+        }
+    }
+
     private struct Entry {
         /// The version of the user's notification preferences that this count used.
         let preferences: LogIndex
         /// The user's receipts that this count used.
         var receipts: ReadPositions
-        /// The log index of the last change to any receipt in the room.
+        /// The log index up to which `receipts` contains all of the user's receipts.
         var lastReceipt: LogIndex
         /// The position of the power levels that this count used.
         let power: UInt64
-        /// The position of the user's last join. Earlier events count as read.
-        let lastJoin: UInt64
-        /// The position of the member event for which `lastJoin` was computed.
-        var member: UInt64
+        var member: Member
         /// The positions that the user has read, by receipt or implicitly by sending an event.
         var read: ReadPositions
         /// Events below this position are counted.
@@ -94,11 +108,13 @@ final class UnreadCounter: Sendable {
 
     /// The room context for push rules, shared by all members.
     struct Room: Sendable {
-        let push: PushRoom
+        var push: PushRoom
         /// The position of the power levels event, or zero if there is none.
         let power: UInt64
         /// The position before which all messages have expired.
         let expiredEnd: StreamPosition
+        /// The approximate memory size in bytes.
+        let cost: Int
     }
 
     private let rowsMax: Int
@@ -135,7 +151,6 @@ final class UnreadCounter: Sendable {
     /// - Parameter member: The position of the user's current member event, or zero if there is
     ///   none.
     /// - Parameter end: The exclusive end of the events to count.
-    /// - Parameter tail: The room's cached newest events, if available.
     /// - Parameter pool: The work that remains for the whole request, if the request has a limit.
     func count(
         for userID: UserID,
@@ -145,15 +160,100 @@ final class UnreadCounter: Sendable {
         lastReceipt: LogIndex,
         member: UInt64,
         end: StreamPosition,
-        tail: RoomTail.View? = nil,
         pool: UnreadBudget.Pool?
     ) throws -> UnreadCounts {
+        let known = find(userID, in: rows)
+        let cached = known?.member.position == member ? known?.member : nil
+        let member = try cached ?? Member(rows.memberships(of: userID))
+        let source = Source(rows: rows, room: room, lastReceipt: lastReceipt, end: end, pool: pool)
+        return try count(for: userID, preferences, member, source, continuing: known)
+    }
+
+    /// Returns the counts for a whole room. If the member has not counted the room before, it uses
+    /// the shared results for the default rules.
+    func count(
+        for userID: UserID,
+        _ preferences: AccountCache.NotificationPreferences,
+        in rows: RoomRows,
+        _ room: Room,
+        _ head: RoomHeadRow,
+        _ memberships: [VisibilityTimeline.Change<Membership>],
+        end: StreamPosition,
+        pool: UnreadBudget.Pool?
+    ) throws -> UnreadCounts {
+        let last = head.lastReceipt
+        let source = Source(
+            rows: rows,
+            room: room,
+            lastReceipt: last,
+            end: end,
+            pool: pool,
+            head: head
+        )
+        let known = find(userID, in: rows)
+        return try count(for: userID, preferences, Member(memberships), source, continuing: known)
+    }
+
+    /// Returns the counts at the end of a range that `tail` covers. Returns nil unless the reader is
+    /// joined, and the reader's last member event precedes the range.
+    func count(
+        _ request: SectionRequest,
+        in rows: RoomRows,
+        _ range: Range<StreamPosition>,
+        _ tail: RoomTail,
+        pool: UnreadBudget.Pool?
+    ) throws -> UnreadCounts? {
+        let (userID, end) = (request.requester.userID, range.upperBound)
+        let known = find(userID, in: rows)
+        // The tail must show that the membership has not changed since the last count.
+        let cached = known.flatMap {
+            tail.start <= $0.end && tail.nextMember(userID, from: $0.end) == nil ? $0.member : nil
+        }
+        let member = try cached ?? Member(rows.memberships(of: userID))
+        guard member.isJoined, member.position < range.lowerBound.raw,
+            tail.nextMember(userID, from: range.lowerBound) == nil
+        else { return nil }
+        let source = Source(
+            rows: rows,
+            room: tail.pushContext,
+            // Another sync may have added receipts to the tail that these rows do not contain.
+            lastReceipt: min(tail.head.lastReceipt, request.window.until),
+            end: end,
+            pool: pool,
+            tail: tail
+        )
+        return try count(for: userID, request.preferences, member, source, continuing: known)
+    }
+
+    /// The inputs of a count that do not depend on the user.
+    private struct Source {
+        let rows: RoomRows
+        let room: Room
+        let lastReceipt: LogIndex
+        let end: StreamPosition
+        let pool: UnreadBudget.Pool?
+        /// The room's head, if a first count should use `DefaultRuleNotifications`.
+        var head: RoomHeadRow?
+        var tail: RoomTail?
+    }
+
+    private func count(
+        for userID: UserID,
+        _ preferences: AccountCache.NotificationPreferences,
+        _ member: Member,
+        _ source: Source,
+        continuing known: Entry?
+    ) throws -> UnreadCounts {
+        let (rows, room, end, tail) = (source.rows, source.room, source.end, source.tail)
         let key = Key(userID: userID, roomID: rows.roomID)
-        let known = entries.withLock(of: key) { $0.find(key) }
-        let receipts =
-            try known?.lastReceipt == lastReceipt
-            ? known?.receipts ?? receipts(of: userID, in: rows) : receipts(of: userID, in: rows)
-        let budget = UnreadBudget(drawingOn: pool)
+        var receipts = known?.receipts ?? ReadPositions(everything: 0)
+        let receiptsEnd = known?.lastReceipt ?? .zero
+        if receiptsEnd != source.lastReceipt,
+            tail?.receipts.contains(userID, since: receiptsEnd) != false
+        {
+            receipts = try self.receipts(of: userID, in: rows)
+        }
+        let budget = UnreadBudget(drawingOn: source.pool)
         func scan(
             _ read: ReadPositions,
             after counted: UnreadScan.Counted? = nil,
@@ -172,29 +272,20 @@ final class UnreadCounter: Sendable {
                 budget: budget
             )
         }
-        // A display name change is also a member event, but it does not change the last join.
-        let lastJoin =
-            try known?.member == member ? known?.lastJoin ?? 0 : self.lastJoin(of: userID, in: rows)
         if var entry = known, entry.preferences == preferences.version, entry.power == room.power,
-            entry.lastJoin == lastJoin, entry.end <= end,
+            entry.member.lastJoin == member.lastJoin, entry.end <= end,
             !entry.includesExpired(before: room.expiredEnd),
-            try entry.take(receipts, { try scan($0, in: $1).count(from: $2, to: $3) })
+            try entry.take(receipts, { try scan($0, in: $1).count(from: $2, to: $3, tail) })
         {
             entry.member = member
-            entry.lastReceipt = lastReceipt
+            entry.lastReceipt = source.lastReceipt
             let counted = UnreadScan.Counted(floor: entry.read.floor, end: entry.end)
-            let rest = scan(entry.read, after: counted)
-            let found =
-                if let events = tail?.events(from: entry.end, to: end) {
-                    try rest.count(events)
-                } else {
-                    try rest.count(from: entry.end, to: end)
-                }
+            let found = try scan(entry.read, after: counted).count(from: entry.end, to: end, tail)
             if !entry.dependsOn(found.redacted) {
                 entry.counted.clear(found.postedThreads)
                 entry.read = found.read
                 try entry.counted.recount(found.redacted) {
-                    try scan(found.read).count(from: $0, to: $1).counts
+                    try scan(found.read).count(from: $0, to: $1, tail).counts
                 }
                 entry.counted.add(found.chunks)
                 entry.end = end
@@ -203,87 +294,38 @@ final class UnreadCounter: Sendable {
             }
         }
         var read = receipts
-        read.everything = Swift.max(receipts.everything, lastJoin)
+        read.everything = Swift.max(receipts.everything, member.lastJoin)
         let start = StreamPosition(read.floor).next
-        let found = try scan(read).count(from: start, to: end)
         var chunks = UnreadChunks()
-        chunks.add(found.chunks)
-        let entry = Entry(
-            preferences: preferences.version,
-            receipts: receipts,
-            lastReceipt: lastReceipt,
-            power: room.power,
-            lastJoin: lastJoin,
-            member: member,
-            read: found.read,
-            end: end,
-            counted: chunks,
-            expiredEnd: room.expiredEnd
-        )
-        if !budget.wasCutShort { keep(entry, key) }
-        return chunks.counts
-    }
-
-    /// Returns the counts for a whole room that a member has not counted before. It uses the shared
-    /// results for the default rules if they are sufficient.
-    func count(
-        for userID: UserID,
-        _ preferences: AccountCache.NotificationPreferences,
-        in rows: RoomRows,
-        _ room: Room,
-        _ head: RoomHeadRow,
-        _ memberships: [VisibilityTimeline.Change<Membership>],
-        end: StreamPosition,
-        pool: UnreadBudget.Pool?
-    ) throws -> UnreadCounts {
-        let member = memberships.last?.position ?? 0
-        let key = Key(userID: userID, roomID: rows.roomID)
-        func countAlone() throws -> UnreadCounts {
-            try count(
-                for: userID,
-                preferences,
-                in: rows,
+        if let head = source.head, known == nil, preferences.areDefaults,
+            preferences.ignored.isEmpty,
+            let shared = try defaultRuleNotifications(
+                of: rows,
                 room,
-                lastReceipt: head.lastReceipt,
-                member: member,
-                end: end,
-                pool: pool
+                head,
+                from: start,
+                source.pool
             )
+            .chunks(for: userID, having: read)
+        {
+            chunks.add(shared)
+        } else {
+            let found = try scan(read).count(from: start, to: end, tail)
+            chunks.add(found.chunks)
+            read = found.read
         }
-        guard preferences.areDefaults, preferences.ignored.isEmpty,
-            entries.withLock(of: key, { $0.find(key) }) == nil
-        else { return try countAlone() }
-        let receipts =
-            head.lastReceipt == .zero
-            ? ReadPositions(everything: 0) : try receipts(of: userID, in: rows)
-        let lastJoin = Self.lastJoin(memberships)
-        var read = receipts
-        read.everything = Swift.max(receipts.everything, lastJoin)
-        let notifications = try defaultRuleNotifications(
-            of: rows,
-            room,
-            head,
-            from: StreamPosition(read.floor).next,
-            pool
-        )
-        guard let found = notifications.chunks(for: userID, having: read) else {
-            return try countAlone()
-        }
-        var chunks = UnreadChunks()
-        chunks.add(found)
         let entry = Entry(
             preferences: preferences.version,
             receipts: receipts,
-            lastReceipt: head.lastReceipt,
+            lastReceipt: source.lastReceipt,
             power: room.power,
-            lastJoin: lastJoin,
             member: member,
             read: read,
             end: end,
             counted: chunks,
             expiredEnd: room.expiredEnd
         )
-        keep(entry, key)
+        if !budget.wasCutShort { keep(entry, key) }
         return chunks.counts
     }
 
@@ -316,130 +358,7 @@ final class UnreadCounter: Sendable {
     /// Returns how far a user has read a room, according to their receipts and to the events that
     /// they had sent when the room was last counted.
     func readPositions(of userID: UserID, in rows: RoomRows) throws -> ReadPositions {
-        let key = Key(userID: userID, roomID: rows.roomID)
-        let known = entries.withLock(of: key) { $0.find(key) }
-        return try receipts(of: userID, in: rows, addedTo: known?.read)
-    }
-
-    /// Returns the counts after a range that contains only messages and is in the room tail.
-    /// Returns nil if more information is needed.
-    ///
-    /// - Parameter lastReceipt: An index after which no receipt of the room has changed, or nil if
-    ///   it is unknown. No receipt has changed since the start of the range either.
-    /// - Parameter shared: The first event of the range, and the range's notifications under the
-    ///   default rules. The reader must not be a sender or be mentioned.
-    func count(
-        for userID: UserID,
-        _ preferences: AccountCache.NotificationPreferences,
-        _ follower: RoomTail.Follower,
-        in range: Range<StreamPosition>,
-        _ tail: RoomTail.View,
-        lastReceipt: LogIndex?,
-        shared: (from: StreamPosition, unread: [UnreadChunks.UnreadChunk])?
-    ) throws -> UnreadCounts? {
-        let key = Key(userID: userID, roomID: tail.rows.roomID)
-        // Activity in other rooms may have advanced the range since this room was last counted.
-        let start = min(range.lowerBound, lastReceipt.map { .after($0) } ?? .end)
-        func isKnown(_ entry: Entry) -> Bool {
-            entry.preferences == preferences.version && entry.member == follower.member
-                && entry.power == follower.room.power
-                && start <= entry.end && entry.end <= range.upperBound
-        }
-        func hasNoGap(_ entry: Entry, before first: StreamPosition) -> Bool {
-            range.lowerBound <= entry.end
-                || tail.events(from: entry.end, to: first)?.isEmpty == true
-        }
-        if let shared, preferences.areDefaults, preferences.ignored.isEmpty {
-            let counts = entries.withLock(of: key) { entries in
-                entries.change(key) { entry -> UnreadCounts? in
-                    guard isKnown(entry), entry.end <= shared.from,
-                        hasNoGap(entry, before: shared.from),
-                        entry.read.isBelow(shared.from.raw)
-                    else { return nil }
-                    entry.counted.add(shared.unread)
-                    entry.end = range.upperBound
-                    return entry.counted.counts
-                }
-            }
-            if let counts = counts ?? nil { return counts }
-        }
-        guard var entry = entries.withLock(of: key, { $0.find(key) }), isKnown(entry),
-            let events = tail.events(from: entry.end, to: range.upperBound)
-        else { return nil }
-        let scan = scan(for: userID, preferences, follower, tail, read: entry.read)
-        let found = try scan.count(events)
-        entry.counted.clear(found.postedThreads)
-        entry.counted.add(found.chunks)
-        entry.read = found.read
-        entry.end = range.upperBound
-        keep(entry, key)
-        return entry.counted.counts
-    }
-
-    /// Returns the cached counts if the room has had no event and no receipt from the reader since
-    /// they were computed. A result implies that the reader is a member.
-    ///
-    /// - Parameter member: The position of the reader's join, according to the account's partition.
-    func unchangedCount(
-        _ request: SectionRequest,
-        member: UInt64,
-        _ room: RecentRoom
-    ) -> UnreadCounts? {
-        guard let since = request.window.since else { return nil }
-        let key = Key(userID: request.requester.userID, roomID: request.roomID)
-        let end = StreamPosition.after(request.window.until)
-        let counts = entries.withLock(of: key) { entries in
-            entries.change(key) { entry -> UnreadCounts? in
-                guard entry.preferences == request.preferences.version, entry.member == member,
-                    room.head.lastPosition < entry.end, entry.end <= end,
-                    !entry.includesExpired(before: room.head.expiredEnd),
-                    let receipts = room.receipts(since: min(since, entry.lastReceipt)),
-                    !receipts.contains(where: { $0.userID == key.userID })
-                else { return nil }
-                entry.end = end
-                return entry.counted.counts
-            }
-        }
-        return counts ?? nil
-    }
-
-    /// Returns the notifications for any user outside `exceptions` who has the default rules and
-    /// has read none of the events.
-    func count(
-        _ events: ArraySlice<RoomTail.Event>,
-        _ follower: RoomTail.Follower,
-        _ tail: RoomTail.View,
-        excluding exceptions: Set<UserID>
-    ) throws -> [UnreadChunks.UnreadChunk]? {
-        guard !exceptions.contains(.anonymous) else { return nil }
-        let shared = AccountCache.NotificationPreferences(
-            version: .zero,
-            rules: .defaults,
-            areDefaults: true,
-            ignored: []
-        )
-        let unread = ReadPositions(everything: 0)
-        return try scan(for: .anonymous, shared, follower, tail, read: unread).count(events).chunks
-    }
-
-    private func scan(
-        for userID: UserID,
-        _ preferences: AccountCache.NotificationPreferences,
-        _ follower: RoomTail.Follower,
-        _ tail: RoomTail.View,
-        read: ReadPositions
-    ) -> UnreadScan {
-        UnreadScan(
-            for: userID,
-            preferences,
-            in: tail.rows,
-            follower.room.push,
-            events,
-            read: read,
-            after: nil,
-            in: nil,
-            rowsMax: rowsMax
-        )
+        try receipts(of: userID, in: rows, addedTo: find(userID, in: rows)?.read)
     }
 
     private func receipts(
@@ -458,21 +377,9 @@ final class UnreadCounter: Sendable {
         entries.withLock(of: key) { $0.keep(entry, key) }
     }
 
-    /// Returns the position of the user's last join. Earlier events count as read.
-    private func lastJoin(of userID: UserID, in rows: RoomRows) throws -> UInt64 {
-        Self.lastJoin(try rows.memberships(of: userID))
-    }
-
-    private static func lastJoin(
-        _ memberships: [VisibilityTimeline.Change<Membership>]
-    ) -> UInt64 {
-        var start: UInt64 = 0
-        var isIn = false
-        for change in memberships {
-            if change.value == .join, !isIn { start = change.position }
-            isIn = change.value == .join
-        }
-        return start
+    private func find(_ userID: UserID, in rows: RoomRows) -> Entry? {
+        let key = Key(userID: userID, roomID: rows.roomID)
+        return entries.withLock(of: key) { $0.find(key) }
     }
 
     func room(_ rows: RoomRows, _ head: RoomHeadRow) throws -> Room {
@@ -486,12 +393,13 @@ final class UnreadCounter: Sendable {
         let power = create.flatMap {
             RoomPower(create: content($0), by: $0.sender, levels: content(levels))
         }
+        let bytes: Int = (levels?.content.count ?? 0) + (create?.content.count ?? 0)
         let made = Room(
             push: PushRoom(memberCount: Int(head.counts.joined), power: power),
             power: levels?.position ?? 0,
-            expiredEnd: head.expiredEnd
+            expiredEnd: head.expiredEnd,
+            cost: 512 + 4 * bytes
         )
-        let bytes: Int = (levels?.content.count ?? 0) + (create?.content.count ?? 0)
         rooms.withLock { $0.keep(made, key, cost: parsedCost(bytes)) }
         return made
     }

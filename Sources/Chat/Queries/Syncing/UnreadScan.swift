@@ -56,7 +56,7 @@ struct UnreadScan {
         after counted: Counted?,
         in threads: Set<ByteString>?,
         rowsMax: Int,
-        budget: UnreadBudget = UnreadBudget()
+        budget: UnreadBudget
     ) {
         self.userID = userID
         self.preferences = preferences
@@ -70,17 +70,19 @@ struct UnreadScan {
         found = Found(read: read)
     }
 
-    func count(from lower: StreamPosition, to upper: StreamPosition) throws -> Found {
+    /// Counts the events of a range. They are taken from `tail` if it covers the range.
+    func count(
+        from lower: StreamPosition,
+        to upper: StreamPosition,
+        _ tail: RoomTail?
+    ) throws -> Found {
         var scan = self
-        try rows.timeline(from: lower, to: upper, reverse: true) { try scan.take($0) }
-        return scan.found
-    }
-
-    /// Counts events from the shared room tail.
-    func count(_ events: ArraySlice<RoomTail.Event>) throws -> Found {
-        var scan = self
-        for each in events.reversed() {
-            guard try scan.take(each) else { break }
+        if let events = tail?.events(from: lower, to: upper) {
+            for each in events.reversed() {
+                guard try scan.take(each) else { break }
+            }
+        } else {
+            try rows.timeline(from: lower, to: upper, reverse: true) { try scan.take($0) }
         }
         return scan.found
     }
@@ -94,10 +96,14 @@ struct UnreadScan {
         if isOwn || preferences.rules.ignoresMemberEvents, event.type == "m.room.member" {
             return true
         }
-        guard isOwn || !preferences.ignored.contains(event.sender) else { return true }
-        return try take(known.position, thread: event.threadRoot, isOwn: isOwn) {
-            (event, known.parsed)
+        guard isOwn || !event.isUnwanted(ignoring: preferences.ignored),
+            isUnread(known.position, thread: event.threadRoot, isOwn: isOwn)
+        else { return true }
+        guard preferences.areDefaults, let outcome = known.defaultOutcome(for: userID) else {
+            return try evaluate(event)
         }
+        record(outcome, of: event)
+        return true
     }
 
     /// Counts one event. Returns false if the scan should stop because a limit is reached.
@@ -122,49 +128,43 @@ struct UnreadScan {
         guard let metadata = header.relationStatus, !metadata.isRedacted else { return true }
         guard isOwn || !header.isHidden(ignoring: preferences.ignored) else { return true }
         let thread = try metadata.relation.flatMap { try rows.thread($0, of: scanned.position) }
-        return try take(scanned.position, thread: thread, isOwn: isOwn) { [events, rows] in
-            let event = try scanned.render()
-            return (event, events.parsed(event, in: rows))
-        }
+        return try !isUnread(scanned.position, thread: thread, isOwn: isOwn)
+            || evaluate(scanned.render())
     }
 
-    private mutating func take(
+    /// Returns whether an event must be counted. The user's own event marks its thread as read.
+    private mutating func isUnread(
         _ position: StreamPosition,
         thread root: EventID?,
-        isOwn: Bool,
-        _ event: () throws -> (RenderedEvent, PushEvent?)
-    ) throws -> Bool {
+        isOwn: Bool
+    ) -> Bool {
         let thread = root.map { ByteString($0) } ?? "main"
         if isOwn {
             found.read.read(to: position.raw, thread: thread)
             found.postedThreads.insert(thread)
-            return true
+            return false
         }
-        guard threads?.contains(thread) != false, !found.read.hasRead(position.raw, thread: root)
-        else { return true }
-        let (event, pushEvent) = try event()
-        return try evaluate(event, pushEvent)
+        return threads?.contains(thread) != false && !found.read.hasRead(position.raw, thread: root)
     }
 
-    private mutating func evaluate(_ event: RenderedEvent, _ pushEvent: PushEvent?) throws -> Bool {
+    private mutating func evaluate(_ event: RenderedEvent) throws -> Bool {
         let recipient = try recipient ?? rows.recipient(userID, preferences)
         self.recipient = recipient
         // An unparsable event does not notify, and does not stop the scan.
-        guard let pushEvent else { return true }
+        guard let pushEvent = events.parsed(event, in: rows) else { return true }
         // The row limit alone bounds the work of the default rules.
         let ruleWork = preferences.areDefaults ? 0 : preferences.rules.work(for: pushEvent)
-        guard budget.spend(ruleWork + UnreadBudget.parsingWork(bytes: event.content.count)) else {
-            return false
-        }
-        let outcome = preferences.rules.evaluate(pushEvent, in: room, for: recipient)
-        if outcome.notifies {
-            let last = found.chunks.count - 1
-            found.chunks[last].counts.add(
-                thread: event.threadRoot,
-                highlights: outcome.highlights
-            )
-        }
+        let work = ruleWork + UnreadBudget.parsingWork(bytes: event.content.count)
+        try budget.checkBlocking(work)
+        guard budget.spend(work) else { return false }
+        record(preferences.rules.evaluate(pushEvent, in: room, for: recipient), of: event)
         return true
+    }
+
+    private mutating func record(_ outcome: PushOutcome, of event: RenderedEvent) {
+        guard outcome.notifies else { return }
+        let last = found.chunks.count - 1
+        found.chunks[last].counts.add(thread: event.threadRoot, highlights: outcome.highlights)
     }
 
     /// Returns the position of a redaction's target if the earlier count covered it.

@@ -122,6 +122,8 @@ package struct PushRuleSet: Sendable {
 
     /// Whether no member event can notify a joined user. Most custom rules leave this true.
     package let ignoresMemberEvents: Bool
+    /// Whether any rule needs the recipient's display name.
+    package let usesDisplayName: Bool
 
     /// The server-default rules without the legacy mention rules, for users who have changed
     /// nothing.
@@ -156,6 +158,9 @@ package struct PushRuleSet: Sendable {
         // member events and does not notify.
         let decisive = compiled.first { $0.mayNotifyOfMembers || $0.silencesMembers }
         ignoresMemberEvents = decisive?.mayNotifyOfMembers != true
+        usesDisplayName = compiled.contains { rule in
+            rule.conditions.contains { if case .containsDisplayName = $0 { true } else { false } }
+        }
     }
 
     private static func conditions(

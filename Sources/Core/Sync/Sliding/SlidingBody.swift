@@ -46,7 +46,7 @@ extension RoomSection {
     /// Writes the members of the room's JSON object that are the same for all users.
     ///
     /// - Parameter liveCount: The number of live events, or nil if all events are live.
-    func writeSliding(into writer: inout JSONWriter, now: WallTime, liveCount: Int? = nil) {
+    fileprivate func writeSliding(into writer: inout JSONWriter, now: WallTime, liveCount: Int?) {
         if !state.isEmpty {
             writer.key("required_state")
             writer.array { writer in
@@ -69,7 +69,7 @@ extension RoomSection {
         timeline.lazy.filter { BumpingEvents.has($0.event.type) }.map(\.event.timestamp).max()
     }
 
-    fileprivate var includesBumpStamp: Bool { serialized != nil || bumpedAt != nil }
+    fileprivate var includesBumpStamp: Bool { bumpedAt != nil }
 }
 
 /// A builder that serialises a sliding sync response room by room.
@@ -108,11 +108,7 @@ package struct SlidingBody: Sendable {
         let section = room.section
         writer.key(section.roomID)
         writer.beginObject()
-        if let serialized = section.serialized {
-            writer.raw(serialized)
-        } else {
-            section.writeSliding(into: &writer, now: now, liveCount: room.liveCount)
-        }
+        section.writeSliding(into: &writer, now: now, liveCount: room.liveCount)
         if room.isInitial { writer.member("initial", true) }
         if room.isDirect { writer.member("is_dm", true) }
         write("name", room.name, isInitial: room.isInitial)
