@@ -178,7 +178,7 @@ package struct StrippedRoom: Sendable {
 /// held in addition to the output. Rooms must be added in the order joined, left, invited, knocked.
 package struct SyncBody: Sendable {
     private enum Part: Int, Comparable {
-        case none, join, leave, invite, knock
+        case none, join, leave, invite, knock, afterRooms
         static func < (a: Part, b: Part) -> Bool { a.rawValue < b.rawValue }
     }
 
@@ -208,18 +208,21 @@ package struct SyncBody: Sendable {
         writer.endObject()
     }
 
-    /// Adds presence events. Call this before adding any room.
+    /// Adds presence events. Call this after adding all rooms.
     ///
+    /// - Parameter events: JSON objects that are separated by commas.
     /// - Parameter endsLongPoll: Whether the events count as an update that ends a long poll.
-    package mutating func add(presence events: [[UInt8]], endsLongPoll: Bool) {
-        precondition(part == .none, "presence was written after the rooms")
+    package mutating func add(presence events: [UInt8], endsLongPoll: Bool) {
+        closeRooms()
         guard !events.isEmpty else { return }
         if endsLongPoll { isEmpty = false }
+        // The extra space is for the token, which would otherwise cause another copy.
+        writer.reserve(events.count + 512)
         writer.key("presence")
         writer.beginObject()
         writer.key("events")
         writer.beginArray()
-        for event in events { writer.raw(event) }
+        writer.raw(events)
         writer.endArray()
         writer.endObject()
     }
@@ -259,11 +262,16 @@ package struct SyncBody: Sendable {
         writer.beginObject()
     }
 
-    package consuming func finish(nextBatch: String, _ device: DeviceSection) -> [UInt8] {
-        if part != .none {
+    private mutating func closeRooms() {
+        if part != .none, part != .afterRooms {
             writer.endObject()
             writer.endObject()
         }
+        part = .afterRooms
+    }
+
+    package consuming func finish(nextBatch: String, _ device: DeviceSection) -> [UInt8] {
+        closeRooms()
         device.write(into: &writer)
         writer.member("next_batch", nextBatch)
         writer.endObject()

@@ -99,6 +99,8 @@ private struct SyncClient {
     var received: [UserID: Presence] = [:]
     var status: [UserID: String] = [:]
     var updateCount = 0
+    var response = PresenceUpdates.Response.immediate
+    var last: PresenceUpdates?
 
     init(_ name: UserID) { self.name = name }
 
@@ -108,16 +110,22 @@ private struct SyncClient {
     @discardableResult
     mutating func poll(_ cluster: PresenceCluster, at node: UInt32, newRooms: [RoomID] = []) -> Bool
     {
-        let updates = cluster[node].updates(for: name, since: cursor, newRooms: newRooms) {
+        let updates = cluster[node].updates(
+            for: name,
+            since: cursor,
+            newRooms: newRooms,
+            in: response
+        ) {
             cluster.rooms(of: name)
         }
         cursor = updates.cursor
-        for entry in updates.events {
+        last = updates
+        for entry in updates.events.map(\.published.event) {
             received[entry.userID] = entry.presence
             status[entry.userID] = entry.status
         }
-        updateCount += updates.isUnseen ? 1 : 0
-        return updates.isUnseen
+        updateCount += updates.endsLongPoll ? 1 : 0
+        return updates.endsLongPoll
     }
 }
 
@@ -414,6 +422,59 @@ struct PresenceTests {
         var polls = 0
         while reader.poll(cluster, at: 1) { polls += 1 }
         #expect(reader.received.count == 1_200 && polls == 3)
+    }
+
+    /// Returns a node on which `count` users came online in Bert's two rooms after his last sync.
+    private func morning(count: Int) -> (PresenceCluster, bert: SyncClient) {
+        let crowd: [UserID] = (0..<count).map { "p\($0)" }
+        var rooms: [UserID: [RoomID]] = ["bert": ["hall", "attic"]]
+        for (number, user) in crowd.enumerated() {
+            rooms[user] = [["hall"], ["attic"], ["attic", "hall"]][number % 3]
+        }
+        let cluster = PresenceCluster(nodes: 1, rooms: rooms)
+        var bert = SyncClient("bert")
+        bert.poll(cluster, at: 1)
+        for user in crowd { cluster[1].sync(user, "1", presence: nil, waiting: 600_000) }
+        cluster.pass(seconds: 5)
+        return (cluster, bert)
+    }
+
+    @Test(
+        "The work for a response does not depend on the number of users",
+        arguments: [100, 1_500]
+    )
+    func boundedWork(count: Int) {
+        var (cluster, bert) = morning(count: count)
+        bert.response = .withOtherUpdates
+        for _ in 0..<count / 20 {
+            bert.poll(cluster, at: 1)
+            #expect(bert.last?.events.count == 20 && bert.last!.examinedCount <= 2 * 21)
+        }
+        #expect(bert.received.count == count)
+        cluster[1].set(.unavailable, status: "", of: "p30", "1")
+        cluster.pass(seconds: 6)
+        var otherDevice = bert
+        bert.poll(cluster, at: 1)
+        otherDevice.poll(cluster, at: 1)
+        #expect(bert.received["p30"] == .unavailable && bert.last?.examinedCount == 1)
+        #expect(bert.last!.events[0].published === otherDevice.last!.events[0].published)
+    }
+
+    @Test("Changes that did not fit into a response end a long poll only after the next wake-up")
+    func backlog() {
+        var (cluster, bert) = morning(count: 100)
+        cluster.wokenUsers.withLock { $0 = [] }
+        bert.response = .withOtherUpdates
+        bert.poll(cluster, at: 1)
+        bert.response = .longPoll
+        bert.poll(cluster, at: 1)
+        #expect(bert.updateCount == 0)
+        cluster.pass(seconds: 10)
+        #expect(cluster.wokenUsers.withLock { $0 } == ["bert"])
+        for var device in [bert, bert] {
+            device.poll(cluster, at: 1)
+            #expect(device.updateCount == 1 && device.received.count == 100)
+        }
     }
 
     @Test("The activity of a user who appears offline is not disclosed")

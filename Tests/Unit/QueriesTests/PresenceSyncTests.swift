@@ -112,6 +112,22 @@ struct PresenceSyncTests {
         #expect(presences(response) == (isIncluded ? [bob.raw: "online"] : [:]))
     }
 
+    @Test("A response with a message carries 20 presence events, and a later one carries the rest")
+    func withMessage() throws {
+        let world = world()
+        let crowd: [UserID] = (0..<50).map { "@p\($0):t" }
+        for user in crowd { world.member(room, user, "join") }
+        let since = try world.sync(world.user(alice)).nextBatch
+        for user in crowd { world.service.presence?.set(.online, status: "", of: user, "D") }
+        pass(world, seconds: 1)
+        let message = world.send(room, bob, "hello")
+        let first = try world.sync(world.user(alice), since: since)
+        #expect(first.at("rooms", "join", room, "timeline", "events").ids == [message])
+        #expect(presences(first).count == 20)
+        let rest = presences(try world.sync(world.user(alice), since: first.nextBatch))
+        #expect(Set(rest.keys) == Set(crowd.map(\.raw)).subtracting(presences(first).keys))
+    }
+
     @Test("The presence of ignored users is omitted from a sync")
     func ignored() throws {
         let world = world()

@@ -72,26 +72,29 @@ extension ReadView {
 }
 
 extension SyncFetch {
-    /// Adds the presence changes that pass the filter.
+    /// Adds the presence changes that pass the filter. Call this after adding everything else.
     ///
-    /// - Returns: The client's new presence cursor, and whether more updates are pending.
+    /// - Returns: The client's new presence cursor.
     func addPresence(
         _ plan: SyncPlan,
+        _ device: DeviceSection,
         to body: inout SyncBody
-    ) throws -> (mark: PresenceCursor?, hasMore: Bool) {
+    ) throws -> PresenceCursor? {
         let wanted = filter.presence
         guard let presence = view.service.presence, !wanted.matchesNothing,
             wanted.permits(type: "m.presence")
-        else { return (since?.presence, false) }
+        else { return since?.presence }
         var newRooms: [RoomID] = []
         for room in plan.rooms where since != nil {
             guard case .join(since: nil, _) = room.section else { continue }
             newRooms.append(account.memberships[room.roomMembership].roomID)
         }
-        let updates = try presence.updates(
+        let hasOtherUpdates = !body.isEmpty || !device.isEmpty
+        var updates = try presence.updates(
             for: user,
             since: since?.presence,
             newRooms: newRooms,
+            in: hasOtherUpdates ? .withOtherUpdates : sync.mayWait ? .longPoll : .immediate,
             rooms: {
                 // This read makes a memory-only pass fail. The rooms are then read from a new view,
                 // because the rows may be newer than this pass's view and their changes would not
@@ -100,10 +103,16 @@ extension SyncFetch {
                 return try view.service.view().rooms(of: user)
             }
         )
-        let events = updates.events.filter {
-            wanted.permits(sender: $0.userID) && !account.preferences.ignored.contains($0.userID)
+        guard !updates.events.isEmpty else { return updates.cursor }
+        let ignored = account.preferences.ignored
+        if wanted.senders != nil || !wanted.notSenders.isEmpty || !ignored.isEmpty {
+            updates.events.removeAll {
+                let sender = $0.published.event.userID
+                return !wanted.permits(sender: sender) || ignored.contains(sender)
+            }
         }
-        body.add(presence: wanted.limited(events).map(\.bytes), endsLongPoll: updates.isUnseen)
-        return (updates.cursor, updates.hasMore)
+        if let limit = wanted.limit { updates.events = updates.events.suffix(limit) }
+        body.add(presence: updates.serializedEvents(), endsLongPoll: updates.endsLongPoll)
+        return updates.cursor
     }
 }

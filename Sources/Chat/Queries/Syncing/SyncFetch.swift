@@ -139,7 +139,6 @@ struct SyncFetch {
         let firstBytes = min(max(65_536, plan.rooms.count * 3_072), 4 << 20)
         var body = SyncBody(now: service.now(), reserving: isFirst ? firstBytes : 1_536)
         body.add(filter.accountData.select(items.global))
-        let presence = try addPresence(plan, to: &body)
         var typists: [RoomID: [UserID]] = [:]
         for room in typing.rooms
         where filter.ephemeral.permits(ephemeral: "m.typing", in: room.roomID) {
@@ -174,14 +173,14 @@ struct SyncFetch {
         var next = plan.next
         next.toDevice = last
         next.issuedAt = service.now()
-        next.presence = presence.mark
+        next.presence = try addPresence(plan, device, to: &body)
         let text = next.text
         return SyncResponse(
             isEmpty: body.isEmpty && device.isEmpty,
             body: body.finish(nextBatch: text, device),
             next: text,
             // The next pass deletes the delivered to-device messages, and more may be pending.
-            idle: device.messages.isEmpty && !presence.hasMore ? .sync(device.counts) : nil
+            idle: device.messages.isEmpty ? .sync(device.counts) : nil
         )
     }
 

@@ -96,11 +96,7 @@ extension PresenceTable {
             users[number].published = lastPublished.presence
             users[number].publishedStatus = users[number].status.time
             users[number].publishedActive = users[number].active
-            stamps[number] = max(WallTime(milliseconds: 1), time(lastPublished.ago))
-            lastChange = max(lastChange, stamps[number])
-            for room in users[number].rooms {
-                rooms[Int(room)].changed = max(rooms[Int(room)].changed, stamps[number])
-            }
+            setStamp(max(WallTime(milliseconds: 1), time(lastPublished.ago)), of: number)
         }
         due[number] = .zero
     }

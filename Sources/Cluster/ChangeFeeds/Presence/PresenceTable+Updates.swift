@@ -1,20 +1,12 @@
-package import MatrixModel
+import MatrixModel
 import Primitives
 
-/// The presence events to send in one sync response, and the client's next cursor.
-package struct PresenceUpdates: Hashable, Sendable {
-    package var events: [PresenceEvent] = []
-    /// The client's cursor after it has received these events.
-    package var cursor: PresenceCursor?
-    /// False if the client may already have received all of these events from another node.
-    package var isUnseen = false
-    /// Whether more events remain for the next response.
-    package var hasMore = false
-}
-
+/// Selects the presence changes for a sync response, and the users whose syncs are woken.
 extension PresenceTable {
     /// The maximum number of presence events in one response.
     static let updatesMax = 500
+    /// The maximum number of presence events that accompany other updates.
+    static let incidentalUpdatesMax = 20
     /// The period before its cursor for which changes are sent again to a client that comes from
     /// another node. Nodes receive a change at different times, and their clocks differ.
     static let overlapMilliseconds: UInt64 = 15_000
@@ -25,6 +17,7 @@ extension PresenceTable {
     private static let wakeScanMax = 10_000
 
     /// Returns the presence changes since `cursor` of `userID` and of the users who share a room.
+    /// If they do not all fit, it returns the oldest, and a later tick wakes the user for the rest.
     ///
     /// - Parameter newRooms: The rooms that the user has joined since the cursor. Their members who
     ///   are not offline are included even if unchanged.
@@ -33,10 +26,14 @@ extension PresenceTable {
         for userID: UserID,
         since cursor: PresenceCursor?,
         newRooms: [RoomID],
+        in response: PresenceUpdates.Response,
         now: WallTime
     ) -> PresenceUpdates? {
         guard let viewer = number(of: userID) else { return PresenceUpdates(cursor: cursor) }
         guard readVersion(of: userID) == nil else { return nil }
+        if response == .longPoll, !users[viewer].isListening, users[viewer].lastWoken > .zero {
+            users[viewer].turnEnd = now.adding(milliseconds: intervalMilliseconds)
+        }
         users[viewer].isListening = true
         // Changes that are still to arrive from peers may be older than a cursor issued now, and
         // the client would skip them.
@@ -49,78 +46,80 @@ extension PresenceTable {
             from = isOwn ? time : time.subtracting(milliseconds: Self.overlapMilliseconds)
             if !isOwn, known <= knownSince { staleViewers.insert(userID) }
         }
-        let viewerRooms = users[viewer].rooms
-        guard
-            lastChange > from && viewerRooms.contains(where: { rooms[Int($0)].changed > from })
-                || !newRooms.isEmpty || stamps[viewer] > from
-        else { return PresenceUpdates(cursor: isOwn ? cursor : self.cursor(now)) }
-
-        let found = changed(since: from, isFirst: cursor == nil, viewer, newRooms)
-        guard !found.isEmpty else {
+        guard lastChange > from || !newRooms.isEmpty else {
             return PresenceUpdates(cursor: isOwn ? cursor : self.cursor(now))
         }
-        var updates = PresenceUpdates(cursor: self.cursor(now))
-        let included = found.prefix(Self.updatesMax)
-        if included.count < found.count {
-            updates.hasMore = true
-            updates.cursor = PresenceCursor(
-                tableID: instanceID,
-                timestamp: stamps[included.last!].milliseconds
-            )
+        // New rooms and another node's cursor add older changes. A short page of those would move
+        // the cursor backwards.
+        let isFullPage =
+            !isOwn || !newRooms.isEmpty || response == .immediate
+            || response == .longPoll && now < users[viewer].turnEnd
+        let limit = isFullPage ? Self.updatesMax : Self.incidentalUpdatesMax
+        var (found, examinedCount) = changed(
+            since: from,
+            isFirst: cursor == nil,
+            viewer,
+            newRooms,
+            count: limit + 1
+        )
+        var updates = PresenceUpdates(cursor: isOwn && found.isEmpty ? cursor : self.cursor(now))
+        updates.examinedCount = examinedCount
+        let hasMore = found.count > limit
+        if hasMore {
+            found.sort { stamps[$0] < stamps[$1] }
+            // Stamps from another node can be equal, and a cursor cannot point between those.
+            let last = stamps[found[limit - 1]]
+            found.removeAll { stamps[$0] > last }
+            updates.cursor = PresenceCursor(tableID: instanceID, timestamp: last.milliseconds)
+            users[viewer].checked = .zero
         }
-        updates.events = included.map {
-            presenceEvent($0, as: users[$0].published ?? .offline, now)
-        }
-        updates.isUnseen =
+        updates.events = found.map { users[$0].publishedEvent(at: now) }
+        let isUnseen =
             !newRooms.isEmpty
-            || included.contains { ($0 == viewer ? users[$0].ownChange : stamps[$0]) > known }
+            || found.contains { ($0 == viewer ? users[$0].ownChange : stamps[$0]) > known }
+        updates.endsLongPoll = isUnseen && (isFullPage || !hasMore)
         return updates
     }
 
-    /// Returns the numbers of the users to report. If they do not fit into one response, they are
-    /// sorted by the time of their change.
+    /// Returns users to report, in no particular order. The result includes the `count` oldest
+    /// changes, and may omit later ones.
     private mutating func changed(
         since from: WallTime,
         isFirst: Bool,
         _ viewer: Int,
-        _ newRooms: [RoomID]
-    ) -> [Int] {
-        round += 2
-        let (known, new) = (round, round + 1)
-        for room in users[viewer].rooms { rooms[Int(room)].round = known }
-        let entered = newRooms.compactMap { roomNumbers[$0] }
-        for room in entered { rooms[Int(room)].round = new }
+        _ newRooms: [RoomID],
+        count: Int
+    ) -> (numbers: [Int], examinedCount: Int) {
+        round += 1
         var found: [Int] = []
-        for number in candidates(for: viewer, since: from, entered) {
-            let isUnseen = stamps[number] > from
-            guard isUnseen || !newRooms.isEmpty, stamps[number] > .zero else { continue }
-            // A client treats a user for whom it has no presence as offline.
-            if isFirst || !isUnseen, users[number].published ?? .offline == .offline { continue }
-            let least = isUnseen ? known : new
-            let isIncluded =
-                number == viewer
-                ? isUnseen : users[number].rooms.contains { rooms[Int($0)].round >= least }
-            if isIncluded { found.append(number) }
-        }
-        if found.count > Self.updatesMax { found.sort { stamps[$0] < stamps[$1] } }
-        return found
-    }
-
-    /// Returns, in ascending order, a superset of the users that `changed` reports. During a morning
-    /// wave of logins almost every sync gets here, so the work must not grow with the whole table.
-    private func candidates(for viewer: Int, since from: WallTime, _ entered: [Int32]) -> [Int] {
-        let active = users[viewer].rooms.filter { rooms[Int($0)].changed > from }
-        let work = (active + entered).reduce(0) { $0 + rooms[Int($1)].members.count }
-        // The rooms of a user who is in many large rooms overlap.
-        guard work < users.count else { return Array(users.indices) }
-        var candidates: Set = [viewer]
-        for room in entered { candidates.formUnion(rooms[Int(room)].members) }
-        for room in active {
-            for member in rooms[Int(room)].members where stamps[member] > from {
-                candidates.insert(member)
+        var examinedCount = 0
+        var latest = WallTime.distantFuture
+        func add(_ members: ArraySlice<Int>) {
+            var reported = 0
+            for number in members {
+                guard stamps[number] <= latest else { return }
+                examinedCount += 1
+                let isUnseen = stamps[number] > from
+                if number == viewer, !isUnseen { continue }
+                // A client treats a user for whom it has no presence as offline.
+                if isFirst || !isUnseen, users[number].published ?? .offline == .offline {
+                    continue
+                }
+                if rounds[number] != round { found.append(number) }
+                rounds[number] = round
+                reported += 1
+                if reported == count { latest = stamps[number] }
             }
         }
-        return candidates.sorted()
+        if stamps[viewer] > from { add([viewer]) }
+        for room in newRooms.compactMap({ roomNumbers[$0] }) {
+            add(members(of: room, changedAfter: .zero))
+        }
+        for room in users[viewer].rooms where rooms[Int(room)].changed > from {
+            add(members(of: room, changedAfter: from))
+        }
+        found.removeAll { stamps[$0] > latest }
+        return (found, examinedCount)
     }
 
     /// Returns a cursor that precedes the stamps of all future changes.
@@ -133,21 +132,12 @@ extension PresenceTable {
         guard let number = numbers[userID] else {
             return PresenceEvent(userID, .offline, activeAgo: nil, status: "")
         }
-        return presenceEvent(number, as: users[number].presence(at: now), now)
-    }
-
-    private func presenceEvent(
-        _ number: Int,
-        as presence: Presence,
-        _ now: WallTime
-    ) -> PresenceEvent {
-        let user = users[number]
-        let active = presence == .offline ? user.publishedActive : user.active
+        let presence = users[number].presence(at: now)
         return PresenceEvent(
-            user.userID,
+            userID,
             presence,
-            activeAgo: active == .zero ? nil : now.milliseconds(since: active),
-            status: user.status.text
+            activeAgo: users[number].activeAgo(as: presence, at: now),
+            status: users[number].status.text
         )
     }
 

@@ -49,7 +49,7 @@ struct PresenceTable: Sendable {
         let userID: UserID
         var devices: [Device] = []
         var reports: [Report] = []
-        var status = Status()
+        var status = Status() { didSet { serialized = nil } }
         /// The time of the user's last activity on any node, or `.zero` if there was none.
         var active = WallTime.zero
         /// The last activity that other users may see. Activity while the user is offline is not
@@ -61,7 +61,9 @@ struct PresenceTable: Sendable {
         var hasRooms = false
 
         /// The presence last published to users who share a room, or nil if no node remembers it.
-        var published: Presence? = .offline
+        var published: Presence? = .offline { didSet { serialized = nil } }
+        /// The event for `published` and `status`, once a sync has needed it.
+        private var serialized: PublishedPresence?
         var publishedStatus = WallTime.zero
         /// Whether the presence must be published again because the user has joined rooms whose
         /// members have not received it.
@@ -81,30 +83,45 @@ struct PresenceTable: Sendable {
         /// Whether one of the user's syncs has read presence and has not been woken since.
         var isListening = false
         var lastWoken = WallTime.zero
+        /// The time until which the user's long polls receive full pages after a wake-up.
+        var turnEnd = WallTime.zero
         /// The stamp up to which the user's rooms have been checked for a reason to wake the user.
         var checked = WallTime.zero
 
         init(_ userID: UserID) { self.userID = userID }
 
         /// The presence according to the user's devices on this node.
-        var own: Presence { devices.map(\.presence).max() ?? .offline }
+        var own: Presence { devices.reduce(.offline) { max($0, $1.presence) } }
 
         func presence(at now: WallTime) -> Presence {
-            let best = max(own, reports.map(\.presence).max() ?? .offline)
+            let best = reports.reduce(own) { max($0, $1.presence) }
             return best == .online
                 && active.adding(milliseconds: PresenceTable.idleMilliseconds) <= now
                 ? .unavailable : best
+        }
+
+        /// Returns the milliseconds since the last activity that other users may see.
+        func activeAgo(as presence: Presence, at now: WallTime) -> UInt64? {
+            let time = presence == .offline ? publishedActive : active
+            return time == .zero ? nil : now.milliseconds(since: time)
+        }
+
+        mutating func publishedEvent(at now: WallTime) -> (PublishedPresence, UInt64?) {
+            let presence = published ?? .offline
+            if serialized == nil {
+                serialized = PublishedPresence(userID, presence, status: status.text)
+            }
+            return (serialized!, activeAgo(as: presence, at: now))
         }
     }
 
     struct Room: Sendable {
         let id: RoomID
-        /// The numbers of the members, in no particular order.
+        /// The numbers of the members, sorted by stamp and then by number. A sync therefore
+        /// examines only the members who have changed.
         var members: [Int] = []
         /// The stamp of the last presence change of any user in the room.
         var changed = WallTime.zero
-        /// A marker for the rooms of the viewer whose updates are being collected. See `updates`.
-        var round: UInt64 = 0
     }
 
     let node: NodeID
@@ -125,7 +142,7 @@ struct PresenceTable: Sendable {
     /// For each user: the time of the next review, and the time of the last published change
     /// (`.zero` if there was none).
     var due: [WallTime] = []
-    var stamps: [WallTime] = []
+    private(set) var stamps: [WallTime] = []
     /// The latest stamp issued: the current time, or just after the previous stamp.
     var lastStamp = WallTime.zero
     var lastChange = WallTime.zero
@@ -133,7 +150,10 @@ struct PresenceTable: Sendable {
     var rooms: [Room] = []
     var roomNumbers: [RoomID: Int32] = [:]
     var freeRooms: [Int32] = []
+    /// The number of the latest search for changes, and for each user the last search that found
+    /// the user. A user can be in several of the searched rooms.
     var round: UInt64 = 0
+    var rounds: [UInt64] = []
     /// The users whose rooms must be read, each with the version of the latest request, and the
     /// order in which to read them.
     private var unread: [UserID: UInt64] = [:]
@@ -173,6 +193,7 @@ struct PresenceTable: Sendable {
         users.append(UserState(userID))
         due.append(.zero)
         stamps.append(.zero)
+        rounds.append(0)
         requestRooms(of: userID)
         return number
     }
@@ -275,9 +296,13 @@ struct PresenceTable: Sendable {
 
     // MARK: Publishing
 
-    /// Re-evaluates every user whose presence may have changed by `now`.
-    mutating func review(now: WallTime) {
-        for number in due.indices where due[number] <= now { review(number, now) }
+    /// Re-evaluates the users in one batch whose presence may have changed by `now`.
+    ///
+    /// - Returns: The number of the first user of the next batch, or nil after the last batch.
+    mutating func reviewBatch(from first: Int, now: WallTime) -> Int? {
+        let batch = due.indices.dropFirst(first).prefix(256)
+        for number in batch where due[number] <= now { review(number, now) }
+        return batch.upperBound < due.count ? batch.upperBound : nil
     }
 
     private mutating func review(_ number: Int, _ now: WallTime) {
@@ -287,8 +312,8 @@ struct PresenceTable: Sendable {
         if presence != .offline { users[number].publishedActive = users[number].active }
         let user = users[number]
         var next = min(
-            user.devices.map(\.until).min() ?? .distantFuture,
-            user.reports.map(\.until).min() ?? .distantFuture
+            user.devices.reduce(WallTime.distantFuture) { min($0, $1.until) },
+            user.reports.reduce(WallTime.distantFuture) { min($0, $1.until) }
         )
         if presence == .online {
             next = min(next, user.active.adding(milliseconds: Self.idleMilliseconds))
@@ -338,13 +363,50 @@ struct PresenceTable: Sendable {
         users[number].publishedStatus = users[number].status.time
         users[number].needsRepublish = false
         lastStamp = max(now, lastStamp.adding(milliseconds: 1))
-        lastChange = lastStamp
-        stamps[number] = lastStamp
+        setStamp(lastStamp, of: number)
         if wakesOwner { users[number].ownChange = lastStamp }
-        for room in users[number].rooms { rooms[Int(room)].changed = lastStamp }
+    }
+
+    /// Records the time of a user's published change.
+    mutating func setStamp(_ stamp: WallTime, of number: Int) {
+        for room in users[number].rooms { remove(number, from: room) }
+        stamps[number] = stamp
+        lastChange = max(lastChange, stamp)
+        for room in users[number].rooms { insert(number, into: room) }
     }
 
     // MARK: Rooms
+
+    /// Returns the members whose last published change is later than `stamp`, oldest first.
+    func members(of room: Int32, changedAfter stamp: WallTime) -> ArraySlice<Int> {
+        rooms[Int(room)].members[offset(of: (stamp, .max), in: room)...]
+    }
+
+    /// Returns the offset of the first member that does not precede a stamp and user number.
+    private func offset(of key: (WallTime, Int), in room: Int32) -> Int {
+        let members = rooms[Int(room)].members
+        var (lower, upper) = (0, members.count)
+        while lower < upper {
+            let middle = (lower + upper) / 2
+            if (stamps[members[middle]], members[middle]) < key {
+                lower = middle + 1
+            } else {
+                upper = middle
+            }
+        }
+        return lower
+    }
+
+    private mutating func insert(_ number: Int, into room: Int32) {
+        rooms[Int(room)].members.insert(number, at: offset(of: (stamps[number], number), in: room))
+        rooms[Int(room)].changed = max(rooms[Int(room)].changed, stamps[number])
+    }
+
+    private mutating func remove(_ number: Int, from room: Int32) {
+        let offset = offset(of: (stamps[number], number), in: room)
+        let removed = rooms[Int(room)].members.remove(at: offset)
+        assert(removed == number, "the members of a room are not sorted by stamp")
+    }
 
     /// Reports that a user's room memberships have changed.
     mutating func invalidateRooms(of userID: UserID) {
@@ -388,12 +450,9 @@ struct PresenceTable: Sendable {
         let now = roomIDs.map { room($0) }
         users[number].rooms = now
         let entered = now.filter { !before.contains($0) }
-        for room in entered {
-            rooms[Int(room)].members.append(number)
-            rooms[Int(room)].changed = max(rooms[Int(room)].changed, stamps[number])
-        }
+        for room in entered { insert(number, into: room) }
         for room in before.subtracting(now) {
-            rooms[Int(room)].members.removeAll { $0 == number }
+            remove(number, from: room)
             freeIfEmpty(room)
         }
         // Clients may have skipped a user whose presence was published before these rooms were
@@ -442,12 +501,13 @@ struct PresenceTable: Sendable {
         users = kept.map { users[$0] }
         due = kept.map { due[$0] }
         stamps = kept.map { stamps[$0] }
+        rounds = kept.map { rounds[$0] }
         numbers = [:]
         let usedRooms = roomNumbers.values.sorted()
         for room in usedRooms { rooms[Int(room)].members = [] }
-        for (number, user) in users.enumerated() {
-            numbers[user.userID] = number
-            for room in user.rooms { rooms[Int(room)].members.append(number) }
+        for number in users.indices.sorted(by: { (stamps[$0], $0) < (stamps[$1], $1) }) {
+            numbers[users[number].userID] = number
+            for room in users[number].rooms { rooms[Int(room)].members.append(number) }
         }
         for room in usedRooms { freeIfEmpty(room) }
         wakeCursor = 0

@@ -111,6 +111,7 @@ package final class PresenceTracker: Sendable {
         for userID: UserID,
         since cursor: PresenceCursor?,
         newRooms: [RoomID],
+        in response: PresenceUpdates.Response,
         rooms: () throws -> [RoomID]
     ) rethrows -> PresenceUpdates {
         let now = now()
@@ -119,7 +120,13 @@ package final class PresenceTracker: Sendable {
         for _ in 0..<2 {
             let (updates, version) = table.withLock { table in
                 (
-                    table.updates(for: userID, since: cursor, newRooms: newRooms, now: now),
+                    table.updates(
+                        for: userID,
+                        since: cursor,
+                        newRooms: newRooms,
+                        in: response,
+                        now: now
+                    ),
                     table.readVersion(of: userID)
                 )
             }
@@ -154,9 +161,11 @@ package final class PresenceTracker: Sendable {
             table.withLock { $0.markUnknown(known) }
         }
         let now = now()
+        table.withLock { $0.checkPeers(others, now: now) }
+        // Thousands of users can become idle at once, and event loops also take this lock.
+        var next: Int? = 0
+        while let first = next { next = table.withLock { $0.reviewBatch(from: first, now: now) } }
         let usersToWake = table.withLock { table in
-            table.checkPeers(others, now: now)
-            table.review(now: now)
             enqueue(table.pendingMessages(to: others, now: now))
             let usersToWake = table.usersToWake(now: now)
             table.evict(now: now)
