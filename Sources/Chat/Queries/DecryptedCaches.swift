@@ -3,7 +3,7 @@
 final class DecryptedCaches: Sendable {
     let renderer: EventRenderer
     let accounts: AccountCache
-    let filters = FilterCache()
+    let filters: FilterCache
     let unread: UnreadCounter
     let directory: DirectoryCache
     let users = UserDirectoryCache()
@@ -16,6 +16,7 @@ final class DecryptedCaches: Sendable {
 
     init(
         renderer: EventRenderer,
+        filters: FilterCache,
         accounts: AccountCache,
         sortKeys: RoomSortKeyCache,
         unread: UnreadCounter,
@@ -25,6 +26,7 @@ final class DecryptedCaches: Sendable {
         histories: RoomHistoryCache
     ) {
         self.renderer = renderer
+        self.filters = filters
         self.accounts = accounts
         self.sortKeys = sortKeys
         self.unread = unread

@@ -100,6 +100,7 @@ package final class ReadService: Sendable {
                 cacheBytes: settings.caches.bytes(for: .events),
                 failed: failed
             ),
+            filters: FilterCache(bytes: settings.caches.bytes(for: .filters)),
             accounts: AccountCache(bytes: settings.caches.bytes(for: .accounts)),
             sortKeys: RoomSortKeyCache(
                 max: settings.caches.entries(for: .roomSortKeys, bytesEach: 96)

@@ -5,7 +5,6 @@ import MatrixRules
 import Primitives
 import Projections
 import Sync
-import Synchronization
 
 /// A sync request with parsed parameters. It is small, because thousands of waiting requests each
 /// hold one.
@@ -261,17 +260,10 @@ extension ReadService {
             }
             content = stored
         }
-        // Each user's client stores its own copy of a filter. Identical filters share one instance,
-        // so that they also share cached output.
-        let common = FilterCache.Key(
-            text: ByteString(String(decoding: content, as: UTF8.self)),
-            owner: "*",
-            stateForm: request.stateForm
-        )
-        let isCommon = !isInline && content.count <= Self.commonFilterBytesMax
-        if isCommon, let known = caches.filters.find(common) {
-            caches.filters.keep(known, Self.filterKey(text, request))
-            return known
+        var key = Self.filterKey(text, request)
+        if !isInline, content.count <= Self.commonFilterBytesMax {
+            key = caches.filters.share(key, text: String(decoding: content, as: UTF8.self))
+            if let known = caches.filters.find(key) { return known }
         }
         let document: JSONDocument
         do {
@@ -285,8 +277,7 @@ extension ReadService {
         let filter = try SyncFilter(parsing: document.root)
         let made = SharedFilter(filter, request.stateForm, bytes: content.count)
         if isInline { try made.filter.checkIDs() }
-        if isCommon { caches.filters.keep(made, common) }
-        caches.filters.keep(made, Self.filterKey(text, request))
+        caches.filters.keep(made, key)
         return made
     }
 
@@ -500,26 +491,6 @@ struct WouldBlock: Error {}
 struct PartitionDeferred: Error {
     let partition: PartitionID
     let cause: ReadFailure
-}
-
-/// A cache of parsed filters. Stored filters never change, so entries do not become stale.
-final class FilterCache: Sendable {
-    struct Key: Hashable {
-        /// The filter's JSON text or its ID.
-        let text: ByteString
-        /// The user who owns the filter ID. It is empty for an inline filter, and `*` for the text
-        /// of a stored filter.
-        let owner: ByteString
-        let stateForm: StateForm
-    }
-
-    private let cache = Mutex(CostBoundedCache<Key, SharedFilter>(max: 16 << 20))
-
-    func find(_ key: Key) -> SharedFilter? { cache.withLock { $0.find(key) } }
-    func keep(_ filter: SharedFilter, _ key: Key) {
-        cache.withLock { $0.keep(filter, key, cost: parsedCost(filter.bytes)) }
-    }
-    func removeAll() { cache.withLock { $0.removeAll() } }
 }
 
 extension MatrixError {
