@@ -37,12 +37,14 @@ package struct AccountFloors: Sendable, Hashable {
     package private(set) var accountData: LogIndex?
     package private(set) var notificationSettings: LogIndex?
     package private(set) var devices: LogIndex?
+    package private(set) var deviceCounts: LogIndex?
 
     init(_ index: LogIndex?) {
         memberships = index
         accountData = index
         notificationSettings = index
         devices = index
+        deviceCounts = index
     }
 
     mutating func record(_ part: AccountPart, at index: LogIndex) {
@@ -52,7 +54,10 @@ package struct AccountFloors: Sendable, Hashable {
         case .pushSettings:
             accountData = index
             notificationSettings = index
-        case .devices: devices = index
+        case .devices:
+            devices = index
+            deviceCounts = index
+        case .deviceCounts, .emptiedInbox: deviceCounts = index
         case .pushers: break
         }
     }

@@ -350,6 +350,7 @@ extension ChangeFeed {
             case .user(let userID, let part):
                 guard let id = subscriptionIDs[userID] else { break }
                 subscriptions[id]?.account.record(part, at: applied)
+                guard part != .emptiedInbox else { break }
                 notify(subscription: id, &woken)
             case .deactivated(let userID), .locked(let userID):
                 guard let id = subscriptionIDs[userID] else { break }

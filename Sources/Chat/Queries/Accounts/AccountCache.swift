@@ -12,39 +12,33 @@ final class AccountCache: Sendable {
     struct Account: Sendable {
         let rooms: ValueAtIndex<RoomMemberships>
         let cachedPreferences: ValueAtIndex<NotificationPreferences>
-        let known: ValueAtIndex<Devices>
+        /// The users whose keys must be queried again, each with the log index of the change.
+        let keyChanges: ValueAtIndex<[UserID: LogIndex]>
+        /// The key and message counts of the devices that have synced since the counts changed.
+        let deviceCounts: ValueAtIndex<[DeviceID: DeviceCountsRow]>
 
         /// The user's room memberships, sorted by partition.
         var memberships: [RoomMembership] { rooms.value.all }
         var preferences: NotificationPreferences { cachedPreferences.value }
-        var devices: Devices { known.value }
 
         /// The approximate size in bytes.
         fileprivate var cost: Int {
-            let users: Int = devices.keyChanges.count + preferences.ignored.count
-            let rows: Int = memberships.count + devices.counts.count
+            let users: Int = keyChanges.value.count + preferences.ignored.count
+            let rows: Int = memberships.count + deviceCounts.value.count
             return (preferences.areDefaults ? 512 : 2_048) + 112 * rows + 64 * users
         }
     }
 
-    /// The key and message counts of the account's devices, and the device list changes for the
-    /// account.
-    struct Devices: Sendable {
-        let counts: [DeviceID: DeviceCountsRow]
-        /// The users whose keys must be queried again, each with the log index of the change.
-        let keyChanges: [UserID: LogIndex]
-    }
-
     /// A value with the log index of the account's partition at which it was read.
     struct ValueAtIndex<Value: Sendable>: Sendable {
-        let value: Value
-        let index: LogIndex
+        var value: Value
+        var index: LogIndex
 
-        /// Returns whether the value is still current.
+        /// Returns the value if it is still current.
         ///
         /// - Parameter floor: The index after which the value has not changed, or nil if that is
         ///   unknown.
-        func isValid(since floor: LogIndex?) -> Bool { floor.map { $0 <= index } ?? false }
+        func ifValid(since floor: LogIndex?) -> Self? { floor.flatMap { $0 <= index ? self : nil } }
     }
 
     /// A user's push rules and ignore list.
@@ -71,27 +65,34 @@ final class AccountCache: Sendable {
     /// - Parameter index: The log index of the account's partition up to which the closures' reads
     ///   are valid.
     func account(
-        _ userID: UserID,
+        _ requester: Requester,
         _ floors: AccountFloors,
         at index: LogIndex,
         memberships: () throws -> RoomMemberships,
         preferences: () throws -> NotificationPreferences,
-        devices: () throws -> Devices
+        keyChanges: () throws -> [UserID: LogIndex],
+        deviceCounts: () throws -> DeviceCountsRow
     ) rethrows -> Account {
-        let known = cache.withLock { $0.find(userID) }
-        let rooms = known?.rooms.isValid(since: floors.memberships) == true ? known?.rooms : nil
-        let cachedPreferences =
-            known?.cachedPreferences.isValid(since: floors.notificationSettings) == true
-            ? known?.cachedPreferences : nil
-        let keys = known?.known.isValid(since: floors.devices) == true ? known?.known : nil
-        if let known, rooms != nil, cachedPreferences != nil, keys != nil { return known }
+        let known = cache.withLock { $0.find(requester.userID) }
+        let rooms = known?.rooms.ifValid(since: floors.memberships)
+        let cachedPreferences = known?.cachedPreferences.ifValid(since: floors.notificationSettings)
+        let changes = known?.keyChanges.ifValid(since: floors.devices)
+        let cachedCounts = known?.deviceCounts.ifValid(since: floors.deviceCounts)
+        var counts = cachedCounts ?? ValueAtIndex(value: [:], index: index)
+        if counts.value[requester.deviceID] == nil {
+            counts.value[requester.deviceID] = try deviceCounts()
+            counts.index = min(counts.index, index)
+        } else if let known, rooms != nil, cachedPreferences != nil, changes != nil {
+            return known
+        }
         let account = Account(
             rooms: try rooms ?? ValueAtIndex(value: memberships(), index: index),
             cachedPreferences: try cachedPreferences
                 ?? ValueAtIndex(value: preferences(), index: index),
-            known: try keys ?? ValueAtIndex(value: devices(), index: index)
+            keyChanges: try changes ?? ValueAtIndex(value: keyChanges(), index: index),
+            deviceCounts: counts
         )
-        cache.withLock { $0.keep(account, userID, cost: account.cost) }
+        cache.withLock { $0.keep(account, requester.userID, cost: account.cost) }
         return account
     }
 

@@ -40,7 +40,7 @@ extension SlidingFetch {
         if let toDevice = parameters.toDevice { extensions.toDevice = try messages(toDevice) }
         if parameters.wantsKeys {
             var section =
-                base.account.devices.counts[base.sync.requester.deviceID]
+                base.account.deviceCounts.value[base.sync.requester.deviceID]
                 .map { DeviceSection($0) } ?? DeviceSection()
             // A client whose position is no longer valid may have missed any change.
             if known != nil || base.sync.isReset {
@@ -138,7 +138,7 @@ extension SlidingFetch {
             request.since.flatMap { InboxToken($0, timelineNumber: view.settings.timelineNumber) }?
             .position ?? .zero
         var section = DeviceSection()
-        let counts = base.account.devices.counts[base.sync.requester.deviceID]
+        let counts = base.account.deviceCounts.value[base.sync.requester.deviceID]
         if let counts, counts.waiting > 0 {
             try base.addMessages(to: &section, &last, limit: request.limit)
         }

@@ -153,7 +153,7 @@ extension SyncFetch {
         var last = since?.toDevice ?? .zero
         // A device without keys may be about to publish them, and may already track other users'
         // keys.
-        let deviceCounts = account.devices.counts[sync.requester.deviceID] ?? DeviceCountsRow()
+        let deviceCounts = account.deviceCounts.value[sync.requester.deviceID] ?? DeviceCountsRow()
         var section = DeviceSection(deviceCounts)
         guard let plan else { return (section, last) }
         if deviceCounts.waiting > 0 { try addMessages(to: &section, &last) }
@@ -221,7 +221,7 @@ extension SyncFetch {
             }
         }
         let known = since?.account ?? .zero
-        let keyChanges = account.devices.keyChanges.filter { $0.value > known }.map(\.key)
+        let keyChanges = account.keyChanges.value.filter { $0.value > known }.map(\.key)
         guard !lists.isEmpty || !keyChanges.isEmpty else { return }
         try lists.write(
             into: &section,

@@ -415,17 +415,14 @@ extension ReadService {
     ) throws -> AccountCache.Account {
         let user = sync.requester.userID
         return try caches.accounts.account(
-            user,
+            sync.requester,
             listening.account,
             at: min(view.applied(sync.account), listening.bound(sync.account)),
             memberships: { try view.memberships(of: user) },
             preferences: { try view.preferences(of: user) },
-            devices: {
-                let rows = view.reader(sync.account)
-                return AccountCache.Devices(
-                    counts: try rows.allDeviceCounts(of: user),
-                    keyChanges: try rows.keyUpdates(for: user)
-                )
+            keyChanges: { try view.reader(sync.account).keyUpdates(for: user) },
+            deviceCounts: {
+                try view.reader(sync.account).deviceCounts(user, sync.requester.deviceID)
             }
         )
     }

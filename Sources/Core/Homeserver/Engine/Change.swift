@@ -90,8 +90,13 @@ package enum AccountPart: Sendable, Hashable {
     /// The rooms that the user has joined, is invited to or has left.
     case memberships
     case accountData
-    /// The keys of the user's devices, and their pending to-device messages.
+    /// The keys of the user's devices. This includes `deviceCounts`.
     case devices
+    /// Only the unclaimed one-time keys or the pending to-device messages of the user's devices.
+    case deviceCounts
+    /// Like `deviceCounts`, but a device has only acknowledged its last pending to-device messages.
+    /// No sync has anything new to send.
+    case emptiedInbox
     /// Account data that is applied to other users' events: push rules and the ignore list.
     case pushSettings
     /// The user's pushers, which are not included in sync responses.

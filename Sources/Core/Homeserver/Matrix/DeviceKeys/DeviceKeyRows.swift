@@ -107,9 +107,6 @@ extension StateKeys {
     func deviceCounts(_ user: UserID, _ device: DeviceID) -> RowKey<DeviceCountsRow> {
         RowKey(key(.deviceCounts).text(user).last(device))
     }
-    func allDeviceCounts(_ user: UserID) -> RowPrefix<DeviceCountsRow> {
-        RowPrefix(key(.deviceCounts).text(user))
-    }
     /// One-time keys are sorted by algorithm and then by upload order.
     func oneTimeKey(
         _ user: UserID,
@@ -169,10 +166,6 @@ extension StateReader {
 
     package func deviceCounts(_ user: UserID, _ device: DeviceID) throws -> DeviceCountsRow {
         try self[keys.deviceCounts(user, device)] ?? DeviceCountsRow()
-    }
-
-    package func allDeviceCounts(of user: UserID) throws -> [DeviceID: DeviceCountsRow] {
-        Dictionary(try named(keys.allDeviceCounts(user)).map { ($0.name, $0.row) }) { $1 }
     }
 
     /// Returns the one-time key that the next claim receives.

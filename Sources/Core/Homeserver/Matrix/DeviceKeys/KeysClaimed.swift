@@ -68,6 +68,6 @@ package struct KeysClaimed: FactPayload {
                 rows.keys.oneTimeKey(userID, claim.deviceID, claim.algorithm, claim.position)
             )
         }
-        rows.notify(.user(userID: userID, .devices))
+        rows.notify(.user(userID: userID, .deviceCounts))
     }
 }

@@ -78,6 +78,10 @@ package struct ToDeviceAcknowledged: FactPayload {
         at place: FactPosition
     ) throws {
         try rows.removeWaiting(positions, of: userID, isDropped: false)
-        rows.notify(.user(userID: userID, .devices))
+        // Another sync pass must deliver or delete any messages that remain.
+        let hasMore = try Set(positions.map(\.deviceID)).sorted().contains {
+            try rows.countsRow(UserDeviceID(userID: userID, deviceID: $0))?.waiting ?? 0 > 0
+        }
+        rows.notify(.user(userID: userID, hasMore ? .deviceCounts : .emptiedInbox))
     }
 }

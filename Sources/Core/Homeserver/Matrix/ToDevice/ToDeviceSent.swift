@@ -124,7 +124,7 @@ package struct ToDeviceSent: FactPayload {
                 rows.put(rows.keys.toDevice(userID, deviceID, position), row)
             }
         }
-        rows.notify(.user(userID: userID, .devices))
+        rows.notify(.user(userID: userID, .deviceCounts))
     }
 }
 
