@@ -209,7 +209,7 @@ final class SyncWorld: @unchecked Sendable {
         return Requester(userID: id, deviceID: "D\(id.raw.dropFirst().prefix(1))")
     }
 
-    private func seal(_ text: String, _ binding: ItemBinding, of user: UserID) -> [UInt8] {
+    func seal(_ text: String, _ binding: ItemBinding, of user: UserID) -> [UInt8] {
         let id = userKeys[user]!
         return ItemSealer.seal(
             Array(text.utf8),
@@ -503,6 +503,7 @@ final class SyncWorld: @unchecked Sendable {
 /// A thread-safe counter of rows read, used to measure the cost of an operation.
 final class RowCount: Sendable {
     private let rows = Atomic<Int>(0)
+    fileprivate let scanCount = Atomic<Int>(0)
 
     func add(_ count: Int) { rows.add(count, ordering: .relaxed) }
 
@@ -513,6 +514,13 @@ final class RowCount: Sendable {
         let before = count
         try body()
         return count - before
+    }
+
+    /// Returns the number of scans that `body` starts, including those that find no rows.
+    func scans(_ body: () throws -> Void) rethrows -> Int {
+        let before = scanCount.load(ordering: .relaxed)
+        try body()
+        return scanCount.load(ordering: .relaxed) - before
     }
 }
 
@@ -545,6 +553,7 @@ private struct CountedRows<Base: KeyValueReader>: KeyValueReader {
         reverse: Bool,
         _ body: (UnsafeRawBufferPointer, UnsafeRawBufferPointer) -> Bool
     ) throws(StoreError) {
+        count.scanCount.add(1, ordering: .relaxed)
         try base.scan(from: lower, to: upper, in: family, reverse: reverse) {
             count.add(1)
             return body($0, $1)

@@ -13,6 +13,8 @@ struct RoomRows {
     let reader: StateReader
     let renderer: EventRenderer
     let version: RoomVersion?
+    /// The room's state history in this view, if it has been loaded.
+    var stateHistory: StateHistory?
 
     init(_ roomID: RoomID, _ room: RoomRow, _ reader: StateReader, _ renderer: EventRenderer) {
         self.roomID = roomID
@@ -192,6 +194,11 @@ struct RoomRows {
         before position: StreamPosition
     ) throws -> RenderedEvent? {
         guard position.raw > 0 else { return nil }
+        if let changes = stateHistory?[type, stateKey] {
+            return try changes.last { $0.position < position }.flatMap {
+                try event(at: $0.position)
+            }
+        }
         let last = StreamPosition(position.raw - 1)
         guard let found = try reader.state(type, stateKey, in: room, at: last) else { return nil }
         return try event(at: found.position)
@@ -224,14 +231,14 @@ struct RoomRows {
 
     /// Returns the user's latest membership changes. The user counts as absent before them.
     func memberships(of userID: UserID) throws -> [VisibilityTimeline.Change<Membership>] {
-        try changes(of: "m.room.member", ByteString(userID)) { Membership($0.word) ?? .leave }
+        try changes(of: "m.room.member", ByteString(userID)) { Membership($0) ?? .leave }
     }
 
     /// Returns the latest changes of history visibility. If there are more, `joined` applies before
     /// them.
     func visibilities() throws -> [VisibilityTimeline.Change<HistoryVisibility>] {
         let latest = try changes(of: "m.room.history_visibility", "") {
-            HistoryVisibility(orShared: $0.word)
+            HistoryVisibility(orShared: $0)
         }
         guard latest.count == Self.historyRowsMax else { return latest }
         return [VisibilityTimeline.Change(at: 0, HistoryVisibility.joined)] + latest
@@ -240,12 +247,15 @@ struct RoomRows {
     private func changes<Value: Equatable & Sendable>(
         of type: ByteString,
         _ stateKey: ByteString,
-        _ value: (StateHistoryRow) -> Value
+        _ value: (_ word: String) -> Value
     ) throws -> [VisibilityTimeline.Change<Value>] {
+        if let changes = stateHistory?[type, stateKey] {
+            return changes.map { .init(at: $0.position.raw, value($0.word)) }
+        }
         var found: [VisibilityTimeline.Change<Value>] = []
         let history = reader.keys.stateHistory(room.number, type, stateKey)
         try reader.rows(history, reverse: true) { key, row in
-            if let position = key.u64() { found.append(.init(at: position, value(row))) }
+            if let position = key.u64() { found.append(.init(at: position, value(row.word))) }
             return found.count < Self.historyRowsMax
         }
         return found.reversed()

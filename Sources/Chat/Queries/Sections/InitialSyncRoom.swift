@@ -28,6 +28,8 @@ final class InitialSyncRoom: Sendable {
     /// The positions of the redactions of state events, which may not be visible to every reader.
     let redactions: [UInt64]
     let visibilities: [VisibilityTimeline.Change<HistoryVisibility>]
+    /// Nil for a large room, in which each reader's memberships are read from the rows.
+    let stateHistory: StateHistory?
     /// The users whose member events are in the state, or nil if no member events are added per
     /// reader.
     let includedMembers: Set<UserID>?
@@ -45,6 +47,7 @@ final class InitialSyncRoom: Sendable {
         stateEnd: StreamPosition,
         lowest: StreamPosition,
         visibilities: [VisibilityTimeline.Change<HistoryVisibility>],
+        stateHistory: StateHistory?,
         includesMembers: Bool,
         firstMembers: [(userID: UserID, isPresent: Bool)]?,
         heroes: [UserID: EventExtras],
@@ -56,6 +59,7 @@ final class InitialSyncRoom: Sendable {
         self.stateEnd = stateEnd
         self.lowest = lowest
         self.visibilities = visibilities
+        self.stateHistory = stateHistory
         self.firstMembers = firstMembers
         self.heroes = heroes
         self.pushContext = pushContext
@@ -66,7 +70,8 @@ final class InitialSyncRoom: Sendable {
 
     /// The approximate memory size in bytes.
     var cost: Int {
-        (section.timeline + section.state + heroes.values).reduce(2_048) { cost, extras in
+        let base = 2_048 + (stateHistory?.cost ?? 0)
+        return (section.timeline + section.state + heroes.values).reduce(base) { cost, extras in
             cost + extras.event.cost + (extras.replaced?.cost ?? 0)
                 + (extras.redactedBecause?.cost ?? 0)
         }

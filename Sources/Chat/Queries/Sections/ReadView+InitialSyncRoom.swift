@@ -18,7 +18,7 @@ extension ReadView {
         let cache = service.caches.initialSyncRooms
         let key = InitialSyncRoomCache.Key(roomID: request.roomID, filter: request.filter)
         let (known, epoch) = cache.find(key)
-        let rows: RoomRows
+        var rows: RoomRows
         if case .initialRoom(let initialRoom) = known {
             let home = home(of: request.roomID)
             rows = RoomRows(request.roomID, initialRoom.room, home, service.renderer)
@@ -35,7 +35,9 @@ extension ReadView {
         case .initialRoom(let made)
         where made.last == head.lastPosition && made.pushContext.expiredEnd == head.expiredEnd:
             initialRoom = made
+            rows.stateHistory = made.stateHistory
         case .requested(head.lastPosition):
+            rows.stateHistory = try StateHistory(of: rows, head)
             // An unreadable event must fail only the syncs that would include it.
             guard let made = try? self.initialRoom(rows, head, request.filter) else { return nil }
             cache.keep(.initialRoom(made), key, epoch: epoch)
@@ -227,6 +229,7 @@ extension ReadView {
             stateEnd: stateEnd,
             lowest: lowest,
             visibilities: try rows.visibilities(),
+            stateHistory: rows.stateHistory,
             includesMembers: includesMembers,
             firstMembers: firstMembers,
             heroes: heroes,

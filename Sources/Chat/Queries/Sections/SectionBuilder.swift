@@ -39,6 +39,11 @@ extension ReadView {
     ) throws -> RoomSection? {
         guard let head = try rows.reader.head(rows.room) else { return nil }
         let since = request.window.since
+        var rows = rows
+        // A sliding sync usually requests too few events to need the history.
+        if since == nil, request.filter.required == nil {
+            rows.stateHistory = try StateHistory(of: rows, head)
+        }
         let lower = since.map(StreamPosition.after) ?? .zero
         let hasEvents = head.lastPosition >= lower
         guard hasEvents || head.lastReceipt > since ?? .zero || request.isWanted else { return nil }
