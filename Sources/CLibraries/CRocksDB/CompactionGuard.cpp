@@ -2,6 +2,7 @@
 
 #include <sys/stat.h>
 #include <sys/statvfs.h>
+#include <unistd.h>
 
 #include <algorithm>
 #include <utility>
@@ -19,6 +20,8 @@ using std::chrono::steady_clock;
 namespace {
 
 const char* const kCanceled = "compaction canceled for lack of temporary space; enlarge the disk";
+// A compaction still gets a quarter of a core that it shares with a busy thread.
+constexpr int kNiceness = 5;
 // The space for other writes until RocksDB has deleted the output of a canceled compaction.
 constexpr uint64_t kMarginBytes = 16 << 20;
 constexpr std::chrono::minutes kPauseMax{10};
@@ -125,6 +128,8 @@ void CompactionGuard::Stop() {
 }
 
 void CompactionGuard::OnCompactionBegin(DB* db, const rocksdb::CompactionJobInfo&) {
+    // On Linux, this lowers the priority of only this thread, which runs nothing but compactions.
+    [[maybe_unused]] thread_local const int niceness = nice(kNiceness);
     compaction.initial_free_bytes = FreeBytes(db->GetName());
 }
 

@@ -44,6 +44,7 @@ Status Compact(wdb* store, ColumnFamilyHandle* family, const Slice* from, const 
     options.exclusive_manual_compaction = false;
     // Closing waits for calls in flight, and a compaction could block it for minutes.
     options.canceled = &store->closed;
+    // kForceOptimized would write less, but can skip files with deleted data (RocksDB issue 12702).
     options.bottommost_level_compaction =
         bottommost ? rocksdb::BottommostLevelCompaction::kForce
                    : rocksdb::BottommostLevelCompaction::kIfHaveCompactionFilter;

@@ -66,13 +66,19 @@ extension Simulation {
         )
     }
 
-    /// A description of a replica that has not yet truncated its log at the last Raft snapshot, or
-    /// that stores other chunks. It is nil if there is no such replica.
+    /// A description of a replica that has not yet truncated and compacted its log at the last Raft
+    /// snapshot, or that stores other chunks. It is nil if there is no such replica.
     var snapshotProblem: String? {
         for node in present.map({ nodes[$0] }) {
             for slot in slots.withSnapshots {
                 let (log, due) = (node.disk.durable[slot], references[slot].lastSnapshotDue)
-                guard log.base != due.raw || log.snapshots.hasOtherChunks else { continue }
+                guard log.base != due.raw || log.snapshots.hasOtherChunks else {
+                    let partition = slots.partitions[slot]
+                    let progress = RaftSnapshotStore(node.disk.log).truncation(of: partition)
+                    if progress.compactedIndex == due { continue }
+                    return "node \(node.id) has truncated the log of \(partition) at \(due), but "
+                        + "has compacted it only up to \(progress.compactedIndex)"
+                }
                 return "the last Raft snapshot of \(slots.partitions[slot]) was due at \(due), but "
                     + "node \(node.id) has one at \(log.snapshots.index), a log after \(log.base)"
                     + (log.snapshots.hasOtherChunks ? " and other chunks" : "")

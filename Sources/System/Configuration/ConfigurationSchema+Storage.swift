@@ -198,8 +198,9 @@ extension ConfigurationSchema {
                 \.storage.logWriteBufferBytes,
                 1 << 20...1 << 34,
                 """
-                The size of the in-memory write buffer of the database that stores the Raft log. A
-                full buffer is written to a database file. The size does not affect durability.
+                The maximum size of the in-memory write buffer of the database that stores the Raft
+                log. A full buffer is written to a database file. The size does not affect
+                durability.
                 """
             ),
             .bytes(
@@ -207,8 +208,8 @@ extension ConfigurationSchema {
                 \.storage.stateWriteBufferBytes,
                 1 << 20...1 << 34,
                 """
-                The size of the in-memory write buffer of the state store, which contains the
-                current state that is derived from the Raft log. The size does not affect
+                The maximum size of the in-memory write buffer of the state store, which contains
+                the current state that is derived from the Raft log. The size does not affect
                 durability.
                 """
             ),

@@ -12,7 +12,7 @@ from harness.eventually import eventually
 from harness.matrix import Client
 from harness.media import content, upload
 from harness.messages import read_messages
-from harness.raft_snapshots import await_snapshots, data_partitions
+from harness.raft_snapshots import TURN_WAIT_SECONDS, await_snapshots, data_partitions
 from harness.remotes import start_minio, start_webdav
 from harness.wire import Transport
 
@@ -90,7 +90,7 @@ def test_messages_overtake_slow_files_which_stay_pending_across_a_leader_change(
     assert done.returncode == 0, done.stderr
 
 
-@pytest.mark.timeout(400)
+@pytest.mark.timeout(400 + 2 * TURN_WAIT_SECONDS)
 def test_base_backup_completes_although_no_leader_lasts_long_enough(context):
     cluster = Cluster(context, 3, {"partitions": {"count": 1}})
     nodes, remote = cluster.running(), start_webdav(context, delay=0.02)
@@ -101,7 +101,7 @@ def test_base_backup_completes_although_no_leader_lasts_long_enough(context):
         return min(data_partitions(node)[1]["compacted_index"] for node in nodes)
 
     before = data_partitions(nodes[0])[1]["last_index"]
-    eventually(compacted, "every node has a Raft snapshot", 60)
+    eventually(compacted, "every node has a Raft snapshot", 60 + TURN_WAIT_SECONDS)
     remote.proxy.bytes_per_second = 700_000
     key = _start_backup(context, nodes[0], remote)
 
@@ -126,7 +126,8 @@ def test_base_backup_completes_although_no_leader_lasts_long_enough(context):
     remote.proxy.bytes_per_second = None
     _fill(nodes[0], 7, "ben")
     eventually(
-        lambda: [data_partitions(node)[1] for node in nodes], "no former leader holds a view that prevents compaction", 90,
+        lambda: [data_partitions(node)[1] for node in nodes], "no former leader holds a view that prevents compaction",
+        90 + TURN_WAIT_SECONDS,
         until=lambda replicas: all(replica["compacted_index"] > before for replica in replicas),
     )  # fmt: skip
     _check_restore(context, nodes, key, anna, room)

@@ -253,7 +253,7 @@ def test_recovery_refers_to_a_survivor_that_has_truncated_the_missing_entries(co
 
 @pytest.mark.timeout(120)
 def test_node_seeded_with_raft_snapshots_receives_only_the_missing_data(context):
-    one = Cluster(context, 1, {"partitions": {"count": 2}, "testing": {"snapshot_log_bytes": 400_000}})
+    one = Cluster(context, 1, {"partitions": {"count": 2}, "testing": {"snapshot_log_bytes": 270_000}})
     node = one.nodes["a"]
     anna, room = _chat(node, 1_000)
     eventually(lambda: any(one["snapshot_index"] for one in data_partitions(node).values()), "a Raft snapshot is taken")

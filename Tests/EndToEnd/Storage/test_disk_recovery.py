@@ -17,7 +17,7 @@ from harness.full_disk import fill_disk, free_bytes
 from harness.haproxy import Balancer
 from harness.matrix import Client, Refused
 from harness.node import free_port
-from harness.raft_snapshots import await_snapshots
+from harness.raft_snapshots import TURN_WAIT_SECONDS, await_snapshots
 from harness.remote_cli import PASSWORD, RemoteUser
 from harness.retention import RETENTION_SETTINGS, message_bodies
 
@@ -116,7 +116,8 @@ def test_administrators_sign_in_and_free_space_by_shortening_retention(context):
         eventually(lambda: _can_send(anna, held), "writes resume")
         assert message_bodies(anna, held) == {"kept", "new"}
     eventually(
-        lambda: min(free_bytes(node.data) for node in nodes) - FREE_BYTES, "both copies have left the disks", 120,
+        lambda: min(free_bytes(node.data) for node in nodes) - FREE_BYTES, "both copies have left the disks",
+        120 + TURN_WAIT_SECONDS,
         until=lambda freed: freed > 1.7 * MESSAGES * MESSAGE_BYTES,
     )  # fmt: skip
     assert cluster.running() == nodes

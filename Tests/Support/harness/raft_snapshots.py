@@ -6,6 +6,8 @@ from .eventually import eventually
 SHORT_SNAPSHOTS = {
     "testing": {"snapshot_log_bytes": 16_384, "snapshot_interval_seconds": 1, "truncation_wait_seconds": 0},
 }
+#: How long one of three nodes can wait for its turn to compact, with the default snapshot interval.
+TURN_WAIT_SECONDS = 40
 
 
 def data_partitions(node):

@@ -59,8 +59,10 @@ extension PartitionReplica {
     /// Returns whether the partition needs a new snapshot.
     ///
     /// - Parameter reports: The reports about the last snapshot, including this replica's.
+    /// - Parameter limitsLog: Whether the size of the log is a reason for a snapshot.
     mutating func isSnapshotDue(
         _ reports: [SnapshotReport.Replica],
+        limitsLog: Bool,
         _ settings: SnapshotSettings,
         _ reading: ClockReading
     ) -> Bool {
@@ -76,7 +78,9 @@ extension PartitionReplica {
         }
         if last.index > .zero, !last.isSealed, age < Self.agreementTicks { return false }
         let logBytesMin = UInt64(settings.logBytes)
-        if snapshotting.logBytes ?? 0 > max(logBytesMin, last.byteCount / 2) { return true }
+        if limitsLog, snapshotting.logBytes ?? 0 > max(logBytesMin, last.byteCount / 2) {
+            return true
+        }
         if last.expiredBytes > max(logBytesMin, last.byteCount) / 8,
             reading.tick - rows.expiryTick >= Self.expiryPauseTicks
         {
@@ -92,7 +96,8 @@ extension PartitionReplica {
         return reading.isAtLeast(seconds: settings.intervalSeconds, from: since)
     }
 
-    private mutating func firstEntryTime() -> WallTime {
+    /// Returns the time of the first entry of a log that has never been truncated.
+    mutating func firstEntryTime() -> WallTime {
         if let known = snapshotting.firstEntryTime { return known }
         let first = try? raft.reader.log.tail(at: raft.reader.log.firstIndex)
         let time = first?.clock.wallTime ?? .zero

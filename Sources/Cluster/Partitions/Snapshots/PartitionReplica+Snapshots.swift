@@ -48,6 +48,8 @@ extension PartitionReplica {
     /// Ends the batch of rows at a `SnapshotDue` entry, so that the caller can take a view of the
     /// state store that reflects no later entry.
     private mutating func beginSnapshot(_ due: SnapshotDue, at index: LogIndex) {
+        snapshotting.replaced.bytes += snapshotting.logBytes ?? 0
+        snapshotting.replaced.expiredBytes += snapshotting.rows.snapshot.expiredBytes
         snapshotting.logBytes = 0
         snapshotting.abandon()
         // A replay passes the entries of snapshots that the replica already has. After a restore,
@@ -112,6 +114,7 @@ extension PartitionReplica {
         raft.reader.log.noteCommitted(snapshot.index)
         _ = raft.reader.log.storeCommitted(into: &log.rows)
         log.mustSync = true
+        snapshotting.replaced.bytes += raft.reader.currentSnapshot?.byteCount ?? 0
         raft.reader.currentSnapshot = snapshot
         snapshotting.attempt = nil
         snapshotting.problem = nil

@@ -85,7 +85,7 @@ extension ReplicaScheduler {
             report(own, stores.layout, &output)
             try proposeSnapshotEntries(own, stores.layout, reading, &output)
             try truncateLogs(stores, &log, reading)
-            planCompaction(log)
+            planCompaction(log, reading)
         }
         guard !snapshots.isTaskRunning, snapshots.awaitedBatch == nil else { return }
         output.snapshotTask = compactionTask(stores) ?? nextAttemptTask(stores)
@@ -217,6 +217,9 @@ extension ReplicaScheduler {
             && known.allSatisfy { $0.report.layout == layout }
             && !own.values.contains { $0.progress == .writing }
             && with(snapshots.lastStarted) { $0.awaitsSnapshotEntry } != true
+        let limitsLog =
+            logUsage().needsSnapshot || space != .enough
+            || peerTracker.nodes.contains { peerTracker.spaces[$0] ?? .enough != .enough }
         let last = snapshots.lastStarted
         for id in ids.filter({ $0 > last }) + ids.filter({ $0 <= last }) {
             let fact = try with(id) { [settings, mayStart] replica -> Fact? in
@@ -228,7 +231,14 @@ extension ReplicaScheduler {
                 let fact: Fact
                 if let sealed = replica.seal(reports, reading.tick) {
                     fact = .snapshotSealed(sealed)
-                } else if mayStart, replica.isSnapshotDue(reports, settings.snapshots, reading) {
+                } else if mayStart,
+                    replica.isSnapshotDue(
+                        reports,
+                        limitsLog: limitsLog,
+                        settings.snapshots,
+                        reading
+                    )
+                {
                     let due = SnapshotDue(
                         layout: layout,
                         chunkBytes: settings.snapshots.chunkBytes,

@@ -5,7 +5,7 @@ import Primitives
 import Raft
 import RaftSnapshots
 
-/// Truncates each log behind its current Raft snapshot, and then compacts both databases so that
+/// Truncates each log behind its current Raft snapshot, and later compacts both databases so that
 /// the deleted bytes leave the disk.
 extension ReplicaScheduler {
     /// The minimum interval between compactions (1 s).
@@ -70,12 +70,42 @@ extension ReplicaScheduler {
 
     // MARK: Compaction
 
-    /// Collects the partitions that were truncated since their last compaction.
+    /// Returns whether garbage must leave the disk now, because of its size or its age.
+    private mutating func isCompactionDue(_ reading: ClockReading) -> Bool {
+        let ids = snapshotPartitions
+        if space != .enough
+            || ids.contains(where: { with($0) { $0.snapshotting.hasGarbage } == true })
+        {
+            return true
+        }
+        guard hasCompactionTurn(at: reading.wallTime) else { return false }
+        let seconds = settings.snapshots.intervalSeconds
+        return logUsage().needsCompaction
+            || ids.contains { id in
+                with(id) { replica in
+                    guard !replica.isCompacted else { return false }
+                    guard let garbage = replica.snapshotting.deferredGarbage else { return true }
+                    return reading.isAtLeast(seconds: seconds, from: garbage.since)
+                } == true
+            }
+    }
+
+    /// Returns whether it is this node's turn to start a compaction. All replicas have the same
+    /// garbage, and would otherwise slow down together.
+    private func hasCompactionTurn(at time: WallTime) -> Bool {
+        guard let own = peerTracker.own else { return true }
+        let turn = Int(time.milliseconds / settings.snapshots.turnMilliseconds)
+        return turn % (peerTracker.nodes.count + 1) == peerTracker.nodes.count { $0 < own }
+    }
+
+    /// If a compaction is due, collects the partitions that were truncated since their last one.
     ///
     /// If disk space is short, it also collects those with expired rows. Removing these rows from
     /// the state store makes room for the snapshots that remove the other copy.
-    mutating func planCompaction(_ log: LogBatch) {
-        guard snapshots.compaction == nil, tick >= snapshots.nextCompactionTick else { return }
+    mutating func planCompaction(_ log: LogBatch, _ reading: ClockReading) {
+        guard snapshots.compaction == nil, tick >= snapshots.nextCompactionTick,
+            isCompactionDue(reading)
+        else { return }
         snapshots.nextCompactionTick = tick + Self.compactionTicks
         var plan = SnapshotCoordinator.Compaction()
         var gapBytes: UInt64 = 0
@@ -85,16 +115,15 @@ extension ReplicaScheduler {
                     replica.snapshotting.hasExpiredRows = false
                     plan.expired.append(id)
                 }
-                let base = replica.raft.reader.log.base.index
-                let compacted = replica.snapshotting.truncation?.compactedIndex ?? base
-                guard compacted != base || replica.snapshotting.hasGarbage else {
+                guard !replica.isCompacted || replica.snapshotting.hasGarbage else {
                     gapBytes += replica.snapshotting.rows.snapshot.byteCount
                     gapBytes += replica.snapshotting.logBytes ?? 0
                     return
                 }
                 replica.snapshotting.hasGarbage = false
                 replica.snapshotting.hasExpiredRows = false
-                plan.bases.append((id, base))
+                replica.beginDeferral(reading)
+                plan.bases.append((id, replica.raft.reader.log.base.index))
                 let previous = gapBytes < Self.compactionGapBytes ? plan.ranges.popLast() : nil
                 plan.ranges.append((previous?.lowerBound ?? id)...id)
                 gapBytes = 0
@@ -127,6 +156,7 @@ extension ReplicaScheduler {
             tick + max(Self.compactionTicks, min(pause, settings.snapshots.pauseTicksMax))
         guard isComplete else {
             for id in plan.expired { with(id) { $0.snapshotting.hasExpiredRows = true } }
+            for (id, _) in plan.bases { with(id) { $0.snapshotting.deferredGarbage = nil } }
             return
         }
         for (id, base) in plan.bases {
@@ -140,6 +170,19 @@ extension ReplicaScheduler {
 }
 
 extension PartitionReplica {
+    /// Whether all truncated entries have left the disk.
+    fileprivate var isCompacted: Bool {
+        let base = raft.reader.log.base.index
+        return snapshotting.truncation?.compactedIndex ?? base == base
+    }
+
+    /// Lets the entries that the log has now stay on the disk for a while after their truncation.
+    fileprivate mutating func beginDeferral(_ reading: ClockReading) {
+        let base = raft.reader.log.base
+        let oldest = base.index > .zero ? base.clock.wallTime : firstEntryTime()
+        snapshotting.deferredGarbage = .init(since: min(oldest, reading.wallTime))
+    }
+
     /// Truncates the log as far towards the current snapshot as its other readers allow. A reader
     /// that has delayed the truncation for too long no longer counts.
     ///
@@ -174,9 +217,17 @@ extension PartitionReplica {
             limit = min(limit, end)
         }
         if limit >= progress.waitingIndex {
+            if isCompacted { beginDeferral(reading) }
             do throws(LogError) {
                 try raft.reader.log.truncatePrefix(through: limit, into: &log.rows)
                 log.mustSync = true
+                let replaced = snapshotting.replaced
+                if limit == snapshot.index { snapshotting.replaced = (0, 0) }
+                snapshotting.deferredGarbage?.bytes += replaced.bytes
+                // An administrator may have shortened the retention to free disk space.
+                if replaced.expiredBytes > settings.logBytes / 8 {
+                    snapshotting.deferredGarbage = nil
+                }
                 // No snapshot between the new base and the current one is older than the base.
                 progress.waitingIndex = snapshot.index
                 progress.waitingSince = raft.reader.log.base.clock.wallTime

@@ -46,6 +46,13 @@ struct SnapshotTaking: Sendable {
         var expiryTick: UInt64 = 0
     }
 
+    /// Deleted entries and chunks that may stay on the disk until a compaction is worthwhile.
+    struct DeferredGarbage: Sendable {
+        /// A time at or before the oldest of the entries, and so before every deletion in them.
+        let since: WallTime
+        var bytes: UInt64 = 0
+    }
+
     var attempt: Attempt?
     var summary: Summary?
     /// The indexes of abandoned attempts whose chunks must still be deleted.
@@ -64,6 +71,12 @@ struct SnapshotTaking: Sendable {
     var retryTick: UInt64 = 0
     /// The stored progress of truncation, or nil until it has been read.
     var truncation: TruncationProgress?
+    /// The size of the entries and chunks that snapshots have replaced since the last truncation,
+    /// and the size of the rows that expired in those entries.
+    var replaced: (bytes: UInt64, expiredBytes: UInt64) = (0, 0)
+    /// The garbage of the truncations since the last compaction, or nil if a compaction must not be
+    /// deferred. It is not stored, so a restart cannot extend the deferral.
+    var deferredGarbage: DeferredGarbage?
     /// Whether a failed attempt has left deleted chunks that only a compaction removes.
     var hasGarbage = false
     /// Whether expiry has deleted rows since the last compaction.

@@ -25,7 +25,7 @@ extension RocksOptions {
             encryption: encryption
         )
         options.cacheBytes = 8 << 20
-        options.writeBufferBytes = configuration.storage.logWriteBufferBytes
+        options.writeBufferBytes = jittered(configuration.storage.logWriteBufferBytes)
         return options
     }
 
@@ -53,7 +53,11 @@ extension RocksOptions {
         options.cacheBytes =
             configuration.storage.cacheBytes ?? CacheBudget(configuration).bytes(for: .stateBlocks)
         options.backgroundJobs = min(8, max(2, ProcessResources.cores / 2))
-        options.writeBufferBytes = configuration.storage.stateWriteBufferBytes
+        options.writeBufferBytes = jittered(configuration.storage.stateWriteBufferBytes)
         return options
     }
+
+    /// Returns a write buffer size of at most `bytes`. All nodes receive the same writes, so buffers
+    /// of equal size would be flushed and compacted at the same time.
+    private static func jittered(_ bytes: Int) -> Int { .random(in: bytes / 3 * 2...bytes) }
 }
