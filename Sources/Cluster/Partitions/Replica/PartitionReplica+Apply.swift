@@ -39,13 +39,12 @@ extension PartitionReplica {
     /// Moves the applied rows into the iteration's batch. Returns whether there were any.
     mutating func flushRows(_ output: inout SchedulerOutput) -> Bool {
         assertInvariants()
+        guard projector.hasBatch || snapshotting.cut != nil else { return false }
         let (rows, later) = projector.takeBatch()
         var changes = later
         if let cut = snapshotting.cut.take() {
             output.snapshotCuts.append(SnapshotCut(partition: id, index: cut.index, rows: cut.rows))
             changes = cut.changes + changes
-        } else if rows.isEmpty {
-            return false
         }
         output.state.append(rows)
         output.applied.append(

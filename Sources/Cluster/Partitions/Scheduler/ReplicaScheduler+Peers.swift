@@ -123,11 +123,11 @@ extension ReplicaScheduler {
 
     /// Abandons the requests sent to replicas that no longer lead.
     mutating func giveUpAbandonedRequests(
-        about partitions: Set<PartitionID>,
+        about partitions: [PartitionID],
         _ output: inout SchedulerOutput
     ) {
         guard requests.isWaiting else { return }
-        for partition in partitions.sorted() where requests.isWaiting(for: partition) {
+        for partition in partitions where requests.isWaiting(for: partition) {
             let leads = with(partition) { $0.raft.leader != .none } ?? true
             // While no leader is known, the former leader may still respond.
             guard leads else { continue }

@@ -14,12 +14,12 @@ import RaftSnapshots
 package struct ReplicaScheduler: Sendable {
     private var replicas = ReplicaTable()
     let settings: SchedulerSettings
-    private var touched: Set<PartitionID> = []
+    private var touched = SortedPartitions()
     private var nextBatch: UInt64 = 1
     /// The log batches that are not yet durable, in order.
     private var inFlight: [InFlightBatch] = []
     /// The partitions that have buffered receipts.
-    private var collecting: Set<PartitionID> = []
+    private var collecting = SortedPartitions()
     /// The partitions whose followers will learn of a new commit index with the next append.
     private var unannouncedCommits: Set<PartitionID> = []
     /// The logs to trim in this iteration.
@@ -173,20 +173,19 @@ package struct ReplicaScheduler: Sendable {
         storePendingWrites(&log)
         try advanceSnapshots(&log, oldestInFlight: inFlight.first?.id, reading, &output)
         var batch = InFlightBatch(id: nextBatch, sinceTick: tick)
-        var seen: Set<PartitionID> = []
+        var seen = SortedPartitions()
         var byteBudget = settings.passRowBytes
-        while !touched.isEmpty {
-            let pending = touched.sorted()
-            touched.removeAll(keepingCapacity: true)
-            seen.formUnion(pending)
+        while !touched.ids.isEmpty {
+            let pending = touched.take()
+            for id in pending { seen.insert(id) }
             for id in pending { try settle(id, reading, &byteBudget, &log, &batch, &output) }
             try pump(pending, reading, &output)
         }
         var lagging: [PartitionID] = []
-        unannouncedCommits.subtract(seen)
+        unannouncedCommits.subtract(seen.ids)
         var unannouncedCommits = unannouncedCommits
         var settled = settled
-        for id in seen.sorted() {
+        for id in seen.ids {
             let isDue = with(id) { replica -> Bool? in
                 output.clock = max(output.clock, replica.clock.last)
                 settled = max(settled, replica.projector.applied?.clock ?? .zero)
@@ -220,7 +219,7 @@ package struct ReplicaScheduler: Sendable {
         if !awaiting.isEmpty, !unwritten.isEmpty { output.needsAnotherIteration = true }
         if !output.installed.isEmpty { membership.clusterMembers = nil }
         try trimLogs(&log, &batch, &output)
-        giveUpAbandonedRequests(about: seen, &output)
+        giveUpAbandonedRequests(about: seen.ids, &output)
         settleRetired(&output)
         routeResponses(&output)
         assert(output.respondsOncePerToken, "a request received two responses")
@@ -453,12 +452,11 @@ package struct ReplicaScheduler: Sendable {
         _ output: inout SchedulerOutput
     ) throws {
         let ticks = settings.receiptTicks
-        for id in collecting.sorted() {
+        for id in collecting.take() {
             let isWaiting = try with(id) {
                 try $0.writeReceipts(every: ticks, reading, into: &output)
             }
-            if isWaiting != true { collecting.remove(id) }
-            touched.insert(id)
+            if isWaiting == true { collecting.insert(id) } else { touched.insert(id) }
         }
     }
 

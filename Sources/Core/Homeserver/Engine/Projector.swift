@@ -85,6 +85,9 @@ package struct Projector: Sendable {
         hasApplied = true
     }
 
+    /// Whether `takeBatch` would return any writes.
+    package var hasBatch: Bool { hasApplied || !batch.isEmpty }
+
     /// Returns the writes and change notifications accumulated since the last call. The batch
     /// includes the applied position.
     package mutating func takeBatch() -> (WriteBatch, [Change]) {
