@@ -25,7 +25,11 @@ package final class SearchIndexService: @unchecked Sendable {
     private static let compactionMilliseconds = millisecondsPerDay
     /// The longest pause between two attempts to build an index that keeps failing.
     private static let pauseMillisecondsMax: UInt64 = 3_600_000
+    /// While the node is busy with writes, only one in this many rounds indexes new messages.
+    private static let busyRounds = 10
 
+    private let isBusy: @Sendable () -> Bool
+    private var roundsSinceIndexing = 0
     private let files: NodeFiles
     private let disk: DiskReserve
     private let logger: Logger
@@ -39,6 +43,8 @@ package final class SearchIndexService: @unchecked Sendable {
     private var pauseMilliseconds: UInt64 = 0
 
     /// Creates the service and registers its metrics.
+    ///
+    /// - Parameter isBusy: Returns whether indexing should yield to the node's writes.
     package init(
         _ reading: ReadService,
         _ feed: ChangeFeed,
@@ -46,9 +52,11 @@ package final class SearchIndexService: @unchecked Sendable {
         _ disk: DiskReserve,
         _ configuration: Configuration,
         _ metrics: Metrics,
-        _ logger: Logger
+        _ logger: Logger,
+        isBusy: @escaping @Sendable () -> Bool
     ) {
         cacheBytes = CacheBudget(configuration).bytes(for: .searchBlocks)
+        self.isBusy = isBusy
         self.files = files
         self.disk = disk
         self.logger = logger
@@ -123,7 +131,10 @@ package final class SearchIndexService: @unchecked Sendable {
             pauseMilliseconds = 0
             try store.compactRange(from: [], to: [], in: .default, bottommost: false)
         }
-        return try writer.work(now: .now) { run.isCancelled }
+        roundsSinceIndexing += 1
+        let yields = roundsSinceIndexing < Self.busyRounds && isBusy()
+        if !yields { roundsSinceIndexing = 0 }
+        return try writer.work(now: .now, onlyRemovals: yields) { run.isCancelled }
     }
 
     private func open(_ writer: SearchIndexWriter) throws -> RocksKeyValueStore {

@@ -46,6 +46,7 @@ extension Metrics {
             }
             counter(.storeWrittenBytes, store) { Double(counters.writtenBytes) }
         }
+        counter(.schedulerBusySeconds) { Double(node.schedulerLoad.busyNanoseconds) / 1e9 }
         gauge(.diskFreeBytes) { Double(disk.freeBytes) }
         gauge(.diskSizeBytes) { Double(disk.totalBytes) }
         gauge(.diskState) { Double(disk.level.rawValue) }

@@ -224,7 +224,11 @@ extension Service {
             core.disk,
             configuration,
             metrics,
-            logger
+            logger,
+            isBusy: { [node = core.node] in
+                let load = node.schedulerLoad
+                return load.isBusy || load.writesFrequently
+            }
         )
     }
 

@@ -176,6 +176,12 @@ extension MetricName {
 
     // MARK: Log and partitions
 
+    package static let schedulerBusySeconds = MetricName(
+        .counter,
+        "warbler_scheduler_busy_seconds_total",
+        "Time for which the Raft scheduler has been working, in seconds. It uses one core, so a "
+            + "rate near 1 means that the node cannot write faster."
+    )
     package static let logSyncs = MetricName(
         .counter,
         "warbler_log_syncs_total",
@@ -544,7 +550,7 @@ extension MetricName {
         messagesDropped, pushRequests, pushFailures,
         emailAttempts, emailsExpired, emailsWaiting,
         deliveryAttempts, deliveryFailures, deliveryGaps,
-        logSyncDuration, commitDuration,
+        logSyncDuration, commitDuration, schedulerBusySeconds,
         logSyncs, logEntries, logAppendedBytes, replayEntriesRemaining,
         partitionsUnavailable, splitBrain,
         clusterNodes, failuresTolerated, partitionsWithoutQuorum, leaderChanges, clockSkewSeconds,

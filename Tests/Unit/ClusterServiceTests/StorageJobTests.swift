@@ -128,8 +128,11 @@ struct StorageJobTests {
         }
     }
 
-    @Test("The search job indexes a room, and fails once and starts again if its files are deleted")
-    func searchIndex() async throws {
+    @Test(
+        "The search job indexes a room even on a busy node, and starts again if its files are deleted",
+        arguments: [false, true]
+    )
+    func searchIndex(isBusy: Bool) async throws {
         try await TestNode.run({ $0.testing.searchIndexQuietSeconds = 0 }) { test in
             try await test.createUser("alice")
             try await ServerNotices(test.gateway)
@@ -141,7 +144,8 @@ struct StorageJobTests {
                 test.disk,
                 test.configuration,
                 test.metrics,
-                test.logger
+                test.logger,
+                isBusy: { isBusy }
             ).jobs
             func isComplete() -> Bool {
                 test.metrics.prometheusText().contains("\nwarbler_search_index_pending_rooms 0\n")
@@ -157,6 +161,10 @@ struct StorageJobTests {
             #expect(try await !jobs.succeeds("search-index"))
             try await build()
             #expect(test.log.count(of: "search index is unusable") == 1)
+            try await ServerNotices(test.gateway)
+                .sendAlert("Again", as: test.node.mintCommandID(), to: ["alice"])
+            try await test.repeatUntil { !isComplete() }
+            try await build()
             // Stopping the job closes the index.
             try await jobs.running {}
         }

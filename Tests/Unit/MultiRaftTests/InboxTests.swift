@@ -70,6 +70,19 @@ struct InboxTests {
         }
     }
 
+    @Test("An item that does not wake the owner is processed with the next item, and before it")
+    func lazyItem() {
+        let consumer = Consumer()
+        let owner = DedicatedThread { consumer.own() }
+        owner.start()
+        while !consumer.submit(0) {}
+        consumer.inbox.put(1, wakes: false)
+        #expect(!consumer.submit(2))
+        consumer.inbox.close()
+        owner.join()
+        #expect(consumer.items.suffix(2) == [1, 2])
+    }
+
     @Test("The owner wakes at the deadline that a borrower sets when it returns the work")
     func due() {
         let consumer = Consumer()

@@ -34,10 +34,10 @@ final class SearchIndexTests {
     }
 
     /// Runs the writer until the index is complete.
-    private func settle(_ other: SearchIndexWriter? = nil) throws {
+    private func settle(_ other: SearchIndexWriter? = nil, onlyRemovals: Bool = false) throws {
         let writer = other ?? self.writer
         for _ in 0..<1_000 where writer.pendingRooms > 0 {
-            _ = try writer.work(now: now)
+            _ = try writer.work(now: now, onlyRemovals: onlyRemovals)
             now = now.adding(milliseconds: Self.quietMilliseconds)
         }
         try #require(writer.pendingRooms == 0)
@@ -211,6 +211,23 @@ final class SearchIndexTests {
         _ = try writer.work(now: now)
         #expect(store.statistics.batches > batches && writer.pendingRooms == 1)
         try settle()
+    }
+
+    @Test("A busy node defers new messages, but not a redaction, an expiry or an erasure")
+    func busyNode() throws {
+        let (expiring, redacted) = (world.send(room, alice, "one"), world.send(room, alice, "two"))
+        try settle(onlyRemovals: true)
+        let batches = store.statistics.batches
+        fill(300)
+        #expect(try !writer.work(now: now, onlyRemovals: true))
+        #expect(store.statistics.batches == batches && writer.pendingRooms == 1)
+        world.redact(room, alice, redacted)
+        try settle(onlyRemovals: true)
+        try expire([expiring])
+        try settle(onlyRemovals: true)
+        world.destroyKey(of: room)
+        try settle(onlyRemovals: true)
+        #expect(try contents(of: store).isEmpty)
     }
 
     @Test("Redaction and expiry remove the text from blocks that were already written")

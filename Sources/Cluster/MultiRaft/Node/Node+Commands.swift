@@ -28,7 +28,10 @@ extension Node {
         _ done: @escaping @Sendable (CommandOutcome) -> Void
     ) {
         submit(done) {
-            scheduler.inbox.put(.input(.command(partition, command, after: $0, token: $1)))
+            let item = SchedulerLoop.Item.input(.command(partition, command, after: $0, token: $1))
+            // No client waits for the deletion of delivered to-device messages.
+            if case .acknowledgeToDevice = command.action { return scheduler.submitLazily(item) }
+            return scheduler.inbox.put(item)
         }
     }
 
@@ -55,7 +58,7 @@ extension Node {
         _ done: @escaping @Sendable (CommandOutcome) -> Void
     ) {
         submit(done) {
-            scheduler.inbox.put(.input(.receipts(partition, set, after: $0, token: $1)))
+            scheduler.submitLazily(.input(.receipts(partition, set, after: $0, token: $1)))
         }
     }
 

@@ -131,7 +131,7 @@ extension Node {
         let partition = joining.partition
         var rows = WriteBatch()
         var bounds = MessageLogSettings()
-        bounds.cacheBytesMax = NodeBounds.logCacheBytes
+        bounds.cacheBytesMax = NodeBounds.logCacheBytes(partitions: settings.partitions)
         let seeded = try seededLog(of: joining, bounds, into: &rows)
         let log =
             seeded

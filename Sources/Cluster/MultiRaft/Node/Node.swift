@@ -256,6 +256,8 @@ package final class Node<Store: KeyValueStore>: Sendable {
     /// The node's ID in the cluster.
     package var number: NodeID { shared.node }
 
+    /// The scheduler's load as of its last pass.
+    package var schedulerLoad: SchedulerLoad { scheduler.load.withLock { $0 } }
     package var storageStatistics: StorageCounters { storage.statistics }
     package func applied(_ partition: PartitionID) -> LogIndex { shared.applied(partition) }
 
@@ -423,7 +425,7 @@ package final class Node<Store: KeyValueStore>: Sendable {
             watermark: watermark,
             release: settings.release
         )
-        recovery.settings.cacheBytesMax = NodeBounds.logCacheBytes
+        recovery.settings.cacheBytesMax = NodeBounds.logCacheBytes(partitions: settings.partitions)
         var logs: [PartitionID: RecoveredLog] = [:]
         var findings: [LogFinding] = []
         var lost: [LogFinding] = []

@@ -43,9 +43,11 @@ package struct NodeSettings: Sendable {
 /// Limits on the memory and work of each partition. They are small because a node has dozens of
 /// partitions.
 enum NodeBounds {
-    /// The size of the cache of recent entries for followers, in addition to entries that are not
-    /// yet durable.
-    static let logCacheBytes = 1 << 20
+    /// Returns the size of the cache of recent entries for followers, in addition to entries that
+    /// are not yet durable. The partitions share 16 MiB, but each can cache a whole append.
+    static func logCacheBytes(partitions: Int) -> Int {
+        min(max((16 << 20) / partitions, appendBytes), 1 << 20)
+    }
     /// The maximum size of proposed but uncommitted entries. Above it, commands are rejected until
     /// the disk catches up.
     static let uncommittedBytes = 8 << 20

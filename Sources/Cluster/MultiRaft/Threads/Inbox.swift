@@ -26,13 +26,16 @@ package final class Inbox<Item: Sendable>: @unchecked Sendable {
     package init() {}
 
     /// Appends an item. Returns false, and drops the item, if the queue is closed.
+    ///
+    /// - Parameter wakes: If false, a sleeping owner takes the item only at its deadline or with the
+    ///   next item.
     @discardableResult
-    package func put(_ item: Item) -> Bool {
+    package func put(_ item: Item, wakes: Bool = true) -> Bool {
         condition.lock()
         defer { condition.unlock() }
         guard !isClosed else { return false }
         items.append(item)
-        wakeOwner()
+        if wakes { wakeOwner() }
         return true
     }
 
@@ -45,12 +48,12 @@ package final class Inbox<Item: Sendable>: @unchecked Sendable {
         case closed
     }
 
-    /// Appends an item, unless the owner is sleeping and lends its work to the caller.
+    /// Appends an item, unless the queue is empty and its sleeping owner lends the work to the caller.
     package func putOrBorrow(_ item: Item) -> PutResult {
         condition.lock()
         defer { condition.unlock() }
         guard !isClosed else { return .closed }
-        guard case .sleeping(let end, lends: true) = owner else {
+        guard case .sleeping(let end, lends: true) = owner, items.isEmpty else {
             items.append(item)
             wakeOwner()
             return .put
@@ -107,6 +110,13 @@ package final class Inbox<Item: Sendable>: @unchecked Sendable {
         }
         swap(&items, &batch)
         return !(batch.isEmpty && isClosed)
+    }
+
+    /// Blocks the owner until `end`. Items accumulate in the meantime without waking it.
+    package func gather(until end: MonotonicTime) {
+        condition.lock()
+        while condition.wait(until: end) {}
+        condition.unlock()
     }
 
     private func sleep(until deadline: MonotonicTime?) {

@@ -78,9 +78,8 @@ struct SchedulerLoop {
     private var pauseEnd: MonotonicTime?
     private static var pauseNanoseconds: UInt64 { 500_000 }
     private var inputs: [SchedulerInput] = []
-    /// A decaying maximum of the number of entries that recent iterations appended.
-    private var entries = 0
-    private var wasQuick = true
+    private(set) var load: SchedulerLoad
+    private var hasPeers = false
 
     init(
         _ scheduler: ReplicaScheduler,
@@ -93,6 +92,7 @@ struct SchedulerLoop {
         self.effects = effects
         self.time = time
         tickCounter = TickCounter(startingAt: time.monotonic())
+        load = SchedulerLoad(startingAt: time.monotonic())
     }
 
     /// The time of the next pass if no input arrives, or `.zero` if a pass is due immediately.
@@ -100,11 +100,9 @@ struct SchedulerLoop {
         needsIteration ? .zero : min(tickCounter.next, pauseEnd ?? .distantFuture)
     }
 
-    /// Whether passes are short and infrequent, so that a thread that submits an input may run the
-    /// pass itself. Under load, it is better to let inputs accumulate into batches.
-    var isLightlyLoaded: Bool { wasQuick && entries <= Self.lightLoadEntries }
-    private static var lightLoadEntries: Int { 2 }
-    private static var quickNanoseconds: UInt64 { 1_000_000 }
+    /// The time before which no pass should start, if any. The appends and responses of several
+    /// leaders would otherwise cause many small passes. A single node batches well without waiting.
+    var gatherEnd: MonotonicTime? { hasPeers && !needsIteration ? load.gatherEnd : nil }
 
     private static func latestSupport(_ items: [Item]) -> NodeSupport? {
         for case .support(let support) in items.reversed() { return support }
@@ -151,10 +149,7 @@ struct SchedulerLoop {
             entropy: effects.entropy(32)
         )
         effects.keepAlive()
-        if let log = output.log {
-            effects.store(log)
-            if log.entries > 0 { entries = max(log.entries, entries * 7 / 8) }
-        }
+        if let log = output.log { effects.store(log) }
         if output.hasPeerMessages { effects.send(output) }
         for read in output.logReads { effects.read(read) }
         effects.observe(output.clock)
@@ -182,7 +177,8 @@ struct SchedulerLoop {
             effects.keepAlive()
             needsIteration = true
         }
-        wasQuick = time.monotonic() < now.adding(nanoseconds: Self.quickNanoseconds)
+        if let nodes = output.peerNodes { hasPeers = !nodes.isEmpty }
+        load.recordPass(from: now, to: time.monotonic(), entries: output.log?.entries ?? 0)
         return keepAlive
     }
 }

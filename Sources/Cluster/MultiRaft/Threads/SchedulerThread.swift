@@ -3,6 +3,7 @@ import KeyValue
 import Partitions
 import Primitives
 import Platform
+import Synchronization
 
 /// The thread that runs a `SchedulerLoop`, one pass at a time. While the thread sleeps, a thread
 /// that submits an input can run the pass instead.
@@ -11,6 +12,8 @@ import Platform
 /// accesses the loop.
 final class SchedulerThread: @unchecked Sendable {
     let inbox = Inbox<SchedulerLoop.Item>()
+    /// A copy of the loop's load, for other threads.
+    let load = Mutex(SchedulerLoad(startingAt: .zero))
     private let failed: @Sendable (any Error) -> Void
     private let thread = DeferredThread(name: "scheduler")
     private var loop: SchedulerLoop!
@@ -37,22 +40,30 @@ final class SchedulerThread: @unchecked Sendable {
         let reception = inbox.putOrBorrow(item)
         guard reception == .borrowed else { return reception == .put }
         if !pass([item]) { inbox.close() }
-        inbox.giveBack(due: loop.due, lends: loop.isLightlyLoaded)
+        inbox.giveBack(due: loop.due, lends: loop.load.isLight)
         return true
+    }
+
+    /// Submits a write that is not urgent. If writes are frequent, it shares the pass and the
+    /// `fsync` of the next one, and waits for at most one tick. Returns false if it was dropped.
+    func submitLazily(_ item: SchedulerLoop.Item) -> Bool {
+        inbox.put(item, wakes: !load.withLock { $0.writesFrequently })
     }
 
     private func run() {
         var items: [SchedulerLoop.Item] = []
-        while inbox.take(into: &items, until: loop.due, lends: loop.isLightlyLoaded) {
+        while inbox.take(into: &items, until: loop.due, lends: loop.load.isLight) {
             // Another thread may already have done the work for which this thread was woken.
             if items.isEmpty, loop.due > MonotonicTime.now { continue }
             guard pass(items) else { return inbox.close() }
             items.removeAll(keepingCapacity: true)
+            if let end = loop.gatherEnd { inbox.gather(until: end) }
         }
     }
 
     /// Returns false if this was the last pass.
     private func pass(_ items: [SchedulerLoop.Item]) -> Bool {
+        defer { load.withLock { $0 = loop.load } }
         do { return try loop.pass(items) } catch {
             failed(error)
             return false

@@ -17,6 +17,7 @@ package final class SearchIndexWriter: @unchecked Sendable {
     /// The changes that `work` has not collected yet.
     private struct Inbox {
         var eventCounts: [RoomID: Int] = [:]
+        var removals: Set<RoomID> = []
         /// The partitions in which any room may have changed.
         var partitions: Set<PartitionID> = []
         /// The number of collected rooms and partitions that are unfinished.
@@ -44,6 +45,8 @@ package final class SearchIndexWriter: @unchecked Sendable {
     private let quietMilliseconds: UInt64
     private let inbox = Mutex(Inbox())
     private var rooms: [RoomID: PendingRoom] = [:]
+    /// The pending rooms whose blocks may contain redacted, expired or erased text.
+    private var removals: Set<RoomID> = []
     private var partitions: Set<PartitionID> = []
 
     /// Creates a writer that has no index yet.
@@ -74,6 +77,7 @@ package final class SearchIndexWriter: @unchecked Sendable {
                 switch change {
                 case .room(let roomID, _), .redaction(let roomID, _):
                     inbox.eventCounts[roomID, default: 0] += 1
+                    if case .redaction = change { inbox.removals.insert(roomID) }
                 case .keysDestroyed: inbox.partitions.formUnion(service.map.all)
                 case .partitionReplaced(let partition) where service.map.all.contains(partition):
                     inbox.partitions.insert(partition)
@@ -85,23 +89,30 @@ package final class SearchIndexWriter: @unchecked Sendable {
 
     /// Gives each room that is due one turn.
     ///
+    /// - Parameter onlyRemovals: Whether to skip the rooms that have only gained text.
     /// - Returns: True if the next round should follow at once, and false if it can wait a second.
     /// - Throws: `SearchIndex.Failure` if the index must be discarded.
-    package func work(now: MonotonicTime, isStopped: () -> Bool = { false }) throws -> Bool {
+    package func work(
+        now: MonotonicTime,
+        onlyRemovals: Bool = false,
+        isStopped: () -> Bool = { false }
+    ) throws -> Bool {
         guard let index else { return false }
         if let failure = index.failure { throw failure }
         try collect(index, now: now)
-        let due = rooms.filter { $0.value.isUrgent || $0.value.quietAt <= now }
+        let due = rooms.filter { !onlyRemovals || removals.contains($0.key) }
+            .filter { $0.value.isUrgent || $0.value.quietAt <= now }
             .sorted { $0.value.quietAt < $1.value.quietAt }
         var quietRoomsSpent: UInt64 = 0
         for (roomID, room) in due where !isStopped() {
             guard room.isUrgent || quietRoomsSpent < Self.quietRoomsNanoseconds else { continue }
             let start = threadNanoseconds()
             rooms[roomID] = try takeTurn(roomID, room, index, now: now, start: start)
+            if rooms[roomID] == nil { removals.remove(roomID) }
             if !room.isUrgent { quietRoomsSpent += threadNanoseconds() - start }
         }
         inbox.withLock { $0.collected = rooms.count + partitions.count }
-        return rooms.values.contains(where: \.isBehind)
+        return due.contains { rooms[$0.key]?.isBehind == true }
     }
 
     /// Moves the contents of the inbox to `rooms`.
@@ -115,6 +126,7 @@ package final class SearchIndexWriter: @unchecked Sendable {
             rooms[roomID, default: PendingRoom(quietAt: now)].events += count
             rooms[roomID]?.quietAt = quietAt
         }
+        removals.formUnion(new.removals)
         partitions.formUnion(new.partitions)
         for partition in partitions {
             // A partition that is out of service is tried again in the next round.
@@ -126,6 +138,7 @@ package final class SearchIndexWriter: @unchecked Sendable {
                 found.append(RoomID(trusted: String(decoding: key[prefix.count...], as: UTF8.self)))
             }
             for roomID in found { rooms[roomID] = PendingRoom(quietAt: now, isBehind: true) }
+            removals.formUnion(found)
             partitions.remove(partition)
         }
     }
