@@ -139,9 +139,7 @@ extension SlidingFetch {
             let subscribed = subscriptions[base.account.memberships[room.entry].roomID]
             if let subscribed {
                 let details = subscribed.map(\.detail) + (configuration.map { [$0.detail] } ?? [])
-                configuration = configurations.configuration(
-                    for: SlidingSyncParameters.Detail(unionOf: details)
-                )
+                configuration = merger.configuration(merging: details)
             }
             selection.selected[room.entry] = configuration.map {
                 RoomSelection.SelectedRoom(
@@ -237,6 +235,7 @@ private struct ListMerger {
     /// a request counts equal states once, so a merge must also read them only once.
     private let firstWithState: [Int]
     private var merged: [UInt64: RoomSyncConfiguration] = [:]
+    private var last: (details: [SlidingSyncParameters.Detail], result: RoomSyncConfiguration)?
 
     init(_ lists: [SlidingSyncParameters.List], _ configurations: RoomSyncConfigurationCache) {
         details = lists.map(\.detail)
@@ -244,6 +243,16 @@ private struct ListMerger {
         let states = lists.map(\.detail.required)
         let indexes = Dictionary(zip(states, states.indices)) { first, _ in first }
         firstWithState = states.indices.map { indexes[states[$0]] ?? $0 }
+    }
+
+    /// Merges the details of a subscribed room. Clients subscribe to many rooms with equal details.
+    mutating func configuration(
+        merging details: [SlidingSyncParameters.Detail]
+    ) -> RoomSyncConfiguration {
+        if let last, last.details == details { return last.result }
+        let result = configurations.configuration(for: .init(unionOf: details))
+        last = (details, result)
+        return result
     }
 
     /// - Parameter mask: One bit per list.
