@@ -6,6 +6,7 @@ package main
 import (
 	"fmt"
 	"net/url"
+	"runtime"
 	"runtime/debug"
 	"strings"
 	"sync"
@@ -18,13 +19,16 @@ import (
 // day is one run of the scenario.
 type day struct {
 	*runner
+	profile     *dayProfile
 	plan        *dayPlan
 	phase       *kit.Phase
 	connections []chan *kit.Conn // the idle shared connections of each node
 	rooms       []*room
 	devices     []*device
 	devicesOf   [][]*device // by user index
-	messages    []*msg      // those of the night, then those of the day
+	streams     []*stream
+	indexes     map[string]int // of the rooms and the users, by ID
+	messages    []*msg         // those of the night, then those of the day
 	start       time.Time
 
 	actions     sync.WaitGroup
@@ -35,35 +39,55 @@ type day struct {
 // keyCiphertext has the size of an Olm message that contains a room key.
 var keyCiphertext = strings.Repeat("AwogQ2lwaGVydGV4", 64)
 
+// megolmContent has the size of an encrypted message of 256 bytes.
+var megolmContent = fmt.Sprintf(
+	`"algorithm":"m.megolm.v1.aes-sha2","ciphertext":"%.620[1]s","device_id":"%.10[1]s","sender_key":"%.43[1]s","session_id":"%.43[1]s"`,
+	keyCiphertext)
+
 func (r *runner) phaseDay() {
 	if r.dayUsers < 5 || r.dayInterval <= 0 || r.dayWave <= 0 || r.dayWave >= r.seconds {
 		fatal(fmt.Errorf("the day phase needs at least 5 -day-users, a positive -day-interval, and a positive -day-wave that is shorter than -seconds"))
 	}
-	// The generator shares the cores with the server, so it trades memory for CPU time.
-	defer debug.SetGCPercent(debug.SetGCPercent(400))
+	profile := dayProfiles[r.dayProfile]
+	if profile == nil || r.daySurge < 1 {
+		fatal(fmt.Errorf("-day-profile must be basic or demanding, and -day-surge must be at least 1"))
+	}
 	d := &day{
 		runner:      r,
-		plan:        planDay(r.seed, r.dayUsers, r.dayInterval, r.dayWave, r.seconds),
-		connections: newConnections(r.targets),
+		profile:     profile,
+		plan:        planDay(profile, r.seed, r.dayUsers, r.daySurge, r.dayInterval, r.dayWave, r.seconds),
+		connections: newConnections(r.targets, sharedConnections),
 	}
+	// The generator shares the cores with the server. Idle Go threads spin after each wake-up, so
+	// it uses few of them. It also trades memory for CPU time.
+	defer runtime.GOMAXPROCS(runtime.GOMAXPROCS((runtime.NumCPU() + 1) / 2))
+	defer debug.SetGCPercent(debug.SetGCPercent(400))
 	d.setUp()
 	r.measure(fmt.Sprintf("day: %d users, %d devices, %d rooms", r.dayUsers, len(d.devices), len(d.rooms)), func(p *kit.Phase) {
 		d.phase = p
+		if profile.hasPhones {
+			defer d.startPushGateway().Close()
+		}
 		d.run()
 		d.verifyDeliveries()
+		d.verifySignals()
 		r.verifyHistory(p, d.messages)
 	})
 }
 
+// today returns the messages of the day, in the order of the plan.
+func (d *day) today() []*msg { return d.messages[len(d.plan.night):] }
+
 func (d *day) run() {
 	p := d.phase
+	// A collection scans the stack of every stream, which would delay deliveries.
+	runtime.GC()
+	defer debug.SetMemoryLimit(debug.SetMemoryLimit(1<<30 + int64(len(d.streams))*200<<10))
+	defer debug.SetGCPercent(debug.SetGCPercent(-1))
 	d.start = time.Now().Add(time.Second)
 	var online sync.WaitGroup
 	for i, v := range d.devices {
 		v.connect = d.start.Add(d.plan.devices[i].connect)
-		for _, t := range d.targets {
-			v.polls = append(v.polls, kit.NewConn(t))
-		}
 	}
 	for _, m := range d.messages {
 		d.outstanding.Add(int64(len(d.devicesIn(m.room))))
@@ -71,13 +95,18 @@ func (d *day) run() {
 	for _, planned := range d.plan.day {
 		d.schedule(planned)
 	}
-	for _, v := range d.devices {
+	for _, s := range d.streams {
+		for _, t := range d.targets {
+			s.polls = append(s.polls, kit.NewConn(t))
+		}
 		online.Add(1)
-		go func(v *device) {
+		go func(s *stream) {
 			defer online.Done()
-			d.stayOnline(v)
-		}(v)
+			d.stayOnline(s)
+		}(s)
 	}
+	whole := kit.OpenWindow(d.procs)
+	time.Sleep(time.Until(d.start))
 	// Scripts wait for this line and for "day: ended".
 	fmt.Println("day: started")
 	var peak int64
@@ -92,10 +121,16 @@ func (d *day) run() {
 	wave := kit.OpenWindow(d.procs)
 	watchUntil(d.dayWave)
 	p.Metric("server CPU in the wave", "cores", wave.Close().ServerCPU, kit.Lower)
+	fmt.Println("day: wave ended")
 	steady := kit.OpenWindow(d.procs)
 	watchUntil(d.seconds)
 	p.Machine, p.Seconds = steady.Close(), d.seconds.Seconds()
 	p.Metric("server CPU after the wave", "cores", p.Machine.ServerCPU, kit.Lower)
+	total := whole.Close()
+	p.Metric("server CPU in the day", "s", total.ServerSeconds, kit.Lower)
+	p.Metric("server CPU per user", "µs/s", 1e6*total.ServerSeconds/p.Seconds/float64(d.dayUsers), kit.Lower)
+	p.Metric("generator CPU in the day", "cores", total.ClientCPU, kit.Info)
+	p.Metric("other CPU in the day", "cores", total.OtherCPU+total.StealCPU, kit.Info)
 	p.Metric("server peak PSS", "MiB", float64(peak)/(1<<20), kit.Lower)
 	fmt.Println("day: ended")
 
@@ -103,9 +138,13 @@ func (d *day) run() {
 	for end := time.Now().Add(d.drain); d.outstanding.Load() > 0 && time.Now().Before(end); {
 		time.Sleep(20 * time.Millisecond)
 	}
+	// A longer wait must not hide that a message is late.
+	if d.outstanding.Load() == 0 {
+		d.awaitSignals()
+	}
 	d.isOver.Store(true)
-	for _, v := range d.devices {
-		for _, c := range v.polls {
+	for _, s := range d.streams {
+		for _, c := range s.polls {
 			c.Interrupt()
 		}
 	}
@@ -171,8 +210,12 @@ func (d *day) schedule(planned plannedMessage) {
 }
 
 func (d *day) send(m *msg) error {
+	body := d.body(m)
+	if d.profile.isEncrypted {
+		body = d.marked(m, megolmContent)
+	}
 	var reply event
-	err := d.request(m.sender, "PUT", m.room.path+d.txn(m), d.body(m), &reply)
+	err := d.request(m.sender, "PUT", m.room.path+d.txn(m), body, &reply)
 	if err == nil && reply.ID == "" {
 		err = fmt.Errorf("bad_send_reply")
 	}
@@ -215,44 +258,60 @@ func (d *day) devicesIn(rm *room) (devices []*device) {
 // every to-device message, and reports the latencies.
 func (d *day) verifyDeliveries() {
 	p := d.phase
-	var inWave, afterWave, reconnects kit.Samples
-	var undelivered, keysUndelivered int64
+	var inWave, afterWave, outsideHall, reconnects kit.Samples
+	intervals := make([]kit.Samples, (d.seconds+kit.Interval-1)/kit.Interval)
+	var undelivered, keysUndelivered, inLargeRooms int64
 	for i, m := range d.messages {
 		today := i - len(d.plan.night)
+		if today >= 0 && len(m.room.members) >= largeRoomMin {
+			inLargeRooms++
+		}
 		for _, v := range d.devicesIn(m.room) {
 			if today >= 0 && d.plan.day[today].sharesKey && !v.keys[m.n] {
 				keysUndelivered++
 			}
 			at, isReceived := v.received[m.n]
-			switch {
-			case !isReceived && m.id != "":
+			if !isReceived && m.id != "" {
 				undelivered++
-			case !isReceived || v.index == m.sender.index || m.start.Before(v.connect):
-				// Latency counts only for other users' devices that were due to be online.
-			case m.start.Sub(d.start) < d.dayWave:
-				inWave = append(inWave, at.Sub(m.start))
-			default:
-				afterWave = append(afterWave, at.Sub(m.start))
+			}
+			// Latency counts only for other users' devices that were due to be online.
+			if !isReceived || v.index == m.sender.index || m.start.Before(v.connect) {
+				continue
+			}
+			offset, latency := m.start.Sub(d.start), at.Sub(m.start)
+			intervals[offset/kit.Interval] = append(intervals[offset/kit.Interval], latency)
+			if offset < d.dayWave {
+				inWave = append(inWave, latency)
+			} else {
+				afterWave = append(afterWave, latency)
+			}
+			if d.profile.hallMax > 0 && m.room != d.rooms[len(d.rooms)-1] {
+				outsideHall = append(outsideHall, latency)
 			}
 		}
 	}
+	for _, latencies := range intervals {
+		p.Series["delivery p99"] = append(p.Series["delivery p99"], kit.Ms(latencies.Sorted().At(.99)))
+	}
 	syncs := 0
-	for _, v := range d.devices {
-		syncs += v.syncs
-		if !v.caughtUp.IsZero() {
-			reconnects = append(reconnects, v.caughtUp.Sub(v.connect))
+	for _, s := range d.streams {
+		syncs += s.syncs
+		if !s.caughtUp.IsZero() {
+			reconnects = append(reconnects, s.caughtUp.Sub(s.connect))
 		}
 	}
 	p.Check("undelivered", undelivered)
 	p.Check("to_device_undelivered", keysUndelivered)
 	p.Check("delivered_twice", 0)
 	p.Metric("messages", "", float64(len(d.plan.day)), kit.Info)
+	p.Metric("large-room messages", "", float64(inLargeRooms), kit.Info)
 	p.Metric("timed deliveries", "", float64(len(inWave)+len(afterWave)), kit.Info)
 	p.Metric("sync responses", "", float64(syncs), kit.Info)
 	p.Metric("requests repeated on another node", "", float64(d.retries.Load()), kit.Info)
 	p.AddLatency("wave delivery ", inWave)
 	p.AddLatency("delivery ", afterWave)
+	p.AddLatency("delivery outside the hall ", outsideHall)
 	p.AddLatency("reconnect ", reconnects)
-	acks, _ := ackLatencies(d.messages[len(d.plan.night):])
+	acks, _ := ackLatencies(d.today())
 	p.AddLatency("send ", acks)
 }

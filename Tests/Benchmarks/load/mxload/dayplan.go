@@ -16,14 +16,26 @@ type roomClass struct {
 	percent  int // the share of all messages
 }
 
-var roomClasses = []roomClass{
-	{2, 2, 3, 50},
-	{5, 20, 3, 35},
-	{21, 100, 1, 12},
-	{101, 500, 1, 3},
+// dayProfile describes the rooms and the clients of an organisation.
+type dayProfile struct {
+	classes     []roomClass
+	hallMax     int // the largest size of the hall, one further room for all users; 0 for none
+	isEncrypted bool
+	hasPhones   bool // every second device uses sliding sync and has a pusher
+}
+
+var dayProfiles = map[string]*dayProfile{
+	"basic": {classes: []roomClass{{2, 2, 3, 50}, {5, 20, 3, 35}, {21, 100, 1, 12}, {101, 500, 1, 3}}},
+	"demanding": {
+		classes: []roomClass{{2, 2, 20, 50}, {5, 20, 55, 35}, {21, 100, 20, 12}, {101, 500, 4, 3}},
+		hallMax: 5000, isEncrypted: true, hasPhones: true,
+	},
 }
 
 const (
+	smallRoomMax      = 20
+	largeRoomMin      = 101
+	hallMessageEvery  = 500
 	secondDeviceEvery = 3  // every third user has two devices
 	readersMax        = 3  // the number of recipients who send a receipt for a message
 	keyShareEvery     = 10 // on average, every tenth message starts a new encryption session
@@ -31,7 +43,7 @@ const (
 
 // dayPlan refers to users and rooms by index. All times are offsets from the start of the day.
 type dayPlan struct {
-	rooms   [][]int // the members of each room
+	rooms   [][]int // the members of each room; the hall is the last
 	devices []plannedDevice
 	night   []plannedMessage // sent before the day, while all devices are offline
 	day     []plannedMessage // ordered by time
@@ -56,7 +68,9 @@ type plannedRead struct {
 
 // planDay plans a day of the given length in which each user sends one message per interval on
 // average. The devices connect at random times during the wave, with which the day begins.
-func planDay(seed int64, users int, interval, wave, length time.Duration) *dayPlan {
+// From the middle of the day, the rate of messages is multiplied by surge for a tenth of the day.
+func planDay(profile *dayProfile, seed int64, users, surge int, interval, wave, length time.Duration) *dayPlan {
+	roomClasses := profile.classes
 	random := rand.New(rand.NewSource(seed))
 	within := func(d time.Duration) time.Duration { return time.Duration(random.Float64() * float64(d)) }
 	plan := &dayPlan{}
@@ -87,7 +101,18 @@ func planDay(seed int64, users int, interval, wave, length time.Duration) *dayPl
 		plan.devices = append(plan.devices, plannedDevice{u, within(wave)})
 	}
 
-	message := func() plannedMessage {
+	var hall []int
+	for u := 0; u < users && u < profile.hallMax; u++ {
+		hall = append(hall, u)
+	}
+	if hall != nil {
+		plan.rooms = append(plan.rooms, hall)
+	}
+
+	message := func(i int) plannedMessage {
+		if hall != nil && i%hallMessageEvery == 0 {
+			return plannedMessage{sender: hall[random.Intn(len(hall))], room: len(plan.rooms) - 1}
+		}
 		c := 0
 		for draw := random.Intn(100); draw >= roomClasses[c].percent; c++ {
 			draw -= roomClasses[c].percent
@@ -96,13 +121,16 @@ func planDay(seed int64, users int, interval, wave, length time.Duration) *dayPl
 		return plannedMessage{sender: sender, room: roomsOf[c][sender][random.Intn(roomClasses[c].perUser)]}
 	}
 	for i := 0; i < users; i++ {
-		plan.night = append(plan.night, message())
+		plan.night = append(plan.night, message(i))
 	}
 	// With an interval of five minutes, a user types for 3 seconds and reads within 20 seconds.
 	typingTime, readingTime := interval/100, interval/15
-	for i := 0; i < int(float64(users)*float64(length)/float64(interval)); i++ {
-		m := message()
-		m.at = within(length)
+	usual := int(float64(users) * float64(length) / float64(interval))
+	for i := 0; i < usual+usual*(surge-1)/10; i++ {
+		m := message(i)
+		if m.at = within(length); i >= usual {
+			m.at = length/2 + m.at/10
+		}
 		m.typing = m.at - typingTime
 		m.sharesKey = random.Intn(keyShareEvery) == 0
 		members := plan.rooms[m.room]

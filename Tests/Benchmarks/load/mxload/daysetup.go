@@ -3,6 +3,7 @@ package main
 // The untimed preparation of the working-day scenario.
 
 import (
+	"encoding/json"
 	"fmt"
 	"net/url"
 	"time"
@@ -28,16 +29,22 @@ func (d *day) prepare(name string, n int, step func(i int) error) {
 // previous evening, and the messages of the night are waiting for it.
 func (d *day) setUp() {
 	d.need(d.dayUsers)
-	d.createDevices()
-	d.createRooms()
-	d.prepare("initial syncs", len(d.devices), func(i int) error {
-		v := d.devices[i]
-		var reply struct {
-			NextBatch string `json:"next_batch"`
-		}
-		err := d.request(v.user, "GET", v3+"/sync?timeout=0&filter="+url.QueryEscape(v.filter), nil, &reply)
-		v.since = reply.NextBatch
-		return err
+	// Logins wait for password hashes and rooms wait for the disk, so the two steps overlap well.
+	steps := []func(){d.createDevices, d.createRooms}
+	kit.Parallel(len(steps), len(steps), func(i int) { steps[i]() })
+	d.indexes = map[string]int{}
+	for i, rm := range d.rooms {
+		d.indexes[rm.id] = i
+	}
+	for i, u := range d.pool {
+		d.indexes[u.id] = i
+	}
+	d.prepare("initial syncs", len(d.streams), func(i int) error {
+		s := d.streams[i]
+		return d.withConnection(s.user, func(c *kit.Conn) error {
+			_, _, err := s.advance(c, 0, d.reqTimeout)
+			return err
+		})
 	})
 	for _, planned := range d.plan.night {
 		d.messages = append(d.messages, d.newMsg(d.rooms[planned.room], d.pool[planned.sender], time.Time{}))
@@ -52,24 +59,38 @@ func (d *day) createDevices() {
 	d.devices = make([]*device, len(d.plan.devices))
 	d.prepare("devices", len(d.devices), func(i int) error {
 		u := d.pool[d.plan.devices[i].user].clone()
-		defer u.c.Close()
+		v := newDevice(u, d.profile.hasPhones && i%2 == 1)
+		d.devices[i] = v
 		if i >= d.dayUsers {
-			reply, err := u.login(u.c, d.reqTimeout)
+			err := d.withConnection(u, func(c *kit.Conn) error {
+				reply, err := u.login(c, d.reqTimeout)
+				if err != nil {
+					return err
+				}
+				return u.adopt(reply)
+			})
 			if err != nil {
 				return err
 			}
-			u.token, u.device = reply.AccessToken, reply.DeviceID
+		}
+		if v.isPhone {
+			return nil
 		}
 		var reply struct {
 			ID string `json:"filter_id"`
 		}
 		err := d.request(u, "POST", v3+"/user/"+url.PathEscape(u.id)+"/filter", []byte(dayFilter), &reply)
-		d.devices[i] = &device{user: u, filter: reply.ID, received: map[int64]time.Time{}, keys: map[int64]bool{}}
+		v.filter = reply.ID
 		return err
 	})
 	d.devicesOf = make([][]*device, d.dayUsers)
 	for _, v := range d.devices {
 		d.devicesOf[v.index] = append(d.devicesOf[v.index], v)
+		if v.isPhone {
+			d.streams = append(d.streams, &stream{device: v, kind: roomListStream}, &stream{device: v, kind: encryptionStream})
+		} else {
+			d.streams = append(d.streams, &stream{device: v, kind: classicStream})
+		}
 	}
 }
 
@@ -84,23 +105,30 @@ func (d *day) createRooms() {
 		if len(rm.members) == 2 {
 			settings = map[string]interface{}{"preset": "trusted_private_chat", "is_direct": true, "invite": []string{rm.members[1].id}}
 		}
+		if d.profile.isEncrypted {
+			settings["initial_state"] = json.RawMessage(`[{"type":"m.room.encryption","state_key":"","content":{"algorithm":"m.megolm.v1.aes-sha2"}}]`)
+		}
 		var reply struct {
 			ID string `json:"room_id"`
 		}
 		err := d.request(rm.members[0], "POST", v3+"/createRoom", settings, &reply)
 		rm.id, rm.path = reply.ID, sendPath(reply.ID)
+		if d.profile.isEncrypted {
+			rm.path = roomPath(rm) + "/send/m.room.encrypted/"
+		}
 		d.rooms[i] = rm
 		return err
 	})
 	// A server handles the joins of one room one at a time, so consecutive joins go to different rooms.
 	var joins []seat
-	for k, before := 1, -1; len(joins) > before; k++ {
-		before = len(joins)
-		for _, rm := range d.rooms {
+	for k, open := 1, d.rooms; len(open) > 0; k++ {
+		var larger []*room
+		for _, rm := range open {
 			if k < len(rm.members) {
-				joins = append(joins, seat{rm: rm, u: rm.members[k]})
+				joins, larger = append(joins, seat{rm: rm, u: rm.members[k]}), append(larger, rm)
 			}
 		}
+		open = larger
 	}
 	d.prepare("joins", len(joins), func(i int) error {
 		return d.request(joins[i].u, "POST", roomPath(joins[i].rm)+"/join", nil, nil)

@@ -66,7 +66,7 @@ func (f *fan) start() {
 		if err != nil {
 			fatal(fmt.Errorf("first sync: %w", err))
 		}
-		v.since = s.NextBatch
+		v.since = s.next
 	})
 	for _, v := range f.recv {
 		f.wg.Add(1)
@@ -86,16 +86,16 @@ func (f *fan) loop(v *receiver) {
 			continue
 		}
 		v.polls++
-		for id, j := range s.Rooms.Join {
-			if j.Timeline.Limited {
+		for _, t := range s.timelines {
+			if t.isLimited {
 				v.gaps++
-				f.fill(v, id, j.Timeline.PrevBatch)
+				f.fill(v, t.room, t.prevBatch)
 			}
-			for _, e := range j.Timeline.Events {
-				f.take(v, id, e, at)
+			for _, e := range t.events {
+				f.take(v, t.room, e, at)
 			}
 		}
-		v.since = s.NextBatch
+		v.since = s.next
 	}
 }
 
@@ -305,7 +305,7 @@ func (r *runner) phaseIdle() {
 				p.Fail(err)
 				return
 			}
-			since[i] = s.NextBatch
+			since[i] = s.next
 		})
 		p.Metric("first syncs/s", "1/s", float64(n)/time.Since(t0).Seconds(), kit.Higher)
 
@@ -331,10 +331,11 @@ func (r *runner) phaseIdle() {
 						p.Fail(err)
 						return
 					}
-					since[i] = s.NextBatch
+					since[i] = s.next
 					atomic.AddInt64(&answered, 1)
 					hit := false
-					for _, e := range s.Rooms.Join[id].Timeline.Events {
+					events, _ := s.eventsIn(id)
+					for _, e := range events {
 						if k := e.Content.Mark; k != nil && k.Run == r.runID && k.N == probe.n {
 							hit = true
 							mu.Lock()

@@ -15,6 +15,7 @@ import (
 	"runtime"
 	"strconv"
 	"strings"
+	"sync"
 	"sync/atomic"
 	"time"
 
@@ -52,7 +53,8 @@ type options struct {
 	idleConns   int
 	idleSeconds time.Duration
 
-	dayUsers             int
+	dayProfile           string
+	dayUsers, daySurge   int
 	dayInterval, dayWave time.Duration
 	dayFailover          bool
 	seed                 int64
@@ -103,6 +105,8 @@ func flags() *options {
 	flag.IntVar(&o.dayUsers, "day-users", 1000, "connected users in the day phase, which lasts for -seconds")
 	flag.DurationVar(&o.dayInterval, "day-interval", 5*time.Minute, "average time between two messages of a user in the day phase")
 	flag.DurationVar(&o.dayWave, "day-wave", time.Minute, "time in which all devices reconnect at the start of the day phase")
+	flag.StringVar(&o.dayProfile, "day-profile", "basic", "rooms and clients of the day phase: basic or demanding")
+	flag.IntVar(&o.daySurge, "day-surge", 1, "factor of the message rate for a tenth of the day phase, from its middle")
 	flag.BoolVar(&o.dayFailover, "day-failover", false, "in the day phase, repeat a failed request on the next base URL until -timeout")
 	flag.Int64Var(&o.seed, "seed", 1, "seed of the rooms and the schedule of the day phase")
 	flag.Float64Var(&kit.Quiet, "quiet", 0, "wait before each timed part until other processes use fewer than this many cores (0: do not wait)")
@@ -120,13 +124,14 @@ func flags() *options {
 // runner is the state shared by the phases of one run.
 type runner struct {
 	*options
-	targets []*kit.Target
-	procs   kit.ProcSet
-	report  *kit.Report
-	pool    []*user // grows on demand, never shrinks
-	nextMsg int64
-	retries atomic.Int64 // requests that withFailover repeated
-	pad     string
+	targets  []*kit.Target
+	procs    kit.ProcSet
+	report   *kit.Report
+	pool     []*user // grows on demand, never shrinks
+	nextMsg  int64
+	retries  atomic.Int64 // requests that withFailover repeated
+	refusals sync.Map     // the time at which each target last refused a connection, by index
+	pad      string
 }
 
 func main() {
@@ -219,17 +224,22 @@ func (r *runner) need(n int) {
 		name := fmt.Sprintf("mx%s-%d", r.runID, i)
 		r.pool = append(r.pool, &user{index: i, name: name, password: password, t: t, c: kit.NewConn(t)})
 	}
+	// A connection for each user would leave thousands of ports in TIME_WAIT, which slows later connects.
+	connections := newConnections(r.targets, r.setupC)
+	defer closeConnections(connections)
 	r.timed(p, func() {
 		kit.Parallel(n-from, r.setupC, func(i int) {
 			u := r.pool[from+i]
+			idle := connections[u.index%len(r.targets)]
+			c := <-idle
+			defer func() { idle <- c }()
 			var err error
 			if r.sharedSecret != "" {
-				err = u.registerShared(r.reqTimeout, r.sharedSecret)
+				err = u.registerShared(c, r.reqTimeout, r.sharedSecret)
 			} else {
-				err = u.register(r.reqTimeout, r.regToken)
+				err = u.register(c, r.reqTimeout, r.regToken)
 			}
 			p.Fail(err)
-			u.c.Close() // do not hold thousands of idle connections
 			if err != nil {
 				p.Note("%s: %v", u.name, err)
 			}

@@ -74,7 +74,7 @@ func (u *user) adopt(r *authReply) error {
 // register creates the account with m.login.dummy (or m.login.registration_token
 // if a token is given), following the user-interactive auth session if the
 // server asks for one.
-func (u *user) register(timeout time.Duration, regToken string) error {
+func (u *user) register(c *kit.Conn, timeout time.Duration, regToken string) error {
 	auth := map[string]string{"type": "m.login.dummy"}
 	if regToken != "" {
 		auth = map[string]string{"type": "m.login.registration_token", "token": regToken}
@@ -82,7 +82,7 @@ func (u *user) register(timeout time.Duration, regToken string) error {
 	in := map[string]interface{}{"username": u.name, "password": u.password, "auth": auth}
 	for try := 0; ; try++ {
 		body, _ := json.Marshal(in)
-		st, resp, err := u.c.Do("POST", v3+"/register", "", body, timeout)
+		st, resp, err := c.Do("POST", v3+"/register", "", body, timeout)
 		if err != nil {
 			return err
 		}
@@ -104,18 +104,18 @@ func (u *user) register(timeout time.Duration, regToken string) error {
 }
 
 // registerShared creates the account through Synapse's shared-secret admin API.
-func (u *user) registerShared(timeout time.Duration, secret string) error {
+func (u *user) registerShared(c *kit.Conn, timeout time.Duration, secret string) error {
 	const path = "/_synapse/admin/v1/register"
 	var n struct {
 		Nonce string `json:"nonce"`
 	}
-	if err := u.call(u.c, "GET", path, nil, &n, timeout); err != nil {
+	if err := u.call(c, "GET", path, nil, &n, timeout); err != nil {
 		return err
 	}
 	mac := hmac.New(sha1.New, []byte(secret))
 	fmt.Fprintf(mac, "%s\x00%s\x00%s\x00notadmin", n.Nonce, u.name, u.password)
 	var r authReply
-	err := u.call(u.c, "POST", path, map[string]interface{}{
+	err := u.call(c, "POST", path, map[string]interface{}{
 		"nonce": n.Nonce, "username": u.name, "password": u.password,
 		"admin": false, "mac": hex.EncodeToString(mac.Sum(nil)),
 	}, &r, timeout)
@@ -195,51 +195,8 @@ type event struct {
 	Type    string `json:"type"`
 	Sender  string `json:"sender"`
 	Content struct {
-		Mark *mark  `json:"org.mxload"`
-		Body string `json:"body"`
+		Mark *mark `json:"org.mxload"`
 	} `json:"content"`
-}
-
-type syncReply struct {
-	NextBatch string `json:"next_batch"`
-	Rooms     struct {
-		Join map[string]struct {
-			Timeline struct {
-				Events    []event `json:"events"`
-				Limited   bool    `json:"limited"`
-				PrevBatch string  `json:"prev_batch"`
-			} `json:"timeline"`
-		} `json:"join"`
-	} `json:"rooms"`
-	ToDevice struct {
-		Events []event `json:"events"`
-	} `json:"to_device"`
-}
-
-// sync makes one /sync call. It returns the time at which the whole response had
-// arrived (before it was parsed) and its size.
-func (u *user) sync(c *kit.Conn, since, filter string, poll, timeout time.Duration) (*syncReply, time.Time, int, error) {
-	q := url.Values{}
-	if filter != "" {
-		q.Set("filter", filter)
-	}
-	if since != "" {
-		q.Set("since", since)
-	}
-	q.Set("timeout", strconv.FormatInt(poll.Milliseconds(), 10))
-	st, resp, err := c.Do("GET", v3+"/sync?"+q.Encode(), u.token, nil, poll+timeout)
-	at := time.Now()
-	if err != nil {
-		return nil, at, 0, err
-	}
-	r := &syncReply{}
-	if err := kit.Decode(st, resp, r); err != nil {
-		return nil, at, 0, err
-	}
-	if r.NextBatch == "" {
-		return nil, at, 0, errors.New("bad_sync_reply")
-	}
-	return r, at, len(resp), nil
 }
 
 type messagesReply struct {

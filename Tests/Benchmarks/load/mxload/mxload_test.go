@@ -185,7 +185,7 @@ func runFake(t *testing.T, fault string, phases ...func(*runner)) map[string]int
 		runID: "t", setupC: 4, users: 4, rooms: 1, members: 4, senders: "3", seconds: 200 * time.Millisecond,
 		drain: time.Second, reqTimeout: 5 * time.Second, openRates: "200", openWorkers: 4,
 		fanRooms: 1, fanMembers: 4, fanSenders: 3,
-		dayUsers: 6, dayInterval: 20 * time.Millisecond, dayWave: 50 * time.Millisecond,
+		dayProfile: "basic", daySurge: 1, dayUsers: 6, dayInterval: 20 * time.Millisecond, dayWave: 50 * time.Millisecond,
 	}}
 	null, _ := os.Open(os.DevNull)
 	saved := os.Stdout
@@ -234,5 +234,40 @@ func TestChecks(t *testing.T) {
 				}
 			}
 		})
+	}
+}
+
+func TestSteadinessComparesTheLowestWholeIntervalWithTheMean(t *testing.T) {
+	p, began, all := kit.NewPhase(""), time.Now(), []*msg{{}}
+	for i, count := range []int{15, 5, 1} {
+		for ; count > 0; count-- {
+			all = append(all, &msg{id: "$", acked: began.Add(time.Duration(i) * kit.Interval)})
+		}
+	}
+	reportSteadiness(p, all, began, 12*time.Second)
+	expectEqual(t, p.Series["acked msgs/s"], []float64{3, 1})
+	expectEqual(t, p.Metrics[0].Value, 50.0)
+}
+
+func TestBothKindsOfSyncResponseAreScanned(t *testing.T) {
+	const (
+		events   = `[{"event_id":"$e","type":"t","sender":"@\u0061","content":{"org.mxload":{"run":"r","n":7}}}]`
+		gap      = `,"limited":true,"prev_batch":"p"}`
+		toDevice = `"to_device":{"next_batch":"d","events":` + events + `}`
+		typing   = `{"content":{"user_ids":["@a"]},"type":"m.typing"}`
+		receipt  = `{"type":"m.receipt","content":{"$e":{"m.read":{"@b":{"ts":1}}}}}`
+		classic  = `{"next_batch":"n",` + toDevice + `,"rooms":{"join":{"!r":{"timeline":{"events":` + events + gap +
+			`,"ephemeral":{"events":[` + typing + `,` + receipt + `]}}}}}`
+		sliding = `{"pos":"n","rooms":{"!r":{"timeline":` + events + gap + `},"extensions":{` + toDevice +
+			`,"typing":{"rooms":{"!r":` + typing + `}},"receipts":{"rooms":{"!r":` + receipt + `}}}}`
+	)
+	var decoded []event
+	expectEqual(t, json.Unmarshal([]byte(events), &decoded), nil)
+	want := syncReply{"n", "d", []timeline{{"!r", "p", true, decoded}}, decoded, []signal{{"!r", "@a", ""}, {"!r", "@b", "$e"}}}
+	for document, scan := range map[string]func(*syncReply, *kit.Scanner){classic: (*syncReply).scan, sliding: (*syncReply).scanSliding} {
+		reply, s := syncReply{}, kit.NewScanner([]byte(document))
+		scan(&reply, s)
+		expectEqual(t, s.Finish(), nil)
+		expectEqual(t, reply, want)
 	}
 }

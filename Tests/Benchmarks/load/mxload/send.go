@@ -2,6 +2,7 @@ package main
 
 import (
 	"fmt"
+	"math"
 	"net/url"
 	"strconv"
 	"sync"
@@ -25,8 +26,11 @@ func (r *runner) newMsg(rm *room, u *user, start time.Time) *msg {
 	return &msg{n: atomic.AddInt64(&r.nextMsg, 1), room: rm, sender: u, start: start}
 }
 
-func (r *runner) body(m *msg) []byte {
-	return []byte(`{"msgtype":"m.text","body":"` + r.pad + `","org.mxload":{"run":"` + r.runID + `","n":` + strconv.FormatInt(m.n, 10) + `}}`)
+func (r *runner) body(m *msg) []byte { return r.marked(m, `"msgtype":"m.text","body":"`+r.pad+`"`) }
+
+// marked returns the content that consists of the given members and the mark of the message.
+func (r *runner) marked(m *msg, members string) []byte {
+	return []byte(`{` + members + `,"org.mxload":{"run":"` + r.runID + `","n":` + strconv.FormatInt(m.n, 10) + `}}`)
 }
 
 // txn is unique for the message: sending again with it must not create another event.
@@ -160,6 +164,25 @@ func ackLatencies(all []*msg) (s kit.Samples, last time.Time) {
 		}
 	}
 	return
+}
+
+// reportSteadiness reports the rate of acknowledgements in each whole interval, if there are several.
+func reportSteadiness(p *kit.Phase, all []*msg, began time.Time, length time.Duration) {
+	rates := make([]float64, length/kit.Interval)
+	for _, m := range all {
+		if i := int(m.acked.Sub(began) / kit.Interval); m.id != "" && i < len(rates) {
+			rates[i]++
+		}
+	}
+	lowest, sum := math.Inf(1), 0.0
+	for i := range rates {
+		rates[i] /= kit.Interval.Seconds()
+		lowest, sum = math.Min(lowest, rates[i]), sum+rates[i]
+	}
+	if len(rates) > 1 && sum > 0 {
+		p.Series["acked msgs/s"] = rates
+		p.Metric("lowest interval over the mean", "%", 100*lowest*float64(len(rates))/sum, kit.Higher)
+	}
 }
 
 // verifyHistory reads the rooms back through /messages and checks that every
@@ -320,11 +343,16 @@ func (r *runner) phaseSend() {
 		r.measure(fmt.Sprintf("send closed loop, %d senders, %d rooms of %d, %d B", c, r.rooms, r.members, r.bodyBytes), func(p *kit.Phase) {
 			warm := r.closedLoop(p, seats(rooms, c), warmup, 0)
 			var all []*msg
-			r.timed(p, func() { all = r.closedLoop(p, seats(rooms, c), r.seconds, 0) })
+			var began time.Time
+			r.timed(p, func() {
+				began = time.Now()
+				all = r.closedLoop(p, seats(rooms, c), r.seconds, 0)
+			})
 			lat, _ := ackLatencies(all)
 			p.Metric("acked msgs/s", "1/s", float64(len(lat))/p.Seconds, kit.Higher)
 			p.AddLatency("send ", lat)
 			p.PerServerCPU("msgs", len(lat))
+			reportSteadiness(p, all, began, r.seconds)
 			r.verifyIdempotence(p, all)
 			r.verifyHistory(p, append(warm, all...))
 		})
