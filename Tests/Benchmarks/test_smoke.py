@@ -1,12 +1,17 @@
 """Short runs of the benchmarks. These tests check that each benchmark works, not how fast Warbler is."""
 
+import json
+import math
 import sys
 from contextlib import contextmanager
+from pathlib import Path
+from xml.etree import ElementTree
 
 import pytest
 
 from harness.load_generators import BENCHMARKS, go, run
 from harness.node import binary, free_port
+from harness.working_day import recovery_seconds
 
 pytestmark = pytest.mark.timeout(300)
 
@@ -66,7 +71,9 @@ def test_logload_appends_to_three_nodes(server_programs, load_generators, contex
         "measure restart",
         "crowds",
         "provisioning",
-        "capacity one",
+        "capacity one --profile demanding --users 12",
+        "capacity one --overload 5",
+        "sends three",
         "overhead",
         "cluster drain restart join",
         "cluster slow",
@@ -81,6 +88,47 @@ def test_logload_appends_to_three_nodes(server_programs, load_generators, contex
 def test_small_benchmark_succeeds(server_programs, load_generators, command):
     script, *parts = command.split()
     run(sys.executable, BENCHMARKS / script, "--small", *parts, MXLOAD=load_generators / "mxload")
+
+
+@pytest.fixture
+def capacity(server_programs, load_generators, context):
+    """A function that runs a small working day, and returns the output and the path of the report."""
+
+    def measure(*arguments):
+        report = context.scratch / "capacity.json"
+        command = [sys.executable, BENCHMARKS / "capacity", *arguments, "--small", "--json", report]
+        return run(*command, MXLOAD=load_generators / "mxload"), report
+
+    return measure
+
+
+def test_capacity_compares_two_builds_and_draws_a_chart(capacity):
+    output, report = capacity("one", "--users", "12", "--baseline", Path(binary("warblerd")).parent)
+    assert "server CPU in the day, over one (baseline)" in output
+    chart = ElementTree.fromstring(run(sys.executable, BENCHMARKS / "chart", report))
+    assert len(chart.findall("{*}circle")) == 2
+
+
+def test_working_day_loses_nothing_when_a_node_stays_down(capacity):
+    _, report = capacity("three", "--kill")
+    (trial,) = json.loads(report.read_text())
+    assert not trial["problems"]
+    assert trial["metrics"]["requests repeated on another node"] > 0
+    assert trial["intervals"][-1] > 0, "no message was delivered after the kill"
+
+
+@pytest.mark.parametrize(
+    ("usual", "after", "seconds"),
+    [
+        (50, [200, 50, 50, 50], 0),
+        (50, [3_000, 50, 300, 50, 50, 50, 50], 15),
+        (200, [3_000, 50, 300, 50, 50, 50, 50], 5),
+        (50, [3_000, 50, 50, 50], math.inf),
+        (50, [0, 0, 0, 0], math.inf),
+    ],
+)
+def test_recovery_ends_with_the_first_steady_period(usual, after, seconds):
+    assert recovery_seconds([9_000, usual, *after], wave_end=5, fault_start=10, fault_end=10) == seconds
 
 
 @pytest.mark.parametrize("part", [pytest.param("json", marks=pytest.mark.ci), "raft", "append", "audit"])
