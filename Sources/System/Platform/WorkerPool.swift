@@ -3,16 +3,41 @@ import Glibc
 package import Primitives
 import Synchronization
 
-/// A fixed-size FIFO thread pool for blocking work, such as store reads and password hashing, which
+/// A fixed-size thread pool for blocking work, such as store reads and password hashing, which
 /// must not run on Swift's cooperative pool.
 package final class WorkerPool: Sendable {
     package typealias Job = @Sendable () -> Void
 
+    /// A FIFO queue of the pool. A lane runs when the lanes before it are empty. It also has a fixed
+    /// share of the turns, so it cannot starve.
+    package enum Lane: Int, CaseIterable, Sendable {
+        case normal
+        /// Short jobs that yield to normal ones. They receive at least one turn in 8, and each runs
+        /// in the pool's batch scope.
+        case background
+        /// Long jobs that yield to all others. They receive at least one turn in 16.
+        case bulk
+    }
+
     private struct State: Sendable {
+        var lanes = Lane.allCases.map { _ in Queue() }
+        var turn = 0
+        var isStopped = false
+
+        var waiting: Int { lanes.reduce(0) { $0 + $1.waiting } }
+
+        mutating func take() -> Job? {
+            guard let first = lanes.firstIndex(where: { $0.waiting > 0 }) else { return nil }
+            turn = (turn + 1) % 16
+            let preferred: Lane = turn == 0 ? .bulk : turn % 8 == 4 ? .background : .normal
+            return lanes[preferred.rawValue].take() ?? lanes[first].take()
+        }
+    }
+
+    private struct Queue: Sendable {
         var jobs: [Job] = []
         /// The index of the first job that has not been dequeued.
         var next = 0
-        var isStopped = false
 
         var waiting: Int { jobs.count - next }
 
@@ -66,10 +91,11 @@ package final class WorkerPool: Sendable {
     /// Queues a job. Returns false, and does not run the job, if the queue is full or the pool has
     /// stopped.
     @discardableResult
-    package func submit(_ job: @escaping Job) -> Bool {
+    package func submit(in lane: Lane = .normal, _ job: @escaping Job) -> Bool {
+        let job = lane == .background ? { @Sendable [batchScope] in batchScope(job) } : job
         let isAccepted = state.withLock { state in
             guard !state.isStopped, state.waiting < waitingMax else { return false }
-            state.jobs.append(job)
+            state.lanes[lane.rawValue].jobs.append(job)
             return true
         }
         if isAccepted { semaphore.signal() }
@@ -87,7 +113,7 @@ package final class WorkerPool: Sendable {
     private func submit(_ batch: Batch) -> Bool {
         let isAccepted = state.withLock { state in
             guard !state.isStopped else { return false }
-            state.jobs.append { [self] in run(batch) }
+            state.lanes[Lane.normal.rawValue].jobs.append { [self] in run(batch) }
             return true
         }
         if isAccepted { semaphore.signal() }

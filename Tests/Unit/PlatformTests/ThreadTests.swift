@@ -35,6 +35,34 @@ struct ThreadTests {
         #expect(ran.load(ordering: .relaxed) == 3)
     }
 
+    @Test("The lower lanes of a pool yield to normal jobs, but do not starve")
+    func lanes() {
+        let pool = WorkerPool(threads: 1)
+        let (gate, done) = (Semaphore(), Semaphore())
+        let order = Mutex<[WorkerPool.Lane]>([])
+        pool.submit { gate.wait() }
+        for lane in WorkerPool.Lane.allCases.reversed() {
+            for _ in 0..<32 {
+                pool.submit(in: lane) {
+                    order.withLock { $0.append(lane) }
+                    done.signal()
+                }
+            }
+        }
+        gate.signal()
+        for _ in 0..<96 { done.wait() }
+        pool.stop()
+        let first = order.withLock { $0.prefix(32) }
+        #expect(WorkerPool.Lane.allCases.map { lane in first.count { $0 == lane } } == [26, 4, 2])
+    }
+
+    @Test("The coarse CPU time of a thread accounts for a long job")
+    func coarseTime() {
+        let (start, end) = (coarseThreadNanoseconds(), threadNanoseconds() + 10_000_000)
+        while threadNanoseconds() < end {}
+        #expect(coarseThreadNanoseconds() - start >= 10_000_000)
+    }
+
     @Test("A pool's niceness applies only to its own threads")
     func niceness() {
         let process = __priority_which_t(PRIO_PROCESS.rawValue)
