@@ -34,8 +34,9 @@ package final class ClientServices: Sendable {
             limits: gateway.settings.longPolls,
             execute: { pool.submit($0) },
             executeAll: { pool.submit(all: $0) },
+            executeInLane: { pool.submit(in: $0, $1) },
             schedule: { timers.schedule(afterMilliseconds: $0, $1) },
-            cpuTime: threadNanoseconds,
+            cpuTime: coarseThreadNanoseconds,
             onWorkDone: { gateway.chargeThreadTime($1, to: $0) }
         )
         // Observers run in the order of registration, so the gateway has already evicted the session

@@ -120,7 +120,7 @@ package struct GatewaySettings: Sendable {
     }
 
     /// The limits on concurrent long polls.
-    package var longPolls: SyncWaiter.Limits { .init(limits, pauseMilliseconds: 25) }
+    package var longPolls: SyncWaiter.Limits { .init(limits, pauseMilliseconds: 50) }
 
     /// The policy for self-service registration.
     package enum Registration: Sendable, Equatable {

@@ -13,7 +13,7 @@ package struct FeedSubscription: Sendable, Hashable {
 /// The result of `ChangeFeed.listen`: a subscription and a snapshot of the feed's positions.
 package struct FeedListenResult: Sendable {
     package let subscription: FeedSubscription
-    /// A counter of the changes that affect the user. Pass it to `wait`.
+    /// The serial number of the feed's last change. Pass it to `wait`.
     package let serial: UInt64
     /// Whether the subscription is new, in which case the caller must pass the user's rooms to
     /// `follow`.
@@ -76,7 +76,13 @@ extension ChangeFeed {
         let partition: PartitionID
         let generation: UInt32
         var rooms: [Int] = []
-        var serial: UInt64 = 0
+        /// The rooms of the last activity query, and their slots. They differ from `rooms` while the
+        /// partitions of a room and of the account disagree about a membership.
+        var lastQuery: (rooms: [RoomID], slots: [Int]) = ([], [])
+        /// The serial number of the last change that ends a wait: an urgent change, or a background
+        /// change that has left the queue.
+        var dueSerial: UInt64 = 0
+        var presenceSerial: UInt64 = 0
         var account: AccountFloors
         var lastUsed: WallTime
         var waiters: [Waiter] = []
@@ -85,9 +91,9 @@ extension ChangeFeed {
 
     struct Waiter {
         let serial: UInt64
-        let wake: Wake
-        /// The sweep that wakes this waiter for a deferred change, if there is one.
-        var dueSweep = UInt64.max
+        /// The serial number of the last change that the request has read.
+        let seen: UInt64
+        let wake: @Sendable (FeedWakeCause) -> Void
     }
 
     /// Finds or creates the user's subscription. The feed tracks every change for the user from
@@ -103,7 +109,7 @@ extension ChangeFeed {
                     id: id,
                     generation: state.subscriptions[id]!.generation
                 ),
-                serial: state.subscriptions[id]!.serial,
+                serial: state.serial,
                 isNew: !state.subscriptions[id]!.isFollowed,
                 account: state.subscriptions[id]!.account,
                 positions: state.positions
@@ -129,25 +135,25 @@ extension ChangeFeed {
     }
 
     /// Registers a wait for the next change that affects the user. `wake` is called at most once,
-    /// through the feed's dispatcher.
+    /// through the feed's dispatcher or in a background job.
     ///
-    /// - Returns: Nil if a change has occurred since `serial` or the subscription has expired. The
-    ///   caller must then read again.
+    /// - Returns: Nil if a change after `serial` is due or the subscription has expired. The caller
+    ///   must then read again. A background change that is still queued does not prevent the wait.
     package func wait(
         _ subscription: FeedSubscription,
         after serial: UInt64,
         now: WallTime,
-        _ wake: @escaping Wake
+        _ wake: @escaping @Sendable (FeedWakeCause) -> Void
     ) -> FeedWaiter? {
         state.withLock { state in
             guard state.isAlive(subscription),
-                state.subscriptions[subscription.id]!.serial == serial
+                state.subscriptions[subscription.id]!.dueSerial <= serial
             else { return nil }
             state.waiterSerial += 1
             state.waiterCount += 1
             state.subscriptions[subscription.id]!.lastUsed = now
             state.subscriptions[subscription.id]!.waiters.append(
-                Waiter(serial: state.waiterSerial, wake: wake)
+                Waiter(serial: state.waiterSerial, seen: serial, wake: wake)
             )
             return FeedWaiter(subscription: subscription, serial: state.waiterSerial)
         }
@@ -157,42 +163,40 @@ extension ChangeFeed {
     @discardableResult
     package func cancel(_ waiter: FeedWaiter) -> Bool {
         state.withLock { state in
-            let id = waiter.subscription.id
-            guard state.isAlive(waiter.subscription),
-                let offset = state.subscriptions[id]!.waiters.firstIndex(where: {
-                    $0.serial == waiter.serial
-                })
-            else { return false }
-            state.subscriptions[id]!.waiters.swapAt(
-                offset,
-                state.subscriptions[id]!.waiters.count - 1
-            )
-            state.subscriptions[id]!.waiters.removeLast()
-            state.waiterCount -= 1
+            guard let offset = state.offset(of: waiter) else { return false }
+            _ = state.removeWaiter(at: offset, of: waiter.subscription.id)
             return true
         }
     }
 
-    /// Wakes waiters for deferred changes, and expires typing notifications and idle subscriptions.
-    /// Call it about once per second; it is cheap when nothing is due.
+    /// Expires typing notifications and idle subscriptions. Call it about once per second.
     package func sweep(now: WallTime) {
-        let wakes = state.withLock { state -> [Wake] in
-            var woken: [Wake] = []
-            state.wakeDeferred(&woken)
-            for slot in Array(state.typingRooms) { state.expireTyping(slot, now, &woken) }
+        update { state, _ in
+            for slot in state.typingRooms.sorted() { state.expireTyping(slot, now) }
             if now >= state.lastSweep.adding(milliseconds: 30_000) {
                 state.lastSweep = now
                 state.dropIdle(now)
             }
-            return woken
         }
-        deliver(wakes)
     }
 }
 
 extension ChangeFeed.State {
     func isAlive(_ subscription: FeedSubscription) -> Bool {
         subscriptions[subscription.id]?.generation == subscription.generation
+    }
+
+    /// Returns a waiter's offset in its subscription, or nil if it is no longer registered.
+    func offset(of waiter: FeedWaiter) -> Int? {
+        guard isAlive(waiter.subscription) else { return nil }
+        return subscriptions[waiter.subscription.id]!.waiters.firstIndex {
+            $0.serial == waiter.serial
+        }
+    }
+
+    mutating func removeWaiter(at offset: Int, of id: Int) -> ChangeFeed.Waiter {
+        waiterCount -= 1
+        return subscriptions[id]!.waiters.remove(at: offset)
     }
 
     mutating func subscription(

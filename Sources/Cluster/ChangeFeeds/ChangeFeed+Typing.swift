@@ -39,27 +39,22 @@ extension ChangeFeed {
     /// Records that a user is typing in a room until the given time, or has stopped if `until` is
     /// nil.
     package func setTyping(roomID: RoomID, userID: UserID, until: WallTime?, now: WallTime) {
-        let wakes = state.withLock { state -> [Wake] in
-            var woken: [Wake] = []
+        update { state, _ in
             let slot = state.slot(roomID)
-            state.expireTyping(slot, now, &woken)
+            state.expireTyping(slot, now)
             let offset = state.slots[slot].typing.firstIndex { $0.userID == userID }
             switch (offset, until) {
             case (let offset?, let until?) where until > now:
                 state.slots[slot].typing[offset].until = until
-                return woken
             case (nil, let until?) where until > now:
                 state.slots[slot].typing.append(TypingUser(userID: userID, until: until))
+                state.typingChanged(slot, .typingStart)
             case (let offset?, _):
                 state.slots[slot].typing.remove(at: offset)
-                state.typingChanged(slot, withinSweeps: Self.typingEndDelaySweeps, &woken)
-                return woken
-            default: return woken
+                state.typingChanged(slot, .typingEnd)
+            default: break
             }
-            state.typingChanged(slot, &woken)
-            return woken
         }
-        deliver(wakes)
         for observer in typingObservers.withLock({ $0 }) { observer(roomID) }
     }
 
@@ -103,34 +98,29 @@ extension ChangeFeed {
         roomsMax: Int,
         now: WallTime
     ) -> TypingUpdates {
-        let (update, wakes) = state.withLock { state -> (TypingUpdates, [Wake]) in
-            var woken: [Wake] = []
+        update { state, _ in
             guard state.isAlive(subscription), !state.typingRooms.isEmpty || !known.isEmpty else {
-                return (TypingUpdates(rooms: [], known: known), [])
+                return TypingUpdates(rooms: [], known: known)
             }
-            let sentDigests = Dictionary(known.map { ($0 >> 32, $0) }) { $1 }
             var rooms: [TypingUpdates.Room] = []
             var typists: [UInt64] = []
             var unsent: [Int] = []
             for slot in state.subscriptions[subscription.id]!.rooms {
-                guard !state.slots[slot].typing.isEmpty || !sentDigests.isEmpty else { continue }
-                state.expireTyping(slot, now, &woken)
-                let room = state.slots[slot]
-                guard let before = sentDigests[room.digest] else {
-                    if room.typists > 0 { unsent.append(slot) }
+                if state.slots[slot].typists > 0 { state.expireTyping(slot, now) }
+                let (digest, current) = (state.slots[slot].digest, state.slots[slot].typists)
+                guard let before = known.last(where: { $0 >> 32 == digest }) else {
+                    if current > 0 { unsent.append(slot) }
                     continue
                 }
-                if room.typists > 0 { typists.append(room.typists) }
-                if room.typists != before { rooms.append(room.update) }
+                if current > 0 { typists.append(current) }
+                if current != before { rooms.append(state.slots[slot].update) }
             }
             for slot in unsent.prefix(max(0, roomsMax - typists.count)) {
                 typists.append(state.slots[slot].typists)
                 rooms.append(state.slots[slot].update)
             }
-            return (TypingUpdates(rooms: rooms, known: typists.sorted()), woken)
+            return TypingUpdates(rooms: rooms, known: typists.sorted())
         }
-        deliver(wakes)
-        return update
     }
 }
 
@@ -149,8 +139,6 @@ extension ChangeFeed.RoomSlot {
         typists = digest << 32 | max(1, UInt64(CRC32C.of(Array(names.utf8))))
     }
 
-    fileprivate var digest: UInt64 { UInt64(CRC32C.of(Array(roomID.utf8))) }
-
     /// The room's current typing state. Remove expired notifications before reading it.
     fileprivate var update: TypingUpdates.Room {
         TypingUpdates.Room(roomID: roomID, userIDs: typing.map(\.userID).sorted())
@@ -158,37 +146,29 @@ extension ChangeFeed.RoomSlot {
 }
 
 extension ChangeFeed.State {
-    mutating func typingChanged(
-        _ slot: Int,
-        withinSweeps delay: UInt64 = 0,
-        _ woken: inout [ChangeFeed.Wake]
-    ) {
+    mutating func typingChanged(_ slot: Int, _ change: BackgroundChange) {
         slots[slot].updateTypistsDigest()
         if slots[slot].typing.isEmpty {
             typingRooms.remove(slot)
         } else {
             typingRooms.insert(slot)
         }
-        notify(slot, withinSweeps: delay, &woken)
+        enqueue(change, in: slot)
     }
 
     /// Removes the typing notification of a user who has left the room.
-    mutating func stopTyping(
-        _ userID: UserID,
-        in roomID: RoomID,
-        _ woken: inout [ChangeFeed.Wake]
-    ) {
+    mutating func stopTyping(_ userID: UserID, in roomID: RoomID) {
         guard let slot = slotsByRoom[roomID],
             let offset = slots[slot].typing.firstIndex(where: { $0.userID == userID })
         else { return }
         slots[slot].typing.remove(at: offset)
-        typingChanged(slot, &woken)
+        typingChanged(slot, .typingEnd)
     }
 
-    mutating func expireTyping(_ slot: Int, _ now: WallTime, _ woken: inout [ChangeFeed.Wake]) {
+    mutating func expireTyping(_ slot: Int, _ now: WallTime) {
         let before = slots[slot].typing.count
         guard before > 0 else { return }
         slots[slot].typing.removeAll { !$0.isTyping(now) }
-        if slots[slot].typing.count != before { typingChanged(slot, &woken) }
+        if slots[slot].typing.count != before { typingChanged(slot, .typingEnd) }
     }
 }

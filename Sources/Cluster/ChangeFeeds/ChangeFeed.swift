@@ -13,7 +13,7 @@ import Synchronization
 /// queries the store.
 ///
 /// To avoid lost wake-ups, subscribe before reading. `listen` returns a subscription and a serial
-/// number, the caller reads the store, and `wait` refuses to wait if the serial number has changed.
+/// number, the caller reads the store, and `wait` refuses to wait if a later change is due.
 /// A user's rooms are indexed once, when the subscription is created, so registering a long poll
 /// takes constant time.
 ///
@@ -31,13 +31,16 @@ package final class ChangeFeed: Sendable {
     private let observers = Mutex<[@Sendable (Change) -> Void]>([])
     private let listeners = Mutex<[@Sendable ([Change]) -> Void]>([])
     let typingObservers = Mutex<[@Sendable (RoomID) -> Void]>([])
-    private let dispatch: @Sendable ([Wake]) -> Void
+    let dispatch: @Sendable ([Wake]) -> Void
 
-    /// - Parameter dispatch: Receives the wake-ups of one publish, on the publishing thread. It
-    ///   must not block.
-    package init(dispatch: @escaping @Sendable ([Wake]) -> Void) {
+    /// - Parameter dispatch: Receives the urgent wake-ups of one publish, on the publishing thread.
+    ///   It must not block.
+    package init(
+        background: BackgroundPolicy = BackgroundPolicy(),
+        dispatch: @escaping @Sendable ([Wake]) -> Void
+    ) {
         self.dispatch = dispatch
-        state = Mutex(State())
+        state = Mutex(State(background: BackgroundQueue(background)))
     }
 
     /// Registers an observer for the changes that must invalidate caches immediately.
@@ -57,13 +60,13 @@ package final class ChangeFeed: Sendable {
     /// rows may be readable slightly earlier, so a subscriber reads only up to the positions that
     /// were published when it called `listen`.
     package func publish(_ changes: [Change], partition: PartitionID, applied: LogIndex) {
-        let wakes = state.withLock { state -> [Wake] in
+        let effects = state.withLock { state -> Effects in
             var woken: [Wake] = []
             for change in changes { state.apply(change, partition, applied, &woken) }
             state.setPublished(partition, applied)
             state.wakeMilestones(partition, &woken)
             state.evictRooms(above: Self.roomsMax)
-            return woken
+            return state.effects(waking: woken)
         }
         let observers = observers.withLock { $0 }
         if !observers.isEmpty {
@@ -72,11 +75,7 @@ package final class ChangeFeed: Sendable {
             }
         }
         if !changes.isEmpty { for listener in listeners.withLock({ $0 }) { listener(changes) } }
-        deliver(wakes)
-    }
-
-    func deliver(_ wakes: [Wake]) {
-        if !wakes.isEmpty { dispatch(wakes) }
+        perform(effects)
     }
 
     /// Returns the index up to which a partition has been published, or nil before its first
@@ -91,8 +90,37 @@ package final class ChangeFeed: Sendable {
     ) -> [FeedActivity] {
         guard !rooms.isEmpty else { return [] }
         return state.withLock { state in
-            rooms.map { state.activity($0.roomID, $0.partition, since: $0.since) }
+            rooms.map {
+                state.activity(state.slotsByRoom[$0.roomID], $0.partition, since: $0.since)
+            }
         }
+    }
+
+    /// Returns the activity of each of a user's rooms. A room outside `ranges` is unknown.
+    ///
+    /// The subscription caches the slots of the rooms, so no room ID is hashed or compared while the
+    /// caller passes the same array.
+    ///
+    /// - Parameter ranges: The ranges of `rooms` to examine, each with the client's position.
+    package func activity(
+        of rooms: [RoomID],
+        in ranges: [(rooms: Range<Int>, partition: PartitionID, since: LogIndex)],
+        for subscription: FeedSubscription
+    ) -> [FeedActivity] {
+        var activities = [FeedActivity](repeating: .unknown, count: rooms.count)
+        guard !ranges.isEmpty else { return activities }
+        state.withLock { state in
+            guard state.isAlive(subscription) else { return }
+            let cached = state.subscriptions[subscription.id]!.lastQuery
+            let slots = cached.rooms == rooms ? cached.slots : rooms.map { state.slot($0) }
+            state.subscriptions[subscription.id]!.lastQuery = (rooms, slots)
+            for (range, partition, since) in ranges {
+                for index in range {
+                    activities[index] = state.activity(slots[index], partition, since: since)
+                }
+            }
+        }
+        return activities
     }
 
     /// Returns the position of a room's only event in `lower..<upper`. Returns nil if there are
@@ -111,18 +139,6 @@ package final class ChangeFeed: Sendable {
             let last = state.slots[slot].lastEvent
             return state.slots[slot].previousEvent < lower && lower <= last && last < upper
                 ? last : nil
-        }
-    }
-
-    /// Returns an index after which no receipt in the room has changed, or nil if that is unknown.
-    package func lastReceipt(in roomID: RoomID, of partition: PartitionID) -> LogIndex? {
-        state.withLock { state in
-            let offset = partition.feedIndex
-            guard offset < state.floors.count, let floor = state.floors[offset] else { return nil }
-            return max(
-                floor,
-                state.slotsByRoom[roomID].map { state.slots[$0].lastReceipt } ?? .zero
-            )
         }
     }
 
@@ -158,6 +174,7 @@ package final class ChangeFeed: Sendable {
                 rooms: $0.slots.count,
                 subscriptions: $0.subscriptionIDs.count,
                 waiters: $0.waiterCount,
+                backgroundChanges: $0.background.count,
                 positionCount: $0.positions.count
             )
         }
@@ -169,6 +186,8 @@ package struct FeedStatistics: Sendable, Equatable {
     package let rooms: Int
     package let subscriptions: Int
     package let waiters: Int
+    /// The number of background changes that have not woken all their subscribers yet.
+    package let backgroundChanges: Int
     /// The length of the position array, with one element per partition, that each `listen` call
     /// copies.
     package let positionCount: Int
@@ -188,8 +207,6 @@ package struct RoomChangeIndexes: Sendable, Equatable {
 /// The change feed's classification of a room's activity since a log index.
 package enum FeedActivity: Sendable, Equatable {
     case quiet
-    /// The room has new events but no new receipts.
-    case eventsOnly
     case changed
     case unknown
 }
@@ -227,6 +244,10 @@ extension ChangeFeed {
         var lastReceipt = LogIndex.zero
         var lastRedaction = LogIndex.zero
         var lastDeviceList = LogIndex.zero
+        /// The serial number of the last change of typing or receipts.
+        var backgroundSerial: UInt64 = 0
+        /// The digest of the room ID, by which a sync token refers to the room's typing state.
+        var digest: UInt64 = 0
         var typing: [TypingUser] = []
         /// The combined digest of the room ID and the typing users, or zero if no user is typing.
         var typists: UInt64 = 0
@@ -253,10 +274,10 @@ extension ChangeFeed {
         /// The slots of the rooms in which a user is typing.
         var typingRooms: Set<Int> = []
         var lastSweep = WallTime.zero
-        /// The number of calls of `sweep` since startup.
-        var sweepCount: UInt64 = 0
-        /// The highest `Waiter.dueSweep` that has been assigned.
-        var lastDueSweep: UInt64 = 0
+        /// The serial number of the last change.
+        var serial: UInt64 = 0
+        var background: BackgroundQueue
+        var driver: BackgroundDriver?
         /// The number of rooms that remained after the last eviction.
         var roomsKept = 0
         /// The waits for log positions, by serial number.
@@ -267,7 +288,7 @@ extension ChangeFeed {
 
         mutating func slot(_ roomID: RoomID) -> Int {
             if let known = slotsByRoom[roomID] { return known }
-            slots.append(RoomSlot(roomID: roomID))
+            slots.append(RoomSlot(roomID: roomID, digest: UInt64(CRC32C.of(Array(roomID.utf8)))))
             slotsByRoom[roomID] = slots.count - 1
             return slots.count - 1
         }
@@ -295,15 +316,15 @@ extension ChangeFeed {
         }
 
         func activity(
-            _ roomID: RoomID,
+            _ slot: Int?,
             _ partition: PartitionID,
             since index: LogIndex
         ) -> FeedActivity {
             let offset = partition.feedIndex
             let isKnown = offset < floors.count && floors[offset].map { index >= $0 } == true
-            guard let slot = slotsByRoom[roomID] else { return isKnown ? .quiet : .unknown }
+            guard let slot else { return isKnown ? .quiet : .unknown }
             if slots[slot].lastReceipt > index { return .changed }
-            if slots[slot].lastEvent.index > index { return isKnown ? .eventsOnly : .changed }
+            if slots[slot].lastEvent.index > index { return .changed }
             return isKnown ? .quiet : .unknown
         }
 
@@ -338,9 +359,9 @@ extension ChangeFeed {
                 for reader in readers {
                     if let id = subscriptionIDs[reader] { notify(subscription: id, &woken) }
                 }
-                notify(slot, withinSweeps: ChangeFeed.receiptDelaySweeps, &woken)
+                enqueue(.receipt, in: slot)
             case .membership(let userID, let roomID, let membership):
-                if membership != "join" { stopTyping(userID, in: roomID, &woken) }
+                if membership != "join" { stopTyping(userID, in: roomID) }
                 guard let id = subscriptionIDs[userID] else { break }
                 if membership == "join" {
                     follow(id, slot(roomID))
@@ -390,12 +411,28 @@ extension ChangeFeed {
         }
 
         mutating func notify(subscription id: Int, _ woken: inout [Wake]) {
-            guard subscriptions[id] != nil else { return }
-            subscriptions[id]!.serial += 1
-            guard !subscriptions[id]!.waiters.isEmpty else { return }
-            waiterCount -= subscriptions[id]!.waiters.count
-            for waiter in subscriptions[id]!.waiters { woken.append(waiter.wake) }
-            subscriptions[id]!.waiters.removeAll(keepingCapacity: true)
+            serial += 1
+            wake(id, for: serial, .urgent, &woken)
+        }
+
+        /// Wakes the subscription's waiters that have not seen the change with the given serial number.
+        mutating func wake(
+            _ id: Int,
+            for change: UInt64,
+            _ cause: FeedWakeCause,
+            _ woken: inout [Wake]
+        ) {
+            guard let due = subscriptions[id]?.dueSerial, due < change else { return }
+            subscriptions[id]!.dueSerial = change
+            var offset = 0
+            while offset < subscriptions[id]!.waiters.count {
+                if subscriptions[id]!.waiters[offset].seen < change {
+                    let wake = removeWaiter(at: offset, of: id).wake
+                    woken.append { wake(cause) }
+                } else {
+                    offset += 1
+                }
+            }
         }
 
         /// Evicts rooms that have no subscribers and no typing users once there are more than
@@ -421,6 +458,7 @@ extension ChangeFeed {
             for id in subscriptions.indices {
                 guard let rooms = subscriptions[id]?.rooms else { continue }
                 subscriptions[id]?.rooms = rooms.compactMap { moved[$0] }
+                subscriptions[id]?.lastQuery = ([], [])
             }
             for offset in floors.indices where floors[offset] != nil {
                 floors[offset] = positions[offset]

@@ -73,6 +73,8 @@ package struct RoomMemberships: Sendable {
 
     /// All memberships, sorted by partition.
     package let all: [RoomMembership]
+    /// The room ID of each element of `all`.
+    package let roomIDs: [RoomID]
     /// The groups of rooms, sorted by partition.
     package let partitions: [PartitionRooms]
     /// The log index in the account's partition of the latest membership change, or zero if there
@@ -81,6 +83,7 @@ package struct RoomMemberships: Sendable {
 
     package init(_ memberships: [RoomMembership]) {
         all = memberships.sorted { ($0.partition, $0.roomID) < ($1.partition, $1.roomID) }
+        roomIDs = all.map(\.roomID)
         var partitions: [PartitionRooms] = []
         var start = 0
         while start < all.count {

@@ -235,7 +235,8 @@ final class Service: Sendable {
             threads: Self.requestThreads,
             batchScope: HTTPServer.batchingResponses
         )
-        let feed = ChangeFeed { batch in pool.submit(all: batch) }
+        let background = BackgroundPolicy(wakesPerSecond: 50 * ProcessResources.cores)
+        let feed = ChangeFeed(background: background) { batch in pool.submit(all: batch) }
         let (view, keyRings, monitorJobs, alertJobs) = try startCluster(files, feed)
         let node = view.node
         let disk = DiskReserve(configuration)
@@ -257,6 +258,7 @@ final class Service: Sendable {
         )
         metrics.registerStorage(node, files, disk, replicator)
         metrics.gauge(.syncWaiters) { Double(client.waitingSyncs) }
+        metrics.gauge(.syncBackgroundQueue) { Double(feed.statistics.backgroundChanges) }
         return Core(
             files: files,
             feed: feed,

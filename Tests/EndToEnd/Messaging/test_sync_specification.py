@@ -464,3 +464,14 @@ def test_a_receipt_updates_the_counts_of_clients_that_request_no_receipts(anna, 
     read(anna, room, message)
     assert section(anna, room, since, ephemeral={"types": []})["unread_notifications"]["notification_count"] == 0
     assert anna.slide(listing(), slid["pos"])["rooms"][room]["notification_count"] == 0
+
+
+@pytest.mark.ci
+@pytest.mark.parametrize("timeout", [1, 3_600_000], ids=["at the timeout", "after the delay"])
+def test_a_long_poll_receives_the_end_of_typing(anna, ben, room, timeout):
+    start_typing(ben, room)
+    no_presence = {"presence": {"types": []}}
+    since = anna.sync(filter=no_presence)["next_batch"]
+    ben.put(ben.room_path(room, f"typing/{quote(ben.user)}"), {"typing": False})
+    events = anna.sync(since, timeout, filter=no_presence)["rooms"]["join"][room]["ephemeral"]["events"]
+    assert events == [{"type": "m.typing", "content": {"user_ids": []}}]

@@ -39,6 +39,8 @@ struct ChangeFeedTests {
     init() {
         let wakeRecorder = wakeRecorder
         feed = ChangeFeed { wakeRecorder.runBatch($0) }
+        // Background delays pass at once. `BackgroundQueueTests` covers them.
+        feed.startBackground(schedule: { $1() }, execute: { $0() })
         feed.publish([], partition: rooms, applied: LogIndex(10))
         feed.publish([], partition: accounts, applied: LogIndex(20))
     }
@@ -61,12 +63,8 @@ struct ChangeFeedTests {
     }
 
     private func wait(_ listening: FeedListenResult, _ name: String = "bell") -> FeedWaiter? {
-        feed.wait(
-            listening.subscription,
-            after: listening.serial,
-            now: 0,
-            wakeRecorder.wake(name)
-        )
+        let wake = wakeRecorder.wake(name)
+        return feed.wait(listening.subscription, after: listening.serial, now: 0) { _ in wake() }
     }
 
     @Test("A replaced partition wakes all waiters and makes its earlier activity unknown")
@@ -106,15 +104,17 @@ struct ChangeFeedTests {
         #expect(only(10, 14) == nil)
         #expect(only(10, 13) == nil)
         #expect(only(12, 14) == position(14))
-        #expect(feed.lastReceipt(in: room, of: rooms) == LogIndex(10))
+        #expect(feed.changeIndexes(of: room, in: rooms, asOf: .zero)?.lastReceipt == LogIndex(10))
         feed.publish(
             [.receipts(roomID: room, index: LogIndex(15), readers: [])],
             partition: rooms,
             applied: LogIndex(15)
         )
-        #expect(feed.lastReceipt(in: room, of: rooms) == LogIndex(15))
-        #expect(feed.lastReceipt(in: "!other:t", of: rooms) == LogIndex(10))
-        #expect(feed.lastReceipt(in: room, of: PartitionID(3)) == nil)
+        #expect(feed.changeIndexes(of: room, in: rooms, asOf: .zero)?.lastReceipt == LogIndex(15))
+        #expect(
+            feed.changeIndexes(of: "!other:t", in: rooms, asOf: .zero)?.lastReceipt == LogIndex(10)
+        )
+        #expect(feed.changeIndexes(of: room, in: PartitionID(3), asOf: .zero)?.lastReceipt == nil)
     }
 
     @Test("An event wakes all waiters of its room in one batch")
@@ -233,7 +233,7 @@ struct ChangeFeedTests {
         #expect(floors.accountData == LogIndex(23))
     }
 
-    @Test("Room activity since an index is reported as quiet, new events only, changed or unknown")
+    @Test("Room activity since an index is reported as quiet, changed or unknown")
     func activity() {
         func activity(
             _ index: UInt64,
@@ -247,7 +247,7 @@ struct ChangeFeedTests {
         #expect(activity(10) == .quiet)
         publishEvent(11)
         #expect(activity(9) == .changed)
-        #expect(activity(10) == .eventsOnly)
+        #expect(activity(10) == .changed)
         #expect(activity(11) == .quiet)
         #expect(activity(10, "!other:t") == .quiet)
         #expect(activity(50, in: PartitionID(9)) == .unknown)
@@ -335,54 +335,16 @@ struct ChangeFeedTests {
         #expect(typingUpdates(next.known, now: 100).rooms.map(\.userIDs) == [[], []])
     }
 
-    /// Subscribes enough users to make the room large, and lets Alice and Bob wait.
-    private func waitInLargeRoom() {
-        for number in 2...ChangeFeed.promptSubscribersMax { _ = listen("@u\(number):t") }
-        #expect(wait(listen(), "alice") != nil && wait(listen("@bob:t"), "bob") != nil)
-    }
-
-    private func publishReceipt(_ index: UInt64, by reader: UserID) {
-        feed.publish(
-            [.receipts(roomID: room, index: LogIndex(index), readers: [reader])],
-            partition: rooms,
-            applied: LogIndex(index)
-        )
-    }
-
-    @Test("A receipt in a large room wakes its reader at once, and other users after the delay")
-    func deferredReceipt() {
-        waitInLargeRoom()
-        let before = listen()
-        publishReceipt(11, by: "@bob:t")
-        #expect(wakeRecorder.woken == ["bob"])
-        #expect(feed.activity(of: [(room, rooms, LogIndex(10))]) == [.changed])
-        #expect(wait(before) == nil, "A request that missed the receipt must read again")
-        for sweep in 1..<ChangeFeed.receiptDelaySweeps {
-            feed.sweep(now: 0)
-            // Later receipts do not postpone the wake-up.
-            publishReceipt(11 + sweep, by: "@u2:t")
+    @Test("A user's activity query covers rooms that the subscription does not follow")
+    func activityOfUser() {
+        let subscription = listen().subscription
+        func activity(_ names: [RoomID]) -> [FeedActivity] {
+            feed.activity(of: names, in: [(0..<2, rooms, LogIndex(10))], for: subscription)
         }
-        #expect(wakeRecorder.woken == ["bob"])
-        feed.sweep(now: 0)
-        #expect(wakeRecorder.woken == ["bob", "alice"])
-    }
-
-    @Test("The end of typing in a large room shares the wake-up of a message that follows it")
-    func deferredEndOfTyping() {
-        feed.setTyping(roomID: room, userID: "@u2:t", until: 100, now: 0)
-        feed.setTyping(roomID: room, userID: "@u3:t", until: 100, now: 0)
-        waitInLargeRoom()
-        feed.setTyping(roomID: room, userID: "@u2:t", until: nil, now: 0)
-        #expect(wakeRecorder.woken == [])
-        publishEvent(11)
-        #expect(wakeRecorder.woken == ["alice", "bob"])
-        #expect(wait(listen(), "again") != nil)
-        for _ in 0..<ChangeFeed.typingEndDelaySweeps { feed.sweep(now: 0) }
-        #expect(wakeRecorder.woken.count == 2)
-        // Without a message, the sweep wakes the waiter.
-        feed.setTyping(roomID: room, userID: "@u3:t", until: nil, now: 0)
-        for _ in 0..<ChangeFeed.typingEndDelaySweeps { feed.sweep(now: 0) }
-        #expect(wakeRecorder.woken == ["alice", "bob", "again"])
+        #expect(activity([room, "!left:t", "!b:t"]) == [.quiet, .quiet, .unknown])
+        publishEvent(11, in: "!left:t")
+        #expect(activity([room, "!left:t", "!b:t"]) == [.quiet, .changed, .unknown])
+        #expect(activity(["!left:t", room, "!b:t"]) == [.changed, .quiet, .unknown])
     }
 
     @Test("An idle subscription is dropped, but a subscription with a waiter is kept")

@@ -161,7 +161,7 @@ struct WaitingTests {
         let (jobs, timers) = (Jobs(), Jobs())
         let waiter = SyncWaiter(
             service: world.service,
-            limits: SyncWaiter.Limits(pauseMilliseconds: 10),
+            limits: SyncWaiter.Limits(pauseMilliseconds: 5_000),
             execute: { job in jobs.waiting.withLock { $0.append(job) } },
             schedule: { _, job in
                 timers.waiting.withLock { $0.append(job) }
@@ -182,10 +182,14 @@ struct WaitingTests {
         func bodies(_ responses: some Sequence<JSONView>) -> [[String]] {
             responses.map { $0.joined(room)?.at("timeline", "events").bodies ?? [] }
         }
-        let since = try users.map { try world.sync($0).nextBatch }
+        let start = try users.map { try world.sync($0).nextBatch }
+        world.send(room, alice, "zero")
+        poll(start)
+        let since = responses.withLock { $0.map(\.nextBatch) }
+        responses.withLock { $0 = [] }
         world.send(room, alice, "one")
         poll(since)
-        // A client that was not polling recently gets a response immediately.
+        // A single response causes no pause.
         let first = responses.withLock { $0 }
         #expect(bodies(first) == [["one"], ["one"]])
         world.send(room, alice, "two")

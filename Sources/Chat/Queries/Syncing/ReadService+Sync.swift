@@ -14,7 +14,7 @@ struct PreparedSync: Sendable {
     /// The validated text of the sync token or sliding position. It is a quarter of the size of the
     /// parsed form.
     let since: String?
-    /// The parsed form of `since`, present only while a pass runs.
+    /// The parsed form of `since`. A sliding sync does not keep it while it waits.
     var sincePosition: SincePosition?
     /// Nil for a `/sync` of all rooms.
     let sliding: SlidingRequest?
@@ -31,14 +31,17 @@ struct PreparedSync: Sendable {
     var keyBarriersLeft = 3
     /// False for `ReadService.syncFromRows`.
     var usesRoomTails = true
+    /// Whether the change feed has reported a change, so that a pass probably has updates.
+    var expectsUpdates = false
 
     /// Whether the request waits until there is something to send.
     var mayWait: Bool { since != nil && !fullState && timeout > 0 }
 
-    /// A copy without the parsed token, to be stored while the request waits.
-    var compacted: PreparedSync {
+    /// A copy for the pass that follows a wait. It omits a parsed sliding position, which can be large.
+    var afterWait: PreparedSync {
         var sync = self
-        sync.sincePosition = nil
+        if sliding != nil { sync.sincePosition = nil }
+        sync.expectsUpdates = true
         return sync
     }
 }
@@ -100,6 +103,8 @@ enum SyncPassResult: Sendable {
     case completed(SyncPass)
     /// The token is ahead of this node, which must first apply at least these positions.
     case behind([StreamToken.Position])
+    /// These partitions need a read barrier, after which a response would have to be built again.
+    case unconfirmed(Set<PartitionID>)
 }
 
 /// The output of one pass over everything that a sync may return.
@@ -119,10 +124,10 @@ struct SyncPass: Sendable {
 /// The position of a device that has received everything. A request that resumes from it has
 /// nothing to receive until the change feed wakes it.
 struct CaughtUpPosition: Sendable {
-    /// The content of the response, apart from the token, if the request times out without changes.
+    /// The content of the response if the request times out without changes.
     enum Idle: Sendable {
-        /// The device's key counts as last sent.
-        case sync(DeviceSection)
+        /// The device's key counts as last sent, and the parsed token.
+        case sync(DeviceSection, SincePosition)
         case sliding(SlidingRequest, lists: [(name: ByteString, count: Int)], SlidingExtensions)
     }
 
@@ -133,9 +138,12 @@ struct CaughtUpPosition: Sendable {
     let subscription: FeedSubscription
     let serial: UInt64
 
+    /// The parsed form of `next`, or nil for a sliding sync.
+    var position: SincePosition? { if case .sync(_, let position) = idle { position } else { nil } }
+
     var body: [UInt8] {
         switch idle {
-        case .sync(let device):
+        case .sync(let device, _):
             SyncBody(now: .zero, reserving: 64).finish(nextBatch: next, device)
         case .sliding(_, let lists, let extensions):
             SlidingBody(now: .zero, lists: lists).finish(position: next, extensions)
@@ -206,6 +214,7 @@ extension ReadService {
             requester: request.requester,
             account: map.partition(of: request.requester.userID),
             since: caughtUp.next,
+            sincePosition: caughtUp.position,
             sliding: request.sliding,
             isReset: false,
             filter: caughtUp.filter,
@@ -345,13 +354,18 @@ extension ReadService {
             if !sync.fullState || sync.since == nil {
                 deferred.formUnion(staleness.unreachable.intersection(missing.map(\.partition)))
             }
+            var stalePartitions = staleness.possiblyStale(
+                sync.account,
+                account.rooms.value,
+                applied: fetch.applied
+            )
+            if !isLast, sync.expectsUpdates || !sync.mayWait,
+                !stalePartitions.isSubset(of: withheld)
+            {
+                return .unconfirmed(stalePartitions.subtracting(withheld))
+            }
             do {
                 let response = try fetch.compose(deferring: deferred)
-                var stalePartitions = staleness.possiblyStale(
-                    sync.account,
-                    account.memberships,
-                    applied: fetch.applied
-                )
                 // With the latest keys, the deferred rooms can be sent.
                 if lacksKey, staleness.mayLackKeys, sync.keyBarriersLeft > 0 {
                     stalePartitions.insert(.keys)

@@ -41,9 +41,6 @@ struct SyncFetch {
         let origin =
             sync.sincePosition
             ?? sync.since.flatMap { text in
-                guard sync.sliding != nil else {
-                    return StreamToken(text).map { SincePosition($0) }
-                }
                 let device = sync.requester
                 let read = SlidingPosition.read(text, by: device.userID, device.deviceID)
                 return if case .position(let known) = read { SincePosition(known) } else { nil }
@@ -180,7 +177,7 @@ struct SyncFetch {
             body: body.finish(nextBatch: text, device),
             next: text,
             // The next pass deletes the delivered to-device messages, and more may be pending.
-            idle: device.messages.isEmpty ? .sync(device.counts) : nil
+            idle: device.messages.isEmpty ? .sync(device.counts, SincePosition(next)) : nil
         )
     }
 
@@ -205,7 +202,7 @@ struct SyncFetch {
         return planner.plan(account.rooms.value, applied: applied, holding: deferred) { number, _ in
             switch known[number] {
             case .quiet: .quiet
-            case .eventsOnly, .changed: .changed
+            case .changed: .changed
             case .unknown: .unknown
             }
         }
@@ -214,21 +211,14 @@ struct SyncFetch {
     /// Returns the activity of the user's rooms since the token, by membership index, from one
     /// query of the change feed.
     func known() -> [FeedActivity] {
-        var activities = [FeedActivity](repeating: .unknown, count: account.memberships.count)
-        guard let since else { return activities }
-        var numbers: [Int] = []
-        var rooms: [(roomID: RoomID, partition: PartitionID, since: LogIndex)] = []
-        for (home, applied) in zip(account.rooms.value.partitions, appliedIndexes) {
-            guard let known = since[home.partition], known < applied else { continue }
-            for number in home.rooms {
-                numbers.append(number)
-                rooms.append((account.memberships[number].roomID, home.partition, known))
-            }
+        let rooms = account.rooms.value
+        var ranges: [(rooms: Range<Int>, partition: PartitionID, since: LogIndex)] = []
+        ranges.reserveCapacity(appliedIndexes.count)
+        for (home, applied) in zip(rooms.partitions, appliedIndexes) {
+            guard let known = since?[home.partition], known < applied else { continue }
+            ranges.append((home.rooms, home.partition, known))
         }
-        for (number, known) in zip(numbers, service.feed.activity(of: rooms)) {
-            activities[number] = known
-        }
-        return activities
+        return service.feed.activity(of: rooms.roomIDs, in: ranges, for: listening.subscription)
     }
 
     // MARK: Rooms

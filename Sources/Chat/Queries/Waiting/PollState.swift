@@ -98,6 +98,14 @@ package struct PollState<Waiter: Sendable>: Sendable {
         }
     }
 
+    /// Makes the current or next pass the last one, without completing the poll.
+    ///
+    /// - Returns: The waiter, if the poll is waiting. The caller must wake it or call `expire`.
+    package mutating func timeOut() -> Waiter? {
+        isExpired = true
+        return if case .waiting(let waiter, _) = phase { waiter } else { nil }
+    }
+
     /// Reports that the poll timed out or was superseded. It completes with the body of the last
     /// pass, either now or when the running pass ends.
     ///

@@ -88,13 +88,14 @@ struct StalenessCheck: Sendable {
     /// Returns the partitions of an account and its joined rooms that need a read barrier.
     func possiblyStale(
         _ account: PartitionID,
-        _ memberships: [RoomMembership],
+        _ memberships: RoomMemberships,
         applied: (PartitionID) -> LogIndex
     ) -> Set<PartitionID> {
         guard requirement != nil else { return [] }
         var partitions: Set<PartitionID> = [account]
-        for entry in memberships where entry.membership == .join {
-            partitions.insert(entry.partition)
+        for group in memberships.partitions
+        where group.rooms.contains(where: { memberships.all[$0].membership == .join }) {
+            partitions.insert(group.partition)
         }
         return possiblyStale(partitions, applied: applied)
     }

@@ -8,7 +8,7 @@ import Sync
 import Synchronization
 
 /// The long-poll manager for syncs. A sync without updates waits until the change feed wakes it or
-/// its own timeout expires; no other timer affects it.
+/// its own timeout expires.
 ///
 /// A waiting request is one small object with callbacks, not a task or a thread. Passes run on the
 /// read pool. The first is started through `execute`, and later ones run on the thread on which the
@@ -18,6 +18,8 @@ package final class SyncWaiter: Sendable {
     package typealias Schedule =
         @Sendable (_ milliseconds: UInt64, _ job: @escaping @Sendable () -> Void) ->
         @Sendable () -> Void
+    /// Runs a job in a lane of the read pool.
+    package typealias ExecuteInLane = @Sendable (WorkerPool.Lane, @escaping WorkerPool.Job) -> Void
     package typealias SyncCompletion = @Sendable (Result<[UInt8], MatrixError>) -> Void
 
     /// The limits on concurrent long polls and their timing.
@@ -29,9 +31,7 @@ package final class SyncWaiter: Sendable {
         /// The time for which a client whose token is ahead of this node waits for the node to
         /// catch up.
         package var behindMilliseconds: UInt64 = 2_000
-        /// The minimum interval between responses to a device, or 0 for none. In a busy room a
-        /// client would otherwise receive one response per message. Updates that arrive during the
-        /// pause are sent together.
+        /// The longest pause between responses to a device, or 0 for none. See `ResponsePause`.
         package var pauseMilliseconds: UInt64
         package init(
             _ limits: Configuration.Limits = Configuration().limits,
@@ -45,6 +45,7 @@ package final class SyncWaiter: Sendable {
 
     private let service: ReadService
     private let fairQueue: FairQueue
+    private let executeInLane: ExecuteInLane?
     private let schedule: Schedule
     private let limits: Limits
     private struct Table: Sendable {
@@ -52,7 +53,7 @@ package final class SyncWaiter: Sendable {
         var polls: [UserID: [Poll]] = [:]
         /// The last few connections of each device, newest last. The number is limited because a
         /// device can use a new connection ID for every request.
-        var devices = GenerationalCache<Requester, [Connection]>(max: 32_768)
+        var devices: GenerationalCache<Requester, [Connection]>
 
         mutating func lastResponse(at key: SyncConnectionID) -> LastResponse? {
             devices.find(key.device)?.last { $0.name == key.connection }?.lastResponse
@@ -73,17 +74,20 @@ package final class SyncWaiter: Sendable {
         let lastResponse: LastResponse
     }
 
-    /// The time of a device's last response, and the resulting position.
+    /// The pause after a device's last response, and the resulting position.
     private struct LastResponse: Sendable {
-        let time: WallTime
+        let pause: ResponsePause?
         let caughtUp: CaughtUpPosition?
     }
 
-    private let table = Mutex(Table())
+    private let table: Mutex<Table>
     /// The polls that arrived during their pause, grouped by the millisecond at which they resume.
     private let paused = Mutex<[WallTime: [(Poll, LastResponse)]]>([:])
 
+    /// Creates the waiter, which also drives the change feed's background queue.
+    ///
     /// - Parameter executeAll: A batch form of `execute`.
+    /// - Parameter executeInLane: Runs the jobs that yield to messages, or nil if there are no lanes.
     /// - Parameter cpuTime: Returns the CPU time of the calling thread in nanoseconds.
     /// - Parameter onWorkDone: Receives the time that each pass took for a user.
     package init(
@@ -91,6 +95,7 @@ package final class SyncWaiter: Sendable {
         limits: Limits = Limits(),
         execute: @escaping ReadService.Execute,
         executeAll: ReadService.ExecuteAll? = nil,
+        executeInLane: ExecuteInLane? = nil,
         schedule: @escaping Schedule,
         cpuTime: (@Sendable () -> UInt64)? = nil,
         onWorkDone: @escaping @Sendable (_ user: UserID, _ nanoseconds: UInt64) -> Void = { _, _ in
@@ -106,6 +111,15 @@ package final class SyncWaiter: Sendable {
             }
         )
         self.schedule = schedule
+        self.executeInLane = executeInLane
+        let devicesMax = service.settings.caches.entries(for: .lastResponses, bytesEach: 1_024)
+        table = Mutex(Table(devices: GenerationalCache(max: devicesMax)))
+        service.feed.startBackground(
+            schedule: { _ = schedule($0, $1) },
+            execute: { job in
+                if let executeInLane { executeInLane(.background, job) } else { execute(job) }
+            }
+        )
     }
 
     /// Starts a long poll. The completion is called exactly once unless the ticket is cancelled
@@ -126,14 +140,12 @@ package final class SyncWaiter: Sendable {
         }
         for old in released { release(old) }
         guard let lastResponse else {
-            execute(for: poll) { self.begin(poll) }
+            executeCatchUp(for: poll) { self.begin(poll) }
             return SyncTicket(poll: poll)
         }
-        let (now, due) = (
-            service.now(), lastResponse.time.adding(milliseconds: limits.pauseMilliseconds)
-        )
-        // The pause does not apply if the clock was set back.
-        if now < due, lastResponse.time <= now {
+        let now = service.now()
+        poll.previousPause = lastResponse.pause
+        if let due = lastResponse.pause?.end(after: now) {
             pause(poll, lastResponse, due.milliseconds(since: now), until: due)
             return SyncTicket(poll: poll)
         }
@@ -202,7 +214,7 @@ package final class SyncWaiter: Sendable {
         case .nothing: break
         case .startTimer: startTimer(poll, sync.timeout)
         case .respond(let body): respond(poll, body)
-        case .readAgain: return .syncPass(sync)
+        case .readAgain: return .syncPass(sync.afterWait)
         }
         return .wait
     }
@@ -217,7 +229,7 @@ package final class SyncWaiter: Sendable {
         if case .respond(let body) = poll.update({
             $0.passFinished(syncPass.body, hasUpdates: true)
         }) {
-            respond(poll, body, LastResponse(time: service.now(), caughtUp: syncPass.caughtUp))
+            respond(poll, body, from: syncPass)
         }
         return true
     }
@@ -288,6 +300,15 @@ package final class SyncWaiter: Sendable {
         fairQueue.submit(for: ByteString(poll.userID), job)
     }
 
+    /// Runs a job of a device that is not polling continuously. Such a sync can be large, and many
+    /// arrive together after an outage, so it yields to messages. The job enters the user's fair
+    /// queue only when it has a thread, and does not hold up the user's other devices until then.
+    private func executeCatchUp(for poll: Poll, _ job: @escaping @Sendable () -> Void) {
+        guard let executeInLane else { return execute(for: poll, job) }
+        poll.trace?.enter(.queue)
+        executeInLane(.bulk) { self.fairQueue.run(for: ByteString(poll.userID), job) }
+    }
+
     /// Runs a pass on the change feed's thread, but through the user's fair queue and charged to
     /// the user, because users can trigger their own wake-ups.
     private func wake(_ poll: Poll, _ sync: PreparedSync) {
@@ -303,8 +324,10 @@ package final class SyncWaiter: Sendable {
             let sync = try service.mappingErrors { try service.prepare(poll.request) }
             guard sync.since == nil else { return syncPass(poll, sync) }
             poll.trace?.enter(.barrier)
-            service.prepareFirstSync(of: sync.requester.userID, on: { self.execute(for: poll, $0) })
-            { [self] failure in
+            service.prepareFirstSync(
+                of: sync.requester.userID,
+                on: { self.executeCatchUp(for: poll, $0) }
+            ) { [self] failure in
                 do throws(MatrixError) {
                     try service.mappingErrors { if let failure { throw failure } }
                     syncPass(poll, sync)
@@ -349,6 +372,7 @@ package final class SyncWaiter: Sendable {
             let syncPass: SyncPass
             switch result {
             case .completed(let completed): syncPass = completed
+            case .unconfirmed(let partitions): return confirm(poll, sync, partitions)
             case .behind(let positions):
                 if catchUp(poll, sync, positions) { return }
                 continue
@@ -362,11 +386,7 @@ package final class SyncWaiter: Sendable {
             switch poll.update({ $0.passFinished(syncPass.body, hasUpdates: hasUpdates) }) {
             case .nothing: return
             case .respond(let body):
-                return respond(
-                    poll,
-                    body,
-                    LastResponse(time: service.now(), caughtUp: syncPass.caughtUp)
-                )
+                return respond(poll, body, from: syncPass)
             case .register: break
             }
             switch register(poll, sync, syncPass.subscription, after: syncPass.serial) {
@@ -410,8 +430,8 @@ package final class SyncWaiter: Sendable {
     }
 
     /// Runs a read barrier and then another pass, so that the response includes the client's own
-    /// writes through other nodes. This happens only if there is something to send. After a timeout
-    /// the client receives what is available.
+    /// writes through other nodes. This happens only if there is probably something to send. After a
+    /// timeout the client receives what is available.
     private func confirm(_ poll: Poll, _ sync: PreparedSync, _ partitions: Set<PartitionID>) {
         poll.trace?.enter(.barrier)
         let race = OnceFlag()
@@ -439,7 +459,8 @@ package final class SyncWaiter: Sendable {
             subscription,
             after: serial,
             now: service.now()
-        ) { [self, sync = sync.compacted] in
+        ) { [self, sync = sync.afterWait] cause in
+            poll.wakeCause = cause
             if poll.update({ $0.woken() }) { self.wake(poll, sync) }
         }
         let (step, unwanted) = poll.update { $0.registered(waiter) }
@@ -448,9 +469,16 @@ package final class SyncWaiter: Sendable {
     }
 
     private func startTimer(_ poll: Poll, _ timeout: UInt64) {
-        let stop = schedule(timeout) { [self] in release(poll) }
+        let stop = schedule(timeout) { [self] in timeOut(poll) }
         // The poll may have completed in the meantime.
         if !poll.keep(timer: stop) { stop() }
+    }
+
+    /// Completes a poll at its timeout. The stored body lacks the changes that are still queued, so
+    /// such changes require a last pass.
+    private func timeOut(_ poll: Poll) {
+        guard let waiter = poll.update({ $0.timeOut() }) else { return }
+        if !service.feed.wakeIfChanged(waiter) { release(poll) }
     }
 
     /// Completes a poll that has timed out or was superseded by a newer poll of the device.
@@ -460,8 +488,30 @@ package final class SyncWaiter: Sendable {
         respond(poll, body)
     }
 
-    private func respond(_ poll: Poll, _ body: [UInt8], _ lastResponse: LastResponse? = nil) {
-        close(poll, lastResponse)?(.success(body))
+    /// Responds with a stored body that has no updates.
+    private func respond(_ poll: Poll, _ body: [UInt8]) {
+        service.counters.countResponse(.timeout)
+        close(poll)?(.success(body))
+    }
+
+    private func respond(_ poll: Poll, _ body: [UInt8], from pass: SyncPass) {
+        let cause = poll.wakeCause
+        switch cause {
+        case nil: service.counters.countResponse(.immediate)
+        case .urgent: service.counters.countResponse(.urgent)
+        case .background: service.counters.countResponse(.background)
+        case .timeout: service.counters.countResponse(.timeout)
+        }
+        // A message must not wait because typing or a receipt preceded it.
+        let pause =
+            cause == .background
+            ? nil
+            : ResponsePause(
+                after: poll.previousPause,
+                now: service.now(),
+                limit: limits.pauseMilliseconds
+            )
+        close(poll, LastResponse(pause: pause, caughtUp: pass.caughtUp))?(.success(body))
     }
 
     /// Ends a poll. Returns its completion, unless the poll has already completed.
@@ -499,57 +549,4 @@ extension MatrixError {
         "This server node is still catching up with the cluster. Try again.",
         status: 503
     )
-}
-
-/// A handle for a running long poll, used to cancel it when the client disconnects.
-package struct SyncTicket: Sendable {
-    let poll: Poll
-}
-
-/// One long poll: its request, state and completion.
-final class Poll: Sendable {
-    typealias SyncCompletion = @Sendable (Result<[UInt8], MatrixError>) -> Void
-
-    private struct Open: Sendable {
-        var state = PollState<FeedWaiter>()
-        /// The completion is taken once and then cleared, because the client's connection also
-        /// references the poll.
-        var respond: SyncCompletion?
-        var stopTimer: (@Sendable () -> Void)?
-    }
-
-    let request: SyncRequest
-    let trace: RequestTrace?
-    private let open: Mutex<Open>
-
-    init(_ request: SyncRequest, _ trace: RequestTrace?, _ respond: @escaping SyncCompletion) {
-        self.request = request
-        self.trace = trace
-        open = Mutex(Open(respond: respond))
-    }
-
-    var isDone: Bool { open.withLock { $0.state.isDone } }
-    var userID: UserID { request.requester.userID }
-    var deviceID: DeviceID { request.requester.deviceID }
-
-    func update<Step: Sendable>(_ body: (inout PollState<FeedWaiter>) -> Step) -> Step {
-        open.withLock { body(&$0.state) }
-    }
-
-    /// Stores the timer's cancellation closure. Returns false if the poll is done, in which case
-    /// the caller must cancel the timer.
-    func keep(timer stop: @escaping @Sendable () -> Void) -> Bool {
-        open.withLock { open in
-            guard !open.state.isDone else { return false }
-            open.stopTimer = stop
-            return true
-        }
-    }
-
-    func close() -> (answer: SyncCompletion?, stopTimer: (@Sendable () -> Void)?) {
-        open.withLock { open in
-            defer { (open.respond, open.stopTimer) = (nil, nil) }
-            return (open.respond, open.stopTimer)
-        }
-    }
 }

@@ -1,0 +1,145 @@
+package import MatrixModel
+import Synchronization
+
+/// The reason for which the change feed wakes a waiter.
+package enum FeedWakeCause: Sendable {
+    /// An event, a to-device message, a change to the account or the user's own receipt.
+    case urgent
+    /// Typing, another user's receipt or presence.
+    case background
+    /// A call of `ChangeFeed.wakeIfChanged`.
+    case timeout
+}
+
+/// Wake-ups for background changes (see `BackgroundPolicy`).
+///
+/// A background change is visible at once to any request that reads. A waiter stays registered until
+/// a thread is ready to serve it, so an urgent change can overtake at any time.
+extension ChangeFeed {
+    struct BackgroundDriver: Sendable {
+        let schedule: @Sendable (_ milliseconds: UInt64, _ job: @escaping Wake) -> Void
+        let execute: @Sendable (@escaping Wake) -> Void
+        var hasTimer = false
+        var hasJob = false
+    }
+
+    /// The number of wake-ups after which a job yields its thread.
+    private static let wakesPerJob = 16
+    /// The number of subscriptions that a job examines under the lock.
+    private static let subscriptionsPerJob = 512
+
+    /// Starts to wake waiters for background changes. The closures are called outside the lock.
+    ///
+    /// - Parameter schedule: Runs a short job after a delay.
+    /// - Parameter execute: Runs a job at low priority. The job calls the waiters directly.
+    package func startBackground(
+        schedule: @escaping @Sendable (_ milliseconds: UInt64, _ job: @escaping Wake) -> Void,
+        execute: @escaping @Sendable (@escaping Wake) -> Void
+    ) {
+        update { state, _ in state.driver = BackgroundDriver(schedule: schedule, execute: execute) }
+    }
+
+    /// Records that these users have presence changes to receive, which do not appear in any log.
+    package func notify(_ userIDs: [UserID]) {
+        guard !userIDs.isEmpty else { return }
+        update { state, _ in
+            state.serial += 1
+            let serial = state.serial
+            let ids = userIDs.compactMap { state.subscriptionIDs[$0] }
+            for id in ids { state.subscriptions[id]!.presenceSerial = serial }
+            state.background.append(.presence, serial: serial, subscribers: ids)
+        }
+    }
+
+    /// Wakes a waiter whose time is up, if it has background changes to receive.
+    ///
+    /// - Returns: False if the waiter is still registered, because nothing has changed for it.
+    package func wakeIfChanged(_ waiter: FeedWaiter) -> Bool {
+        update { state, woken in
+            let id = waiter.subscription.id
+            guard let offset = state.offset(of: waiter) else { return true }
+            let seen = state.subscriptions[id]!.waiters[offset].seen
+            guard state.hasBackgroundChange(for: id, after: seen) else { return false }
+            let wake = state.removeWaiter(at: offset, of: id).wake
+            woken.append { wake(.timeout) }
+            return true
+        }
+    }
+
+    /// The calls that a change of the state requires once the lock has been released.
+    struct Effects {
+        var wakes: [Wake]
+        var timerDriver: BackgroundDriver?
+        var jobDriver: BackgroundDriver?
+    }
+
+    /// Changes the state under the lock, and then performs the effects.
+    func update<Value: Sendable>(_ body: (inout State, _ woken: inout [Wake]) -> Value) -> Value {
+        let (value, effects) = state.withLock { state in
+            var woken: [Wake] = []
+            let value = body(&state, &woken)
+            return (value, state.effects(waking: woken))
+        }
+        perform(effects)
+        return value
+    }
+
+    func perform(_ effects: Effects) {
+        if !effects.wakes.isEmpty { dispatch(effects.wakes) }
+        effects.jobDriver?.execute { [weak self] in self?.wakeDueWaiters() }
+        effects.timerDriver?.schedule(BackgroundQueue.tickMilliseconds) { [weak self] in
+            self?.update { state, _ in
+                state.driver?.hasTimer = false
+                state.background.tick()
+            }
+        }
+    }
+
+    /// Serves one slice of the queue. The job for the next slice is submitted first, so that one slow
+    /// sync does not hold up the queue.
+    private func wakeDueWaiters() {
+        let wakes = update { state, _ -> [Wake] in
+            state.driver?.hasJob = false
+            var wakes: [Wake] = []
+            for _ in 0..<Self.subscriptionsPerJob {
+                let before = wakes.count
+                guard before < Self.wakesPerJob, let kind = state.background.dueClass else { break }
+                let (id, serial) = state.background.removeFirst(of: kind)
+                state.wake(id, for: serial, .background, &wakes)
+                if kind != .conversation { state.background.charge(wakes: wakes.count - before) }
+            }
+            return wakes
+        }
+        for wake in wakes { wake() }
+    }
+}
+
+extension ChangeFeed.State {
+    /// Queues a background change for the room's subscribers, in constant time.
+    mutating func enqueue(_ change: BackgroundChange, in slot: Int) {
+        serial += 1
+        slots[slot].backgroundSerial = serial
+        let subscribers = slots[slot].subscribers
+        let kind = background.policy.classify(change, subscribers: subscribers.count)
+        background.append(kind, serial: serial, subscribers: subscribers)
+    }
+
+    fileprivate func hasBackgroundChange(for id: Int, after seen: UInt64) -> Bool {
+        subscriptions[id]!.presenceSerial > seen
+            || subscriptions[id]!.rooms.contains { slots[$0].backgroundSerial > seen }
+    }
+
+    /// Returns the effects of a change. At most one timer and one job are outstanding.
+    mutating func effects(waking wakes: [ChangeFeed.Wake]) -> ChangeFeed.Effects {
+        var effects = ChangeFeed.Effects(wakes: wakes)
+        if driver?.hasTimer == false, background.needsTick {
+            driver?.hasTimer = true
+            effects.timerDriver = driver
+        }
+        if driver?.hasJob == false, background.dueClass != nil {
+            driver?.hasJob = true
+            effects.jobDriver = driver
+        }
+        return effects
+    }
+}
