@@ -25,6 +25,7 @@ UPGRADE_OPTIONS = ("--upgrades", "--minutes", 0.5)
 UPGRADE_SEEDS_PER_TEST = 50
 #: The first node becomes slow after 5 seconds, so 30 seconds include the progress checks.
 SLOW_OPTIONS = ("--slow-nodes", "--minutes", 0.5)
+CONVERSATION_OPTIONS = ("--conversations", "--minutes", 0.5)
 #: The options for the planted bugs in code that only some kinds of cluster run.
 BUG_OPTIONS = {
     "own-write-ignored": REGION_OPTIONS,
@@ -37,6 +38,9 @@ BUG_OPTIONS = {
     "level-assumed": UPGRADE_OPTIONS,
     "majority-finalizes": ("--upgrades", "--nodes", 3, "--no-members", "--minutes", 0.3),
     "snapshot-not-converted": UPGRADE_OPTIONS,
+    "private-receipt-shared": CONVERSATION_OPTIONS,
+    "queued-poll-not-woken": CONVERSATION_OPTIONS,
+    "timeout-skips-queue": CONVERSATION_OPTIONS,
 }
 #: The first seed for the bugs that the runs directly after seed 5 do not trigger.
 BUG_SEEDS = {"installation-keeps-sessions": 12}
@@ -131,6 +135,13 @@ def test_simulated_replicas_with_changed_rows_are_repaired(offset, seeds):
 @pytest.mark.parametrize(("offset", "seeds"), [pytest.param(0, 1, marks=pytest.mark.ci), (1, 100)])
 def test_simulated_rooms_follow_their_groups(offset, seeds):
     run = _simulate("--seed", int(os.environ.get("WARBLER_SEED", 1)) + offset, "--seeds", seeds, "--groups")
+    assert run.returncode == 0, _tail(run, 60)
+
+
+@pytest.mark.timeout(900)
+@pytest.mark.parametrize(("offset", "seeds"), [pytest.param(0, 3, marks=pytest.mark.ci), (3, 100)])
+def test_simulated_sync_responses_equal_the_responses_from_rows(offset, seeds):
+    run = _simulate("--seed", int(os.environ.get("WARBLER_SEED", 1)) + offset, "--seeds", seeds, *CONVERSATION_OPTIONS)
     assert run.returncode == 0, _tail(run, 60)
 
 

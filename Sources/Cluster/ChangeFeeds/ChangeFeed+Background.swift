@@ -124,7 +124,7 @@ extension ChangeFeed.State {
         background.append(kind, serial: serial, subscribers: subscribers)
     }
 
-    fileprivate func hasBackgroundChange(for id: Int, after seen: UInt64) -> Bool {
+    func hasBackgroundChange(for id: Int, after seen: UInt64) -> Bool {
         subscriptions[id]!.presenceSerial > seen
             || subscriptions[id]!.rooms.contains { slots[$0].backgroundSerial > seen }
     }

@@ -411,6 +411,14 @@ extension ChangeFeed {
         }
 
         mutating func notify(subscription id: Int, _ woken: inout [Wake]) {
+            #if PLANTED_BUGS
+            if PlantedBug.queuedPollNotWoken.isActive,
+                let seen = subscriptions[id]?.waiters.first?.seen,
+                hasBackgroundChange(for: id, after: seen)
+            {
+                return
+            }
+            #endif
             serial += 1
             wake(id, for: serial, .urgent, &woken)
         }

@@ -50,6 +50,10 @@ package enum PlantedBug: String, CaseIterable, Sendable {
     case slowLeaderStays = "slow-leader-stays"
     /// The cached receipts that all members of a room receive include the private ones.
     case privateReceiptShared = "private-receipt-shared"
+    /// A message does not wake a poll that is already in the background queue.
+    case queuedPollNotWoken = "queued-poll-not-woken"
+    /// A poll that times out returns its stored response, without the queued background changes.
+    case timeoutSkipsQueue = "timeout-skips-queue"
 
     /// The enabled bug. Only the simulator sets it, before anything else runs.
     package nonisolated(unsafe) static var active: PlantedBug?

@@ -4,6 +4,7 @@ import MultiRaft
 import Partitions
 import Primitives
 import Projections
+import Queries
 import Raft
 
 /// The steps of the simulated machines and their effects on the rest of the cluster.
@@ -154,7 +155,10 @@ extension Simulation {
         case .failure(let error)?: throw error
         case .success?:
             note("node \(node.id) is ready")
-            node.process?.startReadPath(options.contact)
+            node.process?.startReadPath(options.contact, options.syncs)
+            if let readPath = node.process?.readPath {
+                conversations.counters.append(readPath.service.counters)
+            }
             startCopyingFiles(number)
         case nil: break
         }

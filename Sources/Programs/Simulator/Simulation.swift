@@ -56,6 +56,8 @@ package final class Simulation {
         case delivery
         /// Groups and rooms change, and the membership job runs.
         case groups
+        /// A user types, reads or writes, and the long polls of the readers are checked.
+        case conversations
         indirect case upgrade(UpgradeStep)
         /// Records which nodes are cut off.
         case sampleConnectivity
@@ -88,6 +90,7 @@ package final class Simulation {
     var delayed: DelayedEventHistory
     var delivery: DeliveryCursorHistory
     var groups: GroupWorkload
+    var conversations: ConversationWorkload
     /// The observer of all writes to all disks.
     let observer: LogEntryObserver
     var population: Population
@@ -142,6 +145,7 @@ package final class Simulation {
         upgradeRandom = RandomStreams(options.seed, .upgrades, 1)
         observer = LogEntryObserver(initialNodes: options.nodes, level: options.initialLevel)
         groups = GroupWorkload(random: RandomStreams(options.seed, .groups))
+        conversations = ConversationWorkload(RandomStreams(options.seed, .conversations, 1))
         delayed = DelayedEventHistory(RandomStreams(options.seed, .delayedEvents))
         delivery = DeliveryCursorHistory(RandomStreams(options.seed, .delivery))
         let usual = FaultPlan.draw(
@@ -229,7 +233,8 @@ package final class Simulation {
                 slots,
                 clock,
                 observer,
-                appendBytes: options.appendBytes
+                appendBytes: options.appendBytes,
+                syncs: options.syncs
             )
             nodes.append(node)
             guard number < voters.count else { continue }
@@ -256,6 +261,7 @@ package final class Simulation {
         if options.delaysEvents { events.add(.delayedEvents, at: Span.seconds(4)) }
         events.add(.delivery, at: Span.seconds(4))
         if options.managesGroups { events.add(.groups, at: Span.seconds(2)) }
+        if options.syncs != nil { events.add(.conversations, at: Span.seconds(2)) }
         events.add(.heal, at: faultPhaseEnd)
     }
 
@@ -290,6 +296,7 @@ package final class Simulation {
         report.delayedEvents = delayed.sent.count
         report.deliveryCursors = delivery.committed.values.reduce(0) { $0 + $1.count }
         report.groupRemovals = groups.checker.removals
+        report.syncActivity = conversations.activity
         report.fingerprint = fingerprint
         for node in nodes { node.end() }
     }
@@ -324,6 +331,7 @@ package final class Simulation {
         case .delayedEvents: try runDelayedEvents()
         case .delivery: try advanceDeliveryCursor()
         case .groups: try runGroups()
+        case .conversations: try runConversations()
         case .upgrade(let step): try run(step)
         case .sampleConnectivity: sampleConnectivity()
         case .stutter(let node, let fault): stutter(node, fault: fault)

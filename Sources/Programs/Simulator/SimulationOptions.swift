@@ -24,6 +24,8 @@ package struct SimulationOptions: Sendable {
     private(set) var regions: RegionScenario?
     /// The upgrade that the run simulates, or nil if all nodes keep the current release.
     private(set) var upgrades: UpgradeScenario?
+    /// The settings of the long polls, or nil for a run without conversations.
+    private(set) var syncs: SyncScenario?
     /// The time after which an unreachable voter is replaced by a learner.
     var awaySeconds: UInt64 = 6
     var clients = Population.Settings()
@@ -97,6 +99,13 @@ package struct SimulationOptions: Sendable {
         members.isOn = false
         faults.kinds += Array(repeating: Fault.Kind.changedRow, count: faults.kinds.count)
         snapshots.comparisonSeconds = 30
+    }
+
+    /// Turns the run into one in which most of the load comes from conversations in two rooms.
+    package mutating func useConversations() {
+        var random = RandomStreams(seed, .conversations)
+        syncs = SyncScenario(&random)
+        clients.clients = 3
     }
 
     /// Enables or disables membership changes.

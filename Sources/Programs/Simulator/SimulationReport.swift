@@ -29,6 +29,8 @@ package struct SimulationReport: Sendable {
     package var deliveryCursors = 0
     /// The number of members whom the membership job removed from rooms.
     package var groupRemovals = 0
+    /// The activity of the long polls in a run with conversations.
+    package var syncActivity: [SyncActivity: Int] = [:]
     package var upgradeEvents: [UpgradeEvent: Int] = [:]
     /// The time from the end of the faults until convergence, in nanoseconds.
     package var settledAfter: UInt64 = 0
@@ -74,6 +76,7 @@ package struct SimulationReport: Sendable {
         sum.delayedEvents += other.delayedEvents
         sum.deliveryCursors += other.deliveryCursors
         sum.groupRemovals += other.groupRemovals
+        sum.syncActivity.merge(other.syncActivity, uniquingKeysWith: +)
         sum.upgradeEvents.merge(other.upgradeEvents, uniquingKeysWith: +)
         sum.settledAfter = max(one.settledAfter, other.settledAfter)
         sum.fingerprint = one.fingerprint &* 31 &+ other.fingerprint

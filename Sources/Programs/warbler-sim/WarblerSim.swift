@@ -60,6 +60,9 @@ struct WarblerSim: ParsableCommand {
     @Flag(help: "Change groups and rooms, and check that the memberships follow the groups.")
     var groups = false
 
+    @Flag(help: "Simulate busy rooms, and compare each sync response with the stored rows.")
+    var conversations = false
+
     @Flag(help: "Make nodes slow, and check that a healthy majority makes progress.")
     var slowNodes = false
 
@@ -118,6 +121,12 @@ struct WarblerSim: ParsableCommand {
         }
         guard !regions || (nodes == nil && members == nil) else {
             throw ValidationError("--regions cannot be combined with --nodes or --members")
+        }
+        guard !conversations || !(groups || regions || upgrades || slowNodes || changedRows) else {
+            throw ValidationError(
+                "--conversations cannot be combined with --groups, --regions, --upgrades, "
+                    + "--slow-nodes or --changed-rows"
+            )
         }
         guard !groups || !(regions || upgrades || slowNodes || changedRows) else {
             throw ValidationError(
@@ -178,6 +187,7 @@ struct WarblerSim: ParsableCommand {
         }
         let spent = processorTime() - began
         printLine(summary(of: total, seconds: spent))
+        if conversations { return try requireSyncActivity(in: total) }
         if groups {
             printLine("with groups: \(total.groupRemovals) removals from rooms")
             guard total.groupRemovals < Int(seeds) else { return }
@@ -217,6 +227,15 @@ struct WarblerSim: ParsableCommand {
         }
     }
 
+    private func requireSyncActivity(in total: SimulationReport) throws {
+        let counts = SyncActivity.allCases.map { (total.syncActivity[$0] ?? 0, $0.rawValue) }
+        printLine("with conversations: " + counts.map { "\($0) \($1)" }.joined(separator: ", "))
+        for (count, name) in counts where count < 10 * Int(seeds) {
+            printLine("Too little activity: a run must average at least 10 \(name).")
+            throw ExitCode(2)
+        }
+    }
+
     private func measureDetection() throws {
         var report = DetectionReport()
         for seed in seed..<seed + seeds {
@@ -242,6 +261,7 @@ struct WarblerSim: ParsableCommand {
         if regions { options.useRegions(layout.flatMap { RegionLayout(rawValue: $0) }) }
         if slowNodes { options.useSlowNodes() }
         if changedRows { options.useChangedRows() }
+        if conversations { options.useConversations() }
         options.rotatesKeys = keyRotation
         options.managesGroups = groups
         if upgrades { options.useUpgrades() }
@@ -256,6 +276,7 @@ struct WarblerSim: ParsableCommand {
         if slowNodes { text += " --slow-nodes" }
         if changedRows { text += " --changed-rows" }
         if groups { text += " --groups" }
+        if conversations { text += " --conversations" }
         if keyRotation { text += " --key-rotation" }
         if let layout { text += " --layout \(layout)" }
         if let plant { text += " --plant \(plant)" }

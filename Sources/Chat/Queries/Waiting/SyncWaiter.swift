@@ -477,6 +477,9 @@ package final class SyncWaiter: Sendable {
     /// Completes a poll at its timeout. The stored body lacks the changes that are still queued, so
     /// such changes require a last pass.
     private func timeOut(_ poll: Poll) {
+        #if PLANTED_BUGS
+        if PlantedBug.timeoutSkipsQueue.isActive { return release(poll) }
+        #endif
         guard let waiter = poll.update({ $0.timeOut() }) else { return }
         if !service.feed.wakeIfChanged(waiter) { release(poll) }
     }

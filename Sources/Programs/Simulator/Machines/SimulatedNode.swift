@@ -38,6 +38,7 @@ final class SimulatedNode {
     let disk: NodeDisk
     private let slots: PartitionSlots
     private let appendBytes: Int?
+    fileprivate let background: BackgroundPolicy
     /// A counter that increases with each start and crash. Events for an earlier value are ignored.
     private(set) var processEpoch: UInt64 = 0
     private(set) var process: NodeProcess?
@@ -76,10 +77,12 @@ final class SimulatedNode {
         _ slots: PartitionSlots,
         _ clock: MachineClock,
         _ observer: LogEntryObserver,
-        appendBytes: Int?
+        appendBytes: Int?,
+        syncs: SyncScenario?
     ) {
         self.id = id
         self.appendBytes = appendBytes
+        background = syncs?.background ?? BackgroundPolicy()
         self.slots = slots
         self.clock = clock
         disk = NodeDisk(slots, observer)
@@ -221,7 +224,9 @@ final class NodeProcess {
         let output = Shared(NodeOutput())
         self.output = output
         let secrets = Shared(secrets)
-        let feed = ChangeFeed { jobs in output.change { $0.jobs += jobs } }
+        let feed = ChangeFeed(background: machine.background) { jobs in
+            output.change { $0.jobs += jobs }
+        }
         self.feed = feed
         let wall = machine.clock.time.wall
         var settings = settings
@@ -266,8 +271,8 @@ final class NodeProcess {
     }
 
     /// Enables reads once the node serves all partitions.
-    func startReadPath(_ contact: TokenFreshnessLimits) {
-        readPath = SimulatedReadPath(node, feed, contact, output)
+    func startReadPath(_ contact: TokenFreshnessLimits, _ syncs: SyncScenario?) {
+        readPath = SimulatedReadPath(node, feed, contact, syncs, output)
     }
 
     /// Runs one step of the scrub, which a real node runs continuously in the background.

@@ -16,6 +16,7 @@ final class SimulatedReadPath: Sendable {
     let service: ReadService
     let gateway: NodeGateway
     private let node: Node<SimulatedStore>
+    private let feed: ChangeFeed
     private let syncs: SyncWaiter
     private let output: Shared<NodeOutput>
 
@@ -23,9 +24,11 @@ final class SimulatedReadPath: Sendable {
         _ node: Node<SimulatedStore>,
         _ feed: ChangeFeed,
         _ contact: TokenFreshnessLimits,
+        _ scenario: SyncScenario?,
         _ output: Shared<NodeOutput>
     ) {
         self.output = output
+        self.feed = feed
         for partition in node.map.groups {
             feed.publish([], partition: partition, applied: node.applied(partition))
         }
@@ -43,13 +46,18 @@ final class SimulatedReadPath: Sendable {
         let schedule: SyncWaiter.Schedule = { milliseconds, job in
             let isWanted = Shared(true)
             let timer = NodeOutput.Timer(milliseconds: milliseconds) {
-                if isWanted.change({ $0 }) { job() }
+                guard isWanted.change({ $0 }) else { return }
+                // A server sweeps every second. Here, a poll's timeout must see all expired typing,
+                // because the response from the rows does.
+                if scenario != nil { feed.sweep(now: node.time.wall()) }
+                job()
             }
             output.change { $0.timers.append(timer) }
             return { isWanted.change { $0 = false } }
         }
         syncs = SyncWaiter(
             service: service,
+            limits: scenario?.limits ?? SyncWaiter.Limits(),
             execute: { job in output.change { $0.jobs.append(job) } },
             schedule: schedule
         )
@@ -67,6 +75,19 @@ final class SimulatedReadPath: Sendable {
         service.latest([room], .local(read.user)) { [output] result in
             guard case .success = result else { return }
             output.change { $0.localReads.append(read) }
+        }
+    }
+
+    /// Whether every poll waits for the change feed, and not for a thread or a read barrier.
+    var areAllPollsWaiting: Bool { feed.statistics.waiters == syncs.count }
+
+    /// Starts a long poll, and calls `check` at the instant of the response.
+    func sync(
+        _ request: SyncRequest,
+        check: @escaping @Sendable (Result<[UInt8], MatrixError>) throws -> Void
+    ) {
+        syncs.start(request) { [output] result in
+            do { try check(result) } catch { output.change { $0.failure = error } }
         }
     }
 

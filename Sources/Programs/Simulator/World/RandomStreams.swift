@@ -6,7 +6,7 @@ struct RandomStreams: Sendable {
     enum Purpose: UInt64 {
         case options = 1
         case faults, network, disks, machines, clients, secrets, members, devices, regions
-        case retention, delayedEvents, upgrades, delivery, keyRotation, groups
+        case retention, delayedEvents, upgrades, delivery, keyRotation, groups, conversations
     }
 
     private var generator: SeededGenerator

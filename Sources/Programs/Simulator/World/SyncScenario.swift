@@ -1,0 +1,18 @@
+import ChangeFeeds
+import Queries
+
+/// The settings of the long polls in a run with conversations.
+struct SyncScenario: Sendable {
+    let background: BackgroundPolicy
+    let limits: SyncWaiter.Limits
+
+    /// Draws limits that are low enough for six users to form a large room on a busy node.
+    init(_ random: inout RandomStreams) {
+        background = BackgroundPolicy(
+            smallRoomMax: random.one(of: [1, 3]),
+            mediumRoomMax: 4,
+            wakesPerSecond: random.one(of: [0, 10, 100])
+        )
+        limits = SyncWaiter.Limits(pauseMilliseconds: random.one(of: [0, 25]))
+    }
+}
