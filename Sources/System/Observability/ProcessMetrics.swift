@@ -35,6 +35,9 @@ package enum ProcessUsage {
     }
 
     package static var openFiles: Int {
+        // Since Linux 6.2, the size is the count. Listing takes milliseconds with many connections.
+        var status = stat()
+        if stat("/proc/self/fd", &status) == 0, status.st_size > 0 { return status.st_size }
         guard let directory = opendir("/proc/self/fd") else { return 0 }
         defer { closedir(directory) }
         var count = 0

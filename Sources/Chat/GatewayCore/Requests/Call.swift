@@ -23,15 +23,23 @@ package struct Call: Sendable {
     /// The consistency of `latest` and of the reads that are based on it.
     package internal(set) var consistency = ReadConsistency.linearizable
 
-    /// The session and token of an authenticated caller.
-    package struct Authenticated: Sendable {
+    /// The session and token of an authenticated caller. It is a class because admission reads it
+    /// many times, and each read of such a large struct would copy it.
+    package final class Authenticated: Sendable {
         package let session: Session
         package let mac: TokenMAC
         /// The application service, if the token is its `as_token`.
-        package var appService: Integration?
+        package let appService: Integration?
+
+        init(session: Session, mac: TokenMAC, appService: Integration? = nil) {
+            self.session = session
+            self.mac = mac
+            self.appService = appService
+        }
     }
 
-    package var settings: GatewaySettings { gateway.settings }
+    /// The settings, which are borrowed because a getter would copy all of them to return one.
+    package var settings: GatewaySettings { _read { yield gateway.settings } }
     package var time: WallTime { gateway.time }
 
     /// The caller's session. Use it only in endpoints that require authentication.

@@ -75,7 +75,7 @@ final class HTTP1Connection: WheelEntry {
         since = context.wheel.tick
     }
 
-    var settings: HTTPSettings { context.settings }
+    var settings: HTTPSettings { _read { yield context.settings } }
     var isClosed: Bool { if case .closed = stage { true } else { false } }
 
     /// Whether the connection may produce more output.

@@ -18,7 +18,7 @@ final class LoopContext {
     private var written: [any Flushable] = []
 
     var counters: LoopCounters { mailbox.counters }
-    var settings: HTTPSettings { service.settings }
+    var settings: HTTPSettings { _read { yield service.settings } }
 
     init(service: ServiceCore, mailbox: LoopMailbox) {
         self.service = service
