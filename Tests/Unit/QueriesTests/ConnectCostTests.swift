@@ -47,6 +47,19 @@ struct ConnectCostTests {
         #expect(few.last == 1, "only the account data is scanned")
     }
 
+    @Test("A cached initial sync reads no row of a small room until the room changes")
+    func cachedInitialSync() throws {
+        let world = SyncWorld()
+        world.room(room, by: alice)
+        let message = world.send(room, alice, "hello")
+        for _ in 0..<2 { _ = try world.sync(world.user(alice)) }
+        let reads = try world.reads.during { _ = try world.sync(world.user(alice)) }
+        #expect(reads == 1, "only the push rules are read")
+        world.receipt(room, alice, message)
+        let section = try world.sync(world.user(alice)).joined(room)
+        #expect(section?.at("ephemeral", "events").types == ["m.receipt"])
+    }
+
     @Test("A to-device message costs one scan, and deleting the last one wakes no sync")
     func toDevice() throws {
         let world = SyncWorld()

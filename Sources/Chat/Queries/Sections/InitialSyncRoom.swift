@@ -13,8 +13,10 @@ import Sync
 final class InitialSyncRoom: Sendable {
     /// The room's row, which never changes.
     let room: RoomRow
-    /// The room's last event. The next event makes this value stale.
-    let last: StreamPosition
+    /// The room's head when the section was read. The next event makes the section stale.
+    let head: RoomHeadRow
+    /// A log index up to which `head` includes all changes.
+    let index: LogIndex
     /// The section without the reader-specific parts: the reader's member event, heroes, receipts
     /// and unread counts.
     let section: RoomSection
@@ -42,7 +44,8 @@ final class InitialSyncRoom: Sendable {
 
     init(
         room: RoomRow,
-        last: StreamPosition,
+        head: RoomHeadRow,
+        index: LogIndex,
         section: RoomSection,
         stateEnd: StreamPosition,
         lowest: StreamPosition,
@@ -54,7 +57,8 @@ final class InitialSyncRoom: Sendable {
         pushContext: UnreadCounter.Room
     ) {
         self.room = room
-        self.last = last
+        self.head = head
+        self.index = index
         self.section = section
         self.stateEnd = stateEnd
         self.lowest = lowest
@@ -67,6 +71,9 @@ final class InitialSyncRoom: Sendable {
         redactions = (section.state + heroes.values).compactMap { $0.redactedBecause?.position }
         includedMembers = includesMembers ? Set(section.state.compactMap(\.event.member)) : nil
     }
+
+    /// The position of the room's last event.
+    var last: StreamPosition { head.lastPosition }
 
     /// The approximate memory size in bytes.
     var cost: Int {

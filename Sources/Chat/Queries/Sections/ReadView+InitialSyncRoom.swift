@@ -1,3 +1,4 @@
+import ChangeFeeds
 import Homeserver
 import MatrixModel
 import MatrixRules
@@ -27,7 +28,7 @@ extension ReadView {
         } else {
             return nil
         }
-        guard let head = try rows.reader.head(rows.room),
+        guard let head = try head(of: rows, known, asOf: request.window.until),
             head.lastPosition < .after(request.window.until)
         else { return nil }
         let initialRoom: InitialSyncRoom
@@ -39,7 +40,8 @@ extension ReadView {
         case .requested(head.lastPosition):
             rows.stateHistory = try StateHistory(of: rows, head)
             // An unreadable event must fail only the syncs that would include it.
-            guard let made = try? self.initialRoom(rows, head, request.filter) else { return nil }
+            guard let made = try? self.initialRoom(rows, head, request.filter, request.window.until)
+            else { return nil }
             cache.keep(.initialRoom(made), key, epoch: epoch)
             initialRoom = made
         default:
@@ -47,6 +49,24 @@ extension ReadView {
             return nil
         }
         return try section(request, rows, head, initialRoom)
+    }
+
+    /// Returns the room's head, without a read if the room has not changed since it was cached.
+    private func head(
+        of rows: RoomRows,
+        _ known: InitialSyncRoomCache.Known?,
+        asOf until: LogIndex
+    ) throws -> RoomHeadRow? {
+        // The cached head may come from a newer view, whose receipts this view cannot read.
+        guard case .initialRoom(let cached) = known, cached.head.lastReceipt <= until,
+            let changes = service.feed.changeIndexes(
+                of: rows.roomID,
+                in: rows.reader.partition,
+                asOf: until
+            ),
+            max(changes.lastEvent, changes.lastReceipt) <= cached.index
+        else { return try rows.reader.head(rows.room) }
+        return cached.head
     }
 
     private func section(
@@ -77,15 +97,17 @@ extension ReadView {
             lastRelated: head.lastRelated
         )
         var section = initialRoom.section
-        for (index, extras) in initialRoom.section.timeline.enumerated() {
-            let event = extras.event
-            if event.sender == user, event.device == request.requester.deviceID {
+        for index in section.timeline.indices {
+            let event = section.timeline[index].event
+            if event.device == request.requester.deviceID, event.sender == user {
                 section.timeline[index].transactionID = event.transactionID
             }
             let membership = access.membership(at: event.position)
             if membership != .join { section.timeline[index].membership = membership.name }
         }
-        if section.isLimited { try builder.addRelations(to: &section.timeline) }
+        if section.isLimited, head.lastRelated > initialRoom.lowest {
+            try builder.addRelations(to: &section.timeline)
+        }
         var heroes: [UserID] = []
         if let members = initialRoom.firstMembers {
             heroes = RoomSummary.heroes(among: members, without: user)
@@ -159,7 +181,8 @@ extension ReadView {
     private func initialRoom(
         _ rows: RoomRows,
         _ head: RoomHeadRow,
-        _ filter: SharedFilter
+        _ filter: SharedFilter,
+        _ index: LogIndex
     ) throws -> InitialSyncRoom? {
         let request = SectionRequest(
             roomID: rows.roomID,
@@ -224,7 +247,8 @@ extension ReadView {
         )
         return InitialSyncRoom(
             room: rows.room,
-            last: head.lastPosition,
+            head: head,
+            index: index,
             section: section,
             stateEnd: stateEnd,
             lowest: lowest,

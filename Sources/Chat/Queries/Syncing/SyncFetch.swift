@@ -133,7 +133,7 @@ struct SyncFetch {
         var items = try accountData(plan)
         let isFirst = plan.accountSince == nil
         // Reserving capacity avoids repeated copying of a body with many rooms.
-        let firstBytes = min(max(65_536, plan.rooms.count * 3_072), 4 << 20)
+        let firstBytes = min(max(65_536, plan.rooms.count * 10_240), 4 << 20)
         var body = SyncBody(now: service.now(), reserving: isFirst ? firstBytes : 1_536)
         body.add(filter.accountData.select(items.global))
         var typists: [RoomID: [UserID]] = [:]
