@@ -270,7 +270,9 @@ package struct SyncBody: Sendable {
         part = .afterRooms
     }
 
-    package consuming func finish(nextBatch: String, _ device: DeviceSection) -> [UInt8] {
+    /// Returns the complete response. Call this once. It is not `consuming`, because the compiler
+    /// then copies the whole body.
+    package mutating func finish(nextBatch: String, _ device: DeviceSection) -> [UInt8] {
         closeRooms()
         device.write(into: &writer)
         writer.member("next_batch", nextBatch)

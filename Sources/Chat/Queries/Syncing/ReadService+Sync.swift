@@ -144,9 +144,10 @@ struct CaughtUpPosition: Sendable {
     var body: [UInt8] {
         switch idle {
         case .sync(let device, _):
-            SyncBody(now: .zero, reserving: 64).finish(nextBatch: next, device)
+            var body = SyncBody(now: .zero, reserving: 64)
+            return body.finish(nextBatch: next, device)
         case .sliding(_, let lists, let extensions):
-            SlidingBody(now: .zero, lists: lists).finish(position: next, extensions)
+            return SlidingBody(now: .zero, lists: lists).finish(position: next, extensions)
         }
     }
 

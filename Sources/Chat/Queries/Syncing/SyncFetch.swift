@@ -113,7 +113,7 @@ struct SyncFetch {
         if let since, since.account > applied(sync.account) {
             // The client has newer memberships than this node, so the response is empty and the
             // token is unchanged.
-            let body = SyncBody(now: service.now(), reserving: 256)
+            var body = SyncBody(now: service.now(), reserving: 256)
             let (device, _) = try deviceSection(nil, [], deferring: deferred)
             return SyncResponse(
                 isEmpty: true,
