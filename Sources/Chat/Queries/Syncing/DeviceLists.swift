@@ -1,3 +1,4 @@
+import ChangeFeeds
 import Homeserver
 import MatrixModel
 import MatrixRules
@@ -24,10 +25,18 @@ struct DeviceLists {
     /// - Parameter since: Nil if the room is new to the user, in which case all members count as
     ///   changed.
     /// - Parameter until: The inclusive end.
-    mutating func note(_ room: RoomRows, since: LogIndex?, until: LogIndex) throws {
+    /// - Parameter lastKeyChange: An index after which no member's keys have changed, if known.
+    mutating func note(
+        _ room: RoomRows,
+        since: LogIndex?,
+        until: LogIndex,
+        lastKeyChange: LogIndex? = nil
+    ) throws {
         let reader = room.reader
         // Key changes count in every room, but membership changes only in encrypted rooms.
-        if let since { try noteKeyChanges(in: room, since: since, until: until) }
+        if let since, lastKeyChange ?? until > since {
+            try noteKeyChanges(in: room, since: since, until: until)
+        }
         guard try reader.state("m.room.encryption", in: room.room) != nil else { return }
         guard let since else { return try addAllMembers(in: room) }
         let changes = try reader.stateChanges(
@@ -214,7 +223,17 @@ extension SyncFetch {
             case .join(let since, let until):
                 // A forged token can cause the log entry with the user's leave to be deferred.
                 guard entry.membership == .join else { continue }
-                try lists.note(rows, since: since, until: until)
+                let changes = view.service.feed.changeIndexes(
+                    of: entry.roomID,
+                    in: entry.partition,
+                    asOf: until
+                )
+                try lists.note(
+                    rows,
+                    since: since,
+                    until: until,
+                    lastKeyChange: changes?.lastDeviceList
+                )
             case .leave(.some, let last) where entry.previous == .join:
                 try lists.noteLeft(rows, at: StreamPosition(last))
             default: break
