@@ -1,5 +1,6 @@
 // The C API for opening, reading and writing.
 #include <malloc.h>
+#include <rocksdb/perf_level.h>
 
 #include <algorithm>
 #include <memory>
@@ -135,6 +136,8 @@ namespace {
 // exist yet.
 Status Prepare(const wdb& store, const wdb_snapshot* snapshot, uint32_t family,
                ReadOptions* options, ColumnFamilyHandle** handle) {
+    // By default, each thread counts every key comparison in counters that nothing reads.
+    rocksdb::SetPerfLevel(rocksdb::PerfLevel::kDisable);
     *handle = store.Family(family);
     if (*handle == nullptr) {
         if (store.absent.count(family) > 0) return Status::OK();

@@ -95,6 +95,8 @@ ColumnFamilyOptions FamilyOptions(const wdb_options& options, const wdb_family& 
     table.block_size =
         family.block_bytes == 0 ? 8 * 1024 : std::max<uint32_t>(family.block_bytes, 1024);
     table.format_version = 5;
+    // A seek decodes the rows after a restart point one by one, in every table that it visits.
+    table.block_restart_interval = 6;
     // Charge index and filter blocks to the cache, so that memory stays bounded with many files.
     table.cache_index_and_filter_blocks = true;
     table.cache_index_and_filter_blocks_with_high_priority = true;
