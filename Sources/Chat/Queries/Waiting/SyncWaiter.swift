@@ -45,7 +45,8 @@ package final class SyncWaiter: Sendable {
 
     private let service: ReadService
     private let fairQueue: FairQueue
-    private let executeInLane: ExecuteInLane?
+    /// The queue in front of the bulk lane, in which each user has at most one job.
+    private let catchUpQueue: FairQueue?
     private let schedule: Schedule
     private let limits: Limits
     private struct Table: Sendable {
@@ -111,7 +112,7 @@ package final class SyncWaiter: Sendable {
             }
         )
         self.schedule = schedule
-        self.executeInLane = executeInLane
+        catchUpQueue = executeInLane.map { execute in FairQueue(on: { execute(.bulk, $0) }) }
         let devicesMax = service.settings.caches.entries(for: .lastResponses, bytesEach: 1_024)
         table = Mutex(Table(devices: GenerationalCache(max: devicesMax)))
         service.feed.startBackground(
@@ -304,9 +305,10 @@ package final class SyncWaiter: Sendable {
     /// arrive together after an outage, so it yields to messages. The job enters the user's fair
     /// queue only when it has a thread, and does not hold up the user's other devices until then.
     private func executeCatchUp(for poll: Poll, _ job: @escaping @Sendable () -> Void) {
-        guard let executeInLane else { return execute(for: poll, job) }
+        guard let catchUpQueue else { return execute(for: poll, job) }
         poll.trace?.enter(.queue)
-        executeInLane(.bulk) { self.fairQueue.run(for: ByteString(poll.userID), job) }
+        let user = ByteString(poll.userID)
+        catchUpQueue.submit(for: user) { self.fairQueue.run(for: user, job) }
     }
 
     /// Runs a pass on the change feed's thread, but through the user's fair queue and charged to
