@@ -25,7 +25,8 @@ final class AccountCache: Sendable {
         fileprivate var cost: Int {
             let users: Int = keyChanges.value.count + preferences.ignored.count
             let rows: Int = memberships.count + deviceCounts.value.count
-            return (preferences.areDefaults ? 512 : 2_048) + 112 * rows + 64 * users
+            let rules: Int = preferences.storedRuleBytes.map { 2_048 + 4 * $0 } ?? 0
+            return 512 + rules + 112 * rows + 64 * users
         }
     }
 
@@ -47,10 +48,12 @@ final class AccountCache: Sendable {
         let version: LogIndex
         /// The compiled push rules.
         let rules: PushRuleSet
-        /// Whether the rules are the server's defaults.
-        let areDefaults: Bool
+        /// The size of the user's own rules as JSON, or nil if the rules are the server's defaults.
+        let storedRuleBytes: Int?
         /// The users whose messages and invitations are ignored (`m.ignored_user_list`).
         let ignored: Set<UserID>
+
+        var areDefaults: Bool { storedRuleBytes == nil }
     }
 
     private let cache: Mutex<CostBoundedCache<UserID, Account>>

@@ -197,7 +197,7 @@ extension ReadView {
             preferences: AccountCache.NotificationPreferences(
                 version: .zero,
                 rules: .defaults,
-                areDefaults: true,
+                storedRuleBytes: nil,
                 ignored: []
             )
         )

@@ -446,12 +446,12 @@ extension ReadService {
 extension ReadView {
     /// Returns the user's custom push rules with the log index that set them, or nil if the user
     /// has not changed the defaults.
-    func pushRules(of user: UserID) throws -> (version: LogIndex, rules: PushRules)? {
+    func pushRules(of user: UserID) throws -> (version: LogIndex, rules: PushRules, bytes: Int)? {
         let stored = try storedAccountData(user, nil, "m.push_rules")
         guard let content = stored.value else { return nil }
         // Unparsable rules fall back to the defaults, so that they cannot prevent syncing.
         let view = try? JSONDocument(parsing: content).root
-        return (stored.index, PushRules(user: user, stored: view))
+        return (stored.index, PushRules(user: user, stored: view), content.count)
     }
 
     fileprivate func memberships(of user: UserID) throws -> RoomMemberships {
@@ -478,7 +478,7 @@ extension ReadView {
         return AccountCache.NotificationPreferences(
             version: max(own?.version ?? .zero, ignored.index),
             rules: own.map { PushRuleSet($0.rules) } ?? .defaults,
-            areDefaults: own == nil,
+            storedRuleBytes: own?.bytes,
             ignored: ignored.value
         )
     }
