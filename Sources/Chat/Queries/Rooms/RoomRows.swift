@@ -21,7 +21,8 @@ struct RoomRows {
         self.room = room
         self.reader = reader
         self.renderer = renderer
-        version = RoomVersion(rawValue: room.version)
+        // `RoomVersion(rawValue:)` allocates, and this runs for each room of each sync.
+        version = RoomVersion.allCases.last { $0.rawValue == room.version }
     }
 
     private func render(

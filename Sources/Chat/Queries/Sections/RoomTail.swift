@@ -20,13 +20,15 @@ final class RoomTail: Sendable {
         let replaced: RenderedEvent?
         /// The sender's member event. It is valid only if the tail contains no other one.
         fileprivate let senderMember: RenderedEvent?
+        /// The position of the sender's previous event in the tail, or zero if there is none.
+        fileprivate let senderPrevious: StreamPosition
         private let mentioned: Set<UserID>
         private let outcome: PushOutcome?
         fileprivate let cost: Int
 
         fileprivate init(
             _ event: RenderedEvent,
-            senderMember known: RenderedEvent?,
+            after earlier: [Event],
             in rows: RoomRows,
             _ room: PushRoom,
             _ parsed: PushEvent?
@@ -37,6 +39,8 @@ final class RoomTail: Sendable {
             replaced = try event.stateKey.flatMap {
                 try rows.state(event.type, $0, before: position)
             }
+            senderPrevious = earlier.last { $0.event.sender == event.sender }?.position ?? .zero
+            let known = RoomTail.lastMember(event.sender, in: earlier)
             senderMember = try known ?? rows.currentState("m.room.member", ByteString(event.sender))
             mentioned = parsed?.mentionedUsers ?? []
             outcome = (mentioned.contains(.anonymous) ? nil : parsed).map {
@@ -71,6 +75,8 @@ final class RoomTail: Sendable {
     /// Oldest first.
     private let events: [Event]
     private let stateEvents: [Event]
+    /// The position after the last of `stateEvents`, or zero if there is none.
+    private let stateEnd: StreamPosition
 
     /// Reads the changes after `since`, as far as they fit.
     ///
@@ -91,13 +97,18 @@ final class RoomTail: Sendable {
         var scan = try Scan(rows, from: from, through: head.lastPosition, feed)
         if scan.isFull { base = nil }
         if let base { (scan.start, scan.isFull) = (base.start, base.isFull) }
-        var context = try base?.pushContext ?? unread.room(rows, head)
+        // A tail that is only extended backwards keeps its context.
+        let current = previous.flatMap {
+            $0.head.lastPosition == head.lastPosition && $0.head.lastExpiry == head.lastExpiry
+                ? $0 : nil
+        }
+        var context = try (base ?? current)?.pushContext ?? unread.room(rows, head)
         context.push.memberCount = Int(head.counts.joined)
         var events = base?.events ?? []
         for event in scan.events.reversed() {
-            let member = Self.lastMember(event.sender, in: events)
             let parsed = unread.events.parsed(event, in: rows)
-            events.append(try Event(event, senderMember: member, in: rows, context.push, parsed))
+            let added = try Event(event, after: events, in: rows, context.push, parsed)
+            events.append(added)
         }
         var cost = events.reduce(0) { $0 + $1.cost }
         while events.count > Self.eventsMax || cost > Self.eventCostMax {
@@ -115,7 +126,9 @@ final class RoomTail: Sendable {
         start = scan.start
         isFull = scan.isFull
         self.events = events
-        stateEvents = events.filter { $0.event.isState }
+        let states = events.filter { $0.event.isState }
+        stateEvents = states
+        stateEnd = states.last?.position.next ?? .zero
     }
 
     /// The approximate memory size in bytes.
@@ -136,7 +149,8 @@ final class RoomTail: Sendable {
     }
 
     func stateEvents(in range: Range<StreamPosition>) -> [Event] {
-        stateEvents.filter { range.contains($0.position) }
+        guard range.lowerBound < stateEnd else { return [] }
+        return stateEvents.filter { range.contains($0.position) }
     }
 
     func stateEvent(at position: StreamPosition) -> Event? {
@@ -145,7 +159,27 @@ final class RoomTail: Sendable {
 
     /// Returns the user's first member event in the tail at or after `position`.
     func nextMember(_ user: UserID, from position: StreamPosition) -> Event? {
-        stateEvents.first { $0.position >= position && $0.event.member == user }
+        guard position < stateEnd else { return nil }
+        return stateEvents.first { $0.position >= position && $0.event.member == user }
+    }
+
+    /// Returns one member event for each sender of `timeline`, without comparing user IDs. Returns
+    /// nil unless the events are consecutive and the state is unchanged from `lower` onwards.
+    func senderMembers(of timeline: [RenderedEvent], from lower: StreamPosition) -> [RenderedEvent]?
+    {
+        guard stateEnd <= lower, let oldest = timeline.first, let newest = timeline.last
+        else { return nil }
+        let first = StreamPosition(oldest.position)
+        guard let run = events(from: first, to: StreamPosition(newest.position).next),
+            run.count == timeline.count
+        else { return nil }
+        var members: [RenderedEvent] = []
+        members.reserveCapacity(run.count)
+        for each in run where each.senderPrevious < first {
+            guard let member = each.senderMember else { return nil }
+            members.append(member)
+        }
+        return members
     }
 
     /// Returns the user's member event as of a position in the tail. It reads `rows` only for a user

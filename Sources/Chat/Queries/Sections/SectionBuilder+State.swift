@@ -19,8 +19,11 @@ extension SectionBuilder {
         section.timeline = try page.events.map(extras)
         // A client that receives every event can aggregate relations itself.
         if page.isLimited { try addRelations(to: &section.timeline) }
-        guard !filter.state.matchesNothing, filter.state.permits(room: rows.roomID) else { return }
         let isFullState = isNew || request.fullState
+        let needsOnlySenders =
+            !isFullState && changes.isEmpty && page.hiddenState.isEmpty && section.summary == nil
+        if needsOnlySenders, page.events.isEmpty || !filter.lazyLoadMembers { return }
+        guard !filter.state.matchesNothing, filter.state.permits(room: rows.roomID) else { return }
         let stateStart = min(usesStateAfter ? range.upperBound : start, stateEnd ?? .end)
         var states = StateCollector(filter: filter.state, memory: view.syncMemory)
         if isFullState {
@@ -31,7 +34,11 @@ extension SectionBuilder {
         if !usesStateAfter {
             for event in page.hiddenState.reversed() { try states.replace(event) }
         }
-        if filter.lazyLoadMembers {
+        if needsOnlySenders,
+            let members = tail?.senderMembers(of: page.events, from: range.lowerBound)
+        {
+            for member in members { try states.add(member) }
+        } else if filter.lazyLoadMembers {
             var wanted = page.events.map { $0.sender }
             // With `state_after`, clients do not take members from the timeline's member events.
             if isFullState, usesStateAfter {
@@ -158,15 +165,17 @@ extension SectionBuilder {
 
     func addRelations(to events: inout [EventExtras]) throws {
         let lastRelated = try lastRelated ?? rows.reader.head(rows.room)?.lastRelated ?? .zero
-        let aggregation = Aggregation(
-            rows: rows,
-            lastRelated: lastRelated,
-            userID: user,
-            access: access,
-            ignored: { request.preferences.ignored },
-            extras: extras
-        )
-        try aggregation.complete(&events)
+        if events.contains(where: { $0.event.position <= lastRelated.raw }) {
+            let aggregation = Aggregation(
+                rows: rows,
+                lastRelated: lastRelated,
+                userID: user,
+                access: access,
+                ignored: { request.preferences.ignored },
+                extras: extras
+            )
+            try aggregation.complete(&events)
+        }
         try view.syncMemory?.add(events.reduce(0) { $0 + $1.bytesWithRelations })
     }
 

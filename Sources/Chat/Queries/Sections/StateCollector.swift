@@ -16,10 +16,12 @@ struct StateCollector {
 
     /// Adds an event whose state key is not in the collection yet.
     mutating func add(_ event: RenderedEvent) throws {
-        guard filter.permits(event) else { return }
+        guard filter.matchesAllEvents || filter.permits(event) else { return }
         try memory?.add(event.members.count)
-        let name = name(event)
-        indexes?[name] = events.count
+        if indexes != nil {
+            let name = name(event)
+            indexes?[name] = events.count
+        }
         events.append(event)
     }
 

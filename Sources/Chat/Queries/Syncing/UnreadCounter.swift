@@ -279,6 +279,12 @@ final class UnreadCounter: Sendable {
         {
             entry.member = member
             entry.lastReceipt = source.lastReceipt
+            if let tail, tail.start <= entry.end, tail.head.lastPosition < entry.end {
+                // There is no new event, as in a section with only typing or receipts.
+                entry.end = end
+                if !budget.wasCutShort { keep(entry, key) }
+                return entry.counted.counts
+            }
             let counted = UnreadScan.Counted(floor: entry.read.floor, end: entry.end)
             let found = try scan(entry.read, after: counted).count(from: entry.end, to: end, tail)
             if !entry.dependsOn(found.redacted) {
