@@ -477,6 +477,22 @@ struct PresenceTests {
         }
     }
 
+    @Test("A large backlog pauses between wake-ups, and reaches devices that always have messages")
+    func largeBacklog() {
+        var (cluster, bert) = morning(count: 600)
+        bert.response = .withOtherUpdates
+        var otherDevice = bert
+        bert.poll(cluster, at: 1)
+        cluster.pass(seconds: 5)
+        bert.poll(cluster, at: 1)
+        #expect(bert.received.count == 20 && bert.last?.examinedCount == 0)
+        cluster.pass(seconds: 100) {
+            bert.poll(cluster, at: 1)
+            otherDevice.poll(cluster, at: 1)
+        }
+        #expect(bert.received.count == 600 && otherDevice.received.count == 600)
+    }
+
     @Test("The activity of a user who appears offline is not disclosed")
     func hidden() {
         let cluster = cluster(nodes: 1)

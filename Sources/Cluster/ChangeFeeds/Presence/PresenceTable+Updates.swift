@@ -7,6 +7,8 @@ extension PresenceTable {
     static let updatesMax = 500
     /// The maximum number of presence events that accompany other updates.
     static let incidentalUpdatesMax = 20
+    /// The number of pending changes in one room above which a client's backlog is large.
+    private static let smallBacklogMax = 100
     /// The period before its cursor for which changes are sent again to a client that comes from
     /// another node. Nodes receive a change at different times, and their clocks differ.
     static let overlapMilliseconds: UInt64 = 15_000
@@ -18,6 +20,7 @@ extension PresenceTable {
 
     /// Returns the presence changes since `cursor` of `userID` and of the users who share a room.
     /// If they do not all fit, it returns the oldest, and a later tick wakes the user for the rest.
+    /// A large backlog advances only just after such a wake-up, which limits its cost to the node.
     ///
     /// - Parameter newRooms: The rooms that the user has joined since the cursor. Their members who
     ///   are not offline are included even if unchanged.
@@ -31,7 +34,8 @@ extension PresenceTable {
     ) -> PresenceUpdates? {
         guard let viewer = number(of: userID) else { return PresenceUpdates(cursor: cursor) }
         guard readVersion(of: userID) == nil else { return nil }
-        if response == .longPoll, !users[viewer].isListening, users[viewer].lastWoken > .zero {
+        let isWoken = !users[viewer].isListening && users[viewer].lastWoken > .zero
+        if response == .longPoll, isWoken {
             users[viewer].turnEnd = now.adding(milliseconds: intervalMilliseconds)
         }
         users[viewer].isListening = true
@@ -54,6 +58,12 @@ extension PresenceTable {
         let isFullPage =
             !isOwn || !newRooms.isEmpty || response == .immediate
             || response == .longPoll && now < users[viewer].turnEnd
+        if !isFullPage, !isWoken, from < users[viewer].backlogStamp,
+            users[viewer].lastWoken.adding(milliseconds: intervalMilliseconds) <= now
+        {
+            users[viewer].checked = .zero
+            return PresenceUpdates(cursor: cursor)
+        }
         let limit = isFullPage ? Self.updatesMax : Self.incidentalUpdatesMax
         var (found, examinedCount) = changed(
             since: from,
@@ -72,6 +82,7 @@ extension PresenceTable {
             found.removeAll { stamps[$0] > last }
             updates.cursor = PresenceCursor(tableID: instanceID, timestamp: last.milliseconds)
             users[viewer].checked = .zero
+            users[viewer].backlogStamp = backlogStamp(of: viewer)
         }
         updates.events = found.map { users[$0].publishedEvent(at: now) }
         let isUnseen =
@@ -79,6 +90,14 @@ extension PresenceTable {
             || found.contains { ($0 == viewer ? users[$0].ownChange : stamps[$0]) > known }
         updates.endsLongPoll = isUnseen && (isFullPage || !hasMore)
         return updates
+    }
+
+    /// Returns the stamp before which a cursor has a large backlog in one of the user's rooms.
+    private func backlogStamp(of viewer: Int) -> WallTime {
+        users[viewer].rooms.reduce(WallTime.zero) { stamp, room in
+            let older = rooms[Int(room)].members.dropLast(Self.smallBacklogMax)
+            return older.last.map { max(stamp, stamps[$0]) } ?? stamp
+        }
     }
 
     /// Returns users to report, in no particular order. The result includes the `count` oldest
@@ -92,6 +111,7 @@ extension PresenceTable {
     ) -> (numbers: [Int], examinedCount: Int) {
         round += 1
         var found: [Int] = []
+        found.reserveCapacity(count)
         var examinedCount = 0
         var latest = WallTime.distantFuture
         func add(_ members: ArraySlice<Int>) {

@@ -85,6 +85,8 @@ struct PresenceTable: Sendable {
         var lastWoken = WallTime.zero
         /// The time until which the user's long polls receive full pages after a wake-up.
         var turnEnd = WallTime.zero
+        /// The stamp before which a cursor of this user is known to have a large backlog.
+        var backlogStamp = WallTime.zero
         /// The stamp up to which the user's rooms have been checked for a reason to wake the user.
         var checked = WallTime.zero
 
