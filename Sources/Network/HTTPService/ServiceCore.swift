@@ -115,7 +115,8 @@ final class ServiceCore: Sendable {
     /// Applies the headers of trusted proxies, validates the request and selects the route.
     func plan(_ parsed: HTTPRequest) -> Plan {
         // An invalid request must also count against its client's limits, and not its proxy's.
-        var request = resolved(parsed)
+        var request = parsed
+        resolve(&request)
         // The CORS preflight response is the same for all paths, so it needs no route or token.
         if request.method == .options { return .respond(HTTPResponse(status: 204), request) }
         guard !request.hasTooManyCombiningMarks else {
@@ -184,14 +185,12 @@ final class ServiceCore: Sendable {
         )
     }
 
-    /// Returns the request with the client address and protocol that trusted proxies reported.
-    private func resolved(_ request: HTTPRequest) -> HTTPRequest {
+    /// Sets the client address and protocol that trusted proxies reported.
+    private func resolve(_ request: inout HTTPRequest) {
         let peer = request.remoteAddress
         guard connectionLimiter.isTrustedProxy(peer) else {
-            warnAboutUntrustedProxy(peer, request)
-            return request
+            return warnAboutUntrustedProxy(peer, request)
         }
-        var request = request
         request.remoteAddress = ForwardedClient.address(
             peer: peer,
             // Addresses are ASCII. Masking all other bytes keeps the cost of unvalidated text linear.
@@ -203,7 +202,6 @@ final class ServiceCore: Sendable {
         if let proto = request.headerBytes("x-forwarded-proto") {
             request.isTLS = equalsLowercased(proto, "https")
         }
-        return request
     }
 
     /// Reserves memory for a request body. Returns false if the budget is exhausted.

@@ -23,7 +23,7 @@ extension Gateway {
             bodyBytesMax: bodyBytesMax,
             admit: { [self] request in
                 // Reject a request without a token before reading its body, which may be large.
-                guard requiresToken(endpoint), token(of: request) == nil,
+                guard !request.hasBearerToken, requiresToken(endpoint), token(of: request) == nil,
                     admits(request, to: endpoint)
                 else { return nil }
                 return response(to: missingToken(in: request, to: endpoint))

@@ -237,11 +237,11 @@ package final class RateLimiter: Sendable {
                 state.sweepAt = max(state.sweepAt, 2 * state.buckets.count)
             }
             let key = Key(kind: kind, principal: ByteString(principal))
-            var bucket = state.buckets[key] ?? TokenBucket(full: rate.burst, at: now)
-            bucket.resize(to: multiple)
-            let wait = body(&bucket, rate.multiplied(by: multiple))
-            state.buckets[key] = bucket
-            return wait
+            func update(_ bucket: inout TokenBucket) -> UInt64? {
+                bucket.resize(to: multiple)
+                return body(&bucket, rate.multiplied(by: multiple))
+            }
+            return update(&state.buckets[key, default: TokenBucket(full: rate.burst, at: now)])
         }
     }
 }

@@ -45,7 +45,7 @@ extension HTTP1Connection: ChannelDuplexHandler {
             if dropped + buffer.readableBytes > settings.lingerBytesMax { close() }
             return
         }
-        inbox.append(contentsOf: buffer.readableBytesView)
+        buffer.withUnsafeReadableBytes { inbox.append(contentsOf: $0) }
         context.batch { work() }
     }
 

@@ -70,11 +70,23 @@ package struct HTTPRequest: Sendable {
 
     /// The token of `Authorization: Bearer …`, or nil. The scheme is case-insensitive.
     package var bearerToken: String? {
-        guard let value = headerBytes("authorization"), value.count > 7 else { return nil }
-        let scheme = value.prefix(7)
-        guard zip(scheme, "bearer ".utf8).allSatisfy({ $0 | 0x20 == $1 }) else { return nil }
-        let token = value.dropFirst(7).drop { $0 == 0x20 }
-        return token.isEmpty ? nil : String(decoding: token, as: UTF8.self)
+        bearerTokenRange.map { String(decoding: head[$0], as: UTF8.self) }
+    }
+
+    /// Whether `bearerToken` is not nil. This does not copy the token.
+    package var hasBearerToken: Bool { bearerTokenRange != nil }
+
+    private var bearerTokenRange: Range<Int>? {
+        guard let value = fields.first(where: { $0.isNamed("authorization", in: head) })?.value,
+            value.count > 7
+        else { return nil }
+        var start = value.lowerBound
+        for byte in "bearer ".utf8 {
+            guard head[start] | 0x20 == byte else { return nil }
+            start += 1
+        }
+        while start < value.upperBound, head[start] == 0x20 { start += 1 }
+        return start < value.upperBound ? start..<value.upperBound : nil
     }
 
     /// Returns the first value of a query item, with `+` decoded as a space. Returns nil if the

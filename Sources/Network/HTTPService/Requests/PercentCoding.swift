@@ -68,23 +68,37 @@ struct Query {
 
     func first(_ name: String) -> String? {
         // A request looks up only a few names, so scanning avoids allocating an array of items.
-        var start = bytes.startIndex
-        while start < bytes.endIndex {
-            let end = Self.position(of: 0x26, in: bytes[start...])
-            let (key, value) = Self.halves(of: bytes[start..<end])
-            if Self.isNamed(key, name) { return PercentCoding.decode(value, plusIsSpace: true) }
-            start = end + 1
+        let base = bytes.startIndex
+        return bytes.withUnsafeBytes { raw -> String? in
+            func decoded(_ start: Int, _ end: Int) -> String? {
+                PercentCoding.decode(bytes[base + start..<base + end], plusIsSpace: true)
+            }
+            var start = 0
+            while start < raw.count {
+                let end = Self.position(of: 0x26, in: raw, from: start)
+                var (equals, isEncoded) = (start, false)
+                while equals < end, raw[equals] != 0x3d {
+                    if raw[equals] == 0x25 || raw[equals] == 0x2b { isEncoded = true }
+                    equals += 1
+                }
+                let isLiteral =
+                    equals - start == name.utf8.count
+                    && raw[start..<equals].elementsEqual(name.utf8)
+                if isLiteral || (isEncoded && decoded(start, equals) == name) {
+                    return decoded(min(equals + 1, end), end)
+                }
+                start = end + 1
+            }
+            return nil
         }
-        return nil
     }
 
-    /// Returns the index of the first occurrence of `byte`, or the end index.
-    private static func position(of byte: UInt8, in bytes: ArraySlice<UInt8>) -> Int {
-        bytes.withUnsafeBytes { raw in
-            guard let start = raw.baseAddress, let found = memchr(start, Int32(byte), raw.count)
-            else { return bytes.endIndex }
-            return bytes.startIndex + (UnsafeRawPointer(found) - start)
-        }
+    /// Returns the offset of the next occurrence of `byte`, or the number of bytes.
+    private static func position(of byte: UInt8, in raw: UnsafeRawBufferPointer, from: Int) -> Int {
+        guard let base = raw.baseAddress,
+            let found = memchr(base + from, Int32(byte), raw.count - from)
+        else { return raw.count }
+        return UnsafeRawPointer(found) - base
     }
 
     var items: [(name: String, value: String)] {
@@ -100,13 +114,7 @@ struct Query {
     private static func halves(
         of item: ArraySlice<UInt8>
     ) -> (ArraySlice<UInt8>, ArraySlice<UInt8>) {
-        let equals = position(of: 0x3d, in: item)
+        let equals = item.firstIndex(of: 0x3d) ?? item.endIndex
         return (item[..<equals], item[equals...].dropFirst())
-    }
-
-    private static func isNamed(_ key: ArraySlice<UInt8>, _ name: String) -> Bool {
-        if key.elementsEqual(name.utf8) { return true }
-        guard key.contains(where: { $0 == 0x25 || $0 == 0x2b }) else { return false }
-        return PercentCoding.decode(key, plusIsSpace: true) == name
     }
 }
