@@ -3,7 +3,7 @@
 /// Each wake-up costs one response, and these changes are far more frequent than messages. A change
 /// that waits usually costs nothing, because it joins a response that is sent anyway. A node therefore
 /// has a budget of wake-ups. A change waits for its minimum delay while the budget lasts, and for its
-/// maximum delay otherwise.
+/// maximum delay otherwise. On a saturated node, most changes wait longer still.
 package struct BackgroundPolicy: Sendable {
     /// The largest number of subscribed users in a small room.
     package let smallRoomMax: Int
@@ -60,6 +60,12 @@ enum BackgroundClass: Int, CaseIterable {
         case .receipt: 2_000...30_000
         case .presence: 0...30_000
         }
+    }
+
+    /// The delay while requests wait for a thread. Most classes outlast the usual poll timeout, so
+    /// their changes leave the queue after they have been delivered, and wake nobody.
+    var saturatedDelay: UInt64 {
+        self == .conversation || self == .smallRoomTypingEnd ? delay.upperBound : 60_000
     }
 
     /// The percentage of the full budget that this class leaves to the classes before it.

@@ -28,6 +28,8 @@ struct BackgroundQueue: Sendable {
     private var elapsed: UInt64 = 0
     /// The remaining budget, in thousandths of a wake-up.
     private var budget: Int
+    /// Whether requests were waiting for a thread at the last tick.
+    private var isSaturated = false
     /// The number of queued changes.
     private(set) var count = 0
 
@@ -37,7 +39,7 @@ struct BackgroundQueue: Sendable {
     }
 
     /// Whether the passing of time would change anything.
-    var needsTick: Bool { count > 0 || budget < 1_000 * policy.budgetMax }
+    var needsTick: Bool { count > 0 || isSaturated || budget < 1_000 * policy.budgetMax }
 
     /// The class with the highest priority whose oldest change may wake its subscribers now.
     var dueClass: BackgroundClass? {
@@ -46,7 +48,9 @@ struct BackgroundQueue: Sendable {
             guard let elapsedBefore = lists[index].front.last?.elapsedBefore else { continue }
             let kind = lists[index].kind
             let delay = budget > reserve(for: kind) ? kind.delay.lowerBound : kind.delay.upperBound
-            if elapsed - elapsedBefore >= delay { return kind }
+            if elapsed - elapsedBefore >= (isSaturated ? kind.saturatedDelay : delay) {
+                return kind
+            }
         }
         return nil
     }
@@ -67,7 +71,8 @@ struct BackgroundQueue: Sendable {
         }
     }
 
-    mutating func tick() {
+    mutating func tick(isSaturated: Bool) {
+        self.isSaturated = isSaturated
         elapsed += Self.tickMilliseconds
         budget += policy.wakesPerSecond * Int(Self.tickMilliseconds)
         budget = min(budget, 1_000 * policy.budgetMax)

@@ -19,6 +19,7 @@ extension ChangeFeed {
     struct BackgroundDriver: Sendable {
         let schedule: @Sendable (_ milliseconds: UInt64, _ job: @escaping Wake) -> Void
         let execute: @Sendable (@escaping Wake) -> Void
+        let isSaturated: @Sendable () -> Bool
         var hasTimer = false
         var hasJob = false
     }
@@ -32,11 +33,18 @@ extension ChangeFeed {
     ///
     /// - Parameter schedule: Runs a short job after a delay.
     /// - Parameter execute: Runs a job at low priority. The job calls the waiters directly.
+    /// - Parameter isSaturated: Returns whether requests are waiting for a thread.
     package func startBackground(
         schedule: @escaping @Sendable (_ milliseconds: UInt64, _ job: @escaping Wake) -> Void,
-        execute: @escaping @Sendable (@escaping Wake) -> Void
+        execute: @escaping @Sendable (@escaping Wake) -> Void,
+        isSaturated: @escaping @Sendable () -> Bool = { false }
     ) {
-        update { state, _ in state.driver = BackgroundDriver(schedule: schedule, execute: execute) }
+        let driver = BackgroundDriver(
+            schedule: schedule,
+            execute: execute,
+            isSaturated: isSaturated
+        )
+        update { state, _ in state.driver = driver }
     }
 
     /// Records that these users have presence changes to receive, which do not appear in any log.
@@ -87,10 +95,12 @@ extension ChangeFeed {
     func perform(_ effects: Effects) {
         if !effects.wakes.isEmpty { dispatch(effects.wakes) }
         effects.jobDriver?.execute { [weak self] in self?.wakeDueWaiters() }
-        effects.timerDriver?.schedule(BackgroundQueue.tickMilliseconds) { [weak self] in
+        guard let driver = effects.timerDriver else { return }
+        driver.schedule(BackgroundQueue.tickMilliseconds) { [weak self] in
+            let isSaturated = driver.isSaturated()
             self?.update { state, _ in
                 state.driver?.hasTimer = false
-                state.background.tick()
+                state.background.tick(isSaturated: isSaturated)
             }
         }
     }

@@ -9,6 +9,7 @@ import Testing
 /// A change feed whose timers and background jobs run only when the test requests it.
 private final class Fixture: Sendable {
     let feed: ChangeFeed
+    let isSaturated = Mutex(false)
     private let partition = PartitionID(1)
     private let timers = Mutex<[ChangeFeed.Wake]>([])
     private let jobs = Mutex<[ChangeFeed.Wake]>([])
@@ -21,7 +22,8 @@ private final class Fixture: Sendable {
         feed.publish([], partition: partition, applied: .zero)
         feed.startBackground(
             schedule: { [unowned self] _, job in timers.withLock { $0.append(job) } },
-            execute: { [unowned self] job in jobs.withLock { $0.append(job) } }
+            execute: { [unowned self] job in jobs.withLock { $0.append(job) } },
+            isSaturated: { [unowned self] in isSaturated.withLock { $0 } }
         )
     }
 
@@ -127,6 +129,22 @@ struct BackgroundQueueTests {
         fixture.perform(.typingStart, in: small)
         fixture.runJob()
         #expect(fixture.rooms.prefix(4) == [small, small, small, room])
+    }
+
+    @Test("A saturated node postpones a large room's changes", arguments: [true, false])
+    func saturation(recovers: Bool) {
+        let fixture = Fixture(wakesPerSecond: 0)
+        fixture.isSaturated.withLock { $0 = true }
+        fixture.wait(members: 50)
+        fixture.wait(members: 3, in: small)
+        fixture.perform(.typingStart)
+        fixture.advance(milliseconds: 40_000)
+        fixture.perform(.typingStart, in: small)
+        fixture.advance(milliseconds: 0)
+        #expect(fixture.rooms == [small, small, small])
+        fixture.isSaturated.withLock { $0 = !recovers }
+        fixture.advance(milliseconds: recovers ? 100 : 20_000)
+        #expect(fixture.causes.count == 53)
     }
 
     @Test("A receipt wakes its own reader at once on a busy node")

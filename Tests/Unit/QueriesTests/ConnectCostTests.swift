@@ -97,7 +97,7 @@ extension SyncWorld {
         apply([.deviceAdded(fact)], in: map.partition(of: device.userID))
     }
 
-    fileprivate func sendToDevice(_ device: Requester, from sender: UserID) -> ToDevicePosition {
+    func sendToDevice(_ device: Requester, from sender: UserID) -> ToDevicePosition {
         let sealed = seal("{}", .toDevice(device.userID, "m.key"), of: device.userID)
         let fact = ToDeviceSent(
             userID: device.userID,

@@ -65,6 +65,39 @@ struct WaitingTests {
         #expect(world.feed.statistics.waiters == 1)
     }
 
+    @Test("A saturated node delivers each to-device message once, without a pass for the deletion")
+    func saturatedToDevice() throws {
+        let world = SyncWorld()
+        let device = world.user(alice)
+        let node = FollowingNode(world)
+        let jobs = Jobs()
+        let waiter = SyncWaiter(
+            service: node.service,
+            execute: { job in jobs.waiting.withLock { $0.append(job) } },
+            isSaturated: { true },
+            schedule: { _, _ in {} }
+        )
+        var since = try world.sync(device).nextBatch
+        func poll(sendsMessage: Bool) throws -> (messages: Int?, usedPool: Bool) {
+            let body = Mutex<[UInt8]>([])
+            waiter.start(SyncRequest(requester: device, since: since, timeout: 30_000)) { result in
+                body.withLock { $0 = (try? result.get()) ?? [] }
+            }
+            let usedPool = jobs.waiting.withLock { !$0.isEmpty }
+            if sendsMessage { _ = world.sendToDevice(device, from: alice) }
+            node.advance()
+            jobs.runAll()
+            let response = try JSONDocument(parsing: body.withLock { $0 }).root
+            since = response.nextBatch
+            return (response.at("to_device", "events").map { Array($0.elements).count }, usedPool)
+        }
+        for _ in 0..<101 { _ = world.sendToDevice(device, from: alice) }
+        #expect(try poll(sendsMessage: false).messages == 100)
+        #expect(try poll(sendsMessage: false).messages == 1)
+        let last = try poll(sendsMessage: true)
+        #expect(last.messages == 1 && !last.usedPool)
+    }
+
     @Test("Costly push rules are not evaluated on the calling thread", arguments: [false, true])
     func costlyRules(isCostly: Bool) throws {
         let world = SyncWorld()

@@ -151,33 +151,37 @@ extension SyncFetch {
     /// The size limit of the to-device messages in one response. The last message may exceed it.
     static let messageBytesMax = 1 << 20
 
-    /// Returns the device's section of a sync, and the position of its last to-device message.
+    /// Returns the device's section of a sync, the position of its last to-device message, and
+    /// whether more messages may be pending.
     ///
     /// - Parameter messageOnlyRooms: The rooms without membership or device changes.
     func deviceSection(
         _ plan: SyncPlan?,
         _ messageOnlyRooms: Set<Int>,
         deferring deferred: Set<PartitionID>
-    ) throws -> (section: DeviceSection, last: StreamPosition) {
+    ) throws -> (section: DeviceSection, last: StreamPosition, hasMore: Bool) {
         var last = since?.toDevice ?? .zero
         // A device without keys may be about to publish them, and may already track other users'
         // keys.
         let deviceCounts = account.deviceCounts.value[sync.requester.deviceID] ?? DeviceCountsRow()
         var section = DeviceSection(deviceCounts)
-        guard let plan else { return (section, last) }
-        if deviceCounts.waiting > 0 { try addMessages(to: &section, &last) }
+        guard let plan else { return (section, last, false) }
+        var hasMore = false
+        if deviceCounts.waiting > 0 { hasMore = try addMessages(to: &section, &last) }
         // An initial sync needs no device list changes, because the client tracks no devices yet.
         if since != nil || sync.isReset {
             try addLists(plan, excluding: messageOnlyRooms, deferring: deferred, to: &section)
         }
-        return (section, last)
+        return (section, last, hasMore)
     }
 
+    /// Adds the to-device messages after `last`, and returns whether it reached a limit.
+    @discardableResult
     func addMessages(
         to section: inout DeviceSection,
         _ last: inout StreamPosition,
         limit: Int = Self.messagesMax
-    ) throws {
+    ) throws -> Bool {
         let known = last
         var delivered: [StreamPosition] = []
         var bytes = 0
@@ -205,6 +209,8 @@ extension SyncFetch {
             return true
         }
         view.service.toDeviceCleaner.remove(delivered, of: sync.requester)
+        return section.messages.count >= min(limit, Self.messagesMax)
+            || bytes >= Self.messageBytesMax
     }
 
     func addLists(

@@ -123,7 +123,7 @@ struct SyncPass: Sendable {
 
 /// The position of a device that has received everything. A request that resumes from it has
 /// nothing to receive until the change feed wakes it.
-struct CaughtUpPosition: Sendable {
+final class CaughtUpPosition: Sendable {
     /// The content of the response if the request times out without changes.
     enum Idle: Sendable {
         /// The device's key counts as last sent, and the parsed token.
@@ -137,6 +137,23 @@ struct CaughtUpPosition: Sendable {
     let filter: SharedFilter
     let subscription: FeedSubscription
     let serial: UInt64
+    /// Whether the device received to-device messages, which its next pass deletes.
+    let hasMessagesToDelete: Bool
+
+    /// Returns nil if there may be more to send even without new changes.
+    init?(
+        after response: SyncFetch.SyncResponse,
+        _ filter: SharedFilter,
+        _ listening: FeedListenResult
+    ) {
+        guard let idle = response.idle else { return nil }
+        self.idle = idle
+        self.filter = filter
+        next = response.next
+        subscription = listening.subscription
+        serial = listening.serial
+        hasMessagesToDelete = response.hasMessagesToDelete
+    }
 
     /// The parsed form of `next`, or nil for a sliding sync.
     var position: SincePosition? { if case .sync(_, let position) = idle { position } else { nil } }
@@ -379,15 +396,7 @@ extension ReadService {
                         serial: listening.serial,
                         possiblyStale: stalePartitions.subtracting(withheld),
                         caughtUp: missing.isEmpty && deferred.isEmpty
-                            ? response.idle.map {
-                                CaughtUpPosition(
-                                    next: response.next,
-                                    idle: $0,
-                                    filter: sync.filter,
-                                    subscription: listening.subscription,
-                                    serial: listening.serial
-                                )
-                            } : nil
+                            ? CaughtUpPosition(after: response, sync.filter, listening) : nil
                     )
                 )
             } catch let failure as PartitionDeferred {

@@ -104,6 +104,8 @@ struct SyncFetch {
         let next: String
         /// Nil if there may be more to send even without new changes.
         let idle: CaughtUpPosition.Idle?
+        /// See `CaughtUpPosition.hasMessagesToDelete`.
+        var hasMessagesToDelete = false
     }
 
     func compose(deferring deferred: Set<PartitionID>) throws -> SyncResponse {
@@ -114,7 +116,7 @@ struct SyncFetch {
             // The client has newer memberships than this node, so the response is empty and the
             // token is unchanged.
             var body = SyncBody(now: service.now(), reserving: 256)
-            let (device, _) = try deviceSection(nil, [], deferring: deferred)
+            let device = try deviceSection(nil, [], deferring: deferred).section
             return SyncResponse(
                 isEmpty: true,
                 body: body.finish(nextBatch: since.text, device),
@@ -166,7 +168,7 @@ struct SyncFetch {
                 body.addKnocked(knocked)
             }
         }
-        let (device, last) = try deviceSection(plan, messageOnlyRooms, deferring: deferred)
+        let (device, last, hasMore) = try deviceSection(plan, messageOnlyRooms, deferring: deferred)
         var next = plan.next
         next.toDevice = last
         next.issuedAt = service.now()
@@ -176,8 +178,8 @@ struct SyncFetch {
             isEmpty: body.isEmpty && device.isEmpty,
             body: body.finish(nextBatch: text, device),
             next: text,
-            // The next pass deletes the delivered to-device messages, and more may be pending.
-            idle: device.messages.isEmpty ? .sync(device.counts, SincePosition(next)) : nil
+            idle: hasMore ? nil : .sync(device.counts, SincePosition(next)),
+            hasMessagesToDelete: !device.messages.isEmpty
         )
     }
 

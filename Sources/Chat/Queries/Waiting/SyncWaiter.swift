@@ -47,6 +47,7 @@ package final class SyncWaiter: Sendable {
     private let fairQueue: FairQueue
     /// The queue in front of the bulk lane, in which each user has at most one job.
     private let catchUpQueue: FairQueue?
+    private let isSaturated: @Sendable () -> Bool
     private let schedule: Schedule
     private let limits: Limits
     private struct Table: Sendable {
@@ -89,6 +90,7 @@ package final class SyncWaiter: Sendable {
     ///
     /// - Parameter executeAll: A batch form of `execute`.
     /// - Parameter executeInLane: Runs the jobs that yield to messages, or nil if there are no lanes.
+    /// - Parameter isSaturated: Returns whether requests are waiting for a thread of the pool.
     /// - Parameter cpuTime: Returns the CPU time of the calling thread in nanoseconds.
     /// - Parameter onWorkDone: Receives the time that each pass took for a user.
     package init(
@@ -97,6 +99,7 @@ package final class SyncWaiter: Sendable {
         execute: @escaping ReadService.Execute,
         executeAll: ReadService.ExecuteAll? = nil,
         executeInLane: ExecuteInLane? = nil,
+        isSaturated: @escaping @Sendable () -> Bool = { false },
         schedule: @escaping Schedule,
         cpuTime: (@Sendable () -> UInt64)? = nil,
         onWorkDone: @escaping @Sendable (_ user: UserID, _ nanoseconds: UInt64) -> Void = { _, _ in
@@ -111,6 +114,7 @@ package final class SyncWaiter: Sendable {
                 .init(threadTime: cpuTime) { onWorkDone(UserID(trusted: $0.raw), $1) }
             }
         )
+        self.isSaturated = isSaturated
         self.schedule = schedule
         catchUpQueue = executeInLane.map { execute in FairQueue(on: { execute(.bulk, $0) }) }
         let devicesMax = service.settings.caches.entries(for: .lastResponses, bytesEach: 1_024)
@@ -119,7 +123,8 @@ package final class SyncWaiter: Sendable {
             schedule: { _ = schedule($0, $1) },
             execute: { job in
                 if let executeInLane { executeInLane(.background, job) } else { execute(job) }
-            }
+            },
+            isSaturated: isSaturated
         )
     }
 
@@ -154,7 +159,10 @@ package final class SyncWaiter: Sendable {
         case .wait: break
         case .begin: execute(for: poll) { self.begin(poll) }
         case .syncPass(let sync):
-            if !peek(poll, sync) { execute(for: poll) { self.syncPass(poll, sync) } }
+            // A peek would overtake the polls that are waiting for a thread.
+            if isSaturated() || !peek(poll, sync) {
+                execute(for: poll) { self.syncPass(poll, sync) }
+            }
         }
         return SyncTicket(poll: poll)
     }
@@ -197,9 +205,10 @@ package final class SyncWaiter: Sendable {
     }
 
     /// Resumes a poll. A client that continues from a caught-up position and has missed nothing
-    /// waits without a pass.
+    /// waits without a pass. A saturated node leaves delivered to-device messages to a later pass.
     private func resume(_ poll: Poll, _ lastResponse: LastResponse) -> Next {
         guard let caughtUp = lastResponse.caughtUp,
+            !caughtUp.hasMessagesToDelete || isSaturated(),
             let sync = service.prepare(poll.request, after: caughtUp)
         else {
             return .begin
