@@ -9,13 +9,25 @@ import Synchronization
 /// A cache of the account data that every sync needs: room memberships, notification preferences
 /// and device key counts. Each part is valid until the change feed reports a change to it.
 final class AccountCache: Sendable {
-    struct Account: Sendable {
+    final class Account: Sendable {
         let rooms: ValueAtIndex<RoomMemberships>
         let cachedPreferences: ValueAtIndex<NotificationPreferences>
         /// The users whose keys must be queried again, each with the log index of the change.
         let keyChanges: ValueAtIndex<[UserID: LogIndex]>
         /// The key and message counts of the devices that have synced since the counts changed.
         let deviceCounts: ValueAtIndex<[DeviceID: DeviceCountsRow]>
+
+        init(
+            rooms: ValueAtIndex<RoomMemberships>,
+            cachedPreferences: ValueAtIndex<NotificationPreferences>,
+            keyChanges: ValueAtIndex<[UserID: LogIndex]>,
+            deviceCounts: ValueAtIndex<[DeviceID: DeviceCountsRow]>
+        ) {
+            self.rooms = rooms
+            self.cachedPreferences = cachedPreferences
+            self.keyChanges = keyChanges
+            self.deviceCounts = deviceCounts
+        }
 
         /// The user's room memberships, sorted by partition.
         var memberships: [RoomMembership] { rooms.value.all }

@@ -62,10 +62,13 @@ package final class SyncWaiter: Sendable {
         }
 
         mutating func keep(_ lastResponse: LastResponse, at key: SyncConnectionID) {
-            var known = (devices.find(key.device) ?? []).filter { $0.name != key.connection }
-            if known.count >= Connection.perDeviceMax { known.removeFirst() }
-            known.append(Connection(name: key.connection, lastResponse: lastResponse))
-            devices.keep(known, key.device)
+            let connection = Connection(name: key.connection, lastResponse: lastResponse)
+            let changed: Void? = devices.change(key.device) { known in
+                known.removeAll { $0.name == connection.name }
+                if known.count >= Connection.perDeviceMax { known.removeFirst() }
+                known.append(connection)
+            }
+            if changed == nil { devices.keep([connection], key.device) }
         }
     }
 
@@ -543,9 +546,9 @@ package final class SyncWaiter: Sendable {
         let user = poll.userID
         table.withLock { table in
             if let lastResponse { table.keep(lastResponse, at: poll.request.connectionID) }
-            guard let key = table.polls[user]?.firstIndex(where: { $0 === poll }) else { return }
-            table.polls[user]!.remove(at: key)
-            if table.polls[user]!.isEmpty { table.polls[user] = nil }
+            guard let index = table.polls.index(forKey: user) else { return }
+            table.polls.values[index].removeAll { $0 === poll }
+            if table.polls.values[index].isEmpty { table.polls.remove(at: index) }
         }
         return respond
     }
