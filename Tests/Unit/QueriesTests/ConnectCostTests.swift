@@ -85,7 +85,7 @@ struct ConnectCostTests {
 }
 
 extension SyncWorld {
-    fileprivate func addDevice(_ device: Requester) {
+    func addDevice(_ device: Requester) {
         let fact = DeviceAdded(
             userID: device.userID,
             deviceID: device.deviceID,

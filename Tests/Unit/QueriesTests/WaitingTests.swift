@@ -69,6 +69,7 @@ struct WaitingTests {
     func saturatedToDevice() throws {
         let world = SyncWorld()
         let device = world.user(alice)
+        world.addDevice(device)
         let node = FollowingNode(world)
         let jobs = Jobs()
         let waiter = SyncWaiter(
