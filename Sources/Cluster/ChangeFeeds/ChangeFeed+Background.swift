@@ -66,8 +66,8 @@ extension ChangeFeed {
         update { state, woken in
             let id = waiter.subscription.id
             guard let offset = state.offset(of: waiter) else { return true }
-            let seen = state.subscriptions[id]!.waiters[offset].seen
-            guard state.hasBackgroundChange(for: id, after: seen) else { return false }
+            let waiting = state.subscriptions[id]!.waiters[offset]
+            guard state.hasBackgroundChange(for: waiting, of: id) else { return false }
             let wake = state.removeWaiter(at: offset, of: id).wake
             woken.append { wake(.timeout) }
             return true
@@ -115,7 +115,8 @@ extension ChangeFeed {
                 let before = wakes.count
                 guard before < Self.wakesPerJob, let kind = state.background.dueClass else { break }
                 let (id, serial) = state.background.removeFirst(of: kind)
-                state.wake(id, for: serial, .background, &wakes)
+                let scope: FeedScope = kind == .presence ? .all : .rooms
+                state.wake(id, for: serial, in: scope, .background, &wakes)
                 if kind != .conversation { state.background.charge(wakes: wakes.count - before) }
             }
             return wakes
@@ -134,9 +135,11 @@ extension ChangeFeed.State {
         background.append(kind, serial: serial, subscribers: subscribers)
     }
 
-    func hasBackgroundChange(for id: Int, after seen: UInt64) -> Bool {
-        subscriptions[id]!.presenceSerial > seen
-            || subscriptions[id]!.rooms.contains { slots[$0].backgroundSerial > seen }
+    func hasBackgroundChange(for waiter: ChangeFeed.Waiter, of id: Int) -> Bool {
+        waiter.isWoken(by: subscriptions[id]!.presenceSerial, in: .all)
+            || subscriptions[id]!.rooms.contains {
+                waiter.isWoken(by: slots[$0].backgroundSerial, in: .rooms)
+            }
     }
 
     /// Returns the effects of a change. At most one timer and one job are outstanding.

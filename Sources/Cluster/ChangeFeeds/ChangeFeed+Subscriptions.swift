@@ -81,7 +81,7 @@ extension ChangeFeed {
         var lastQuery: (rooms: [RoomID], slots: [Int]) = ([], [])
         /// The serial number of the last change that ends a wait: an urgent change, or a background
         /// change that has left the queue.
-        var dueSerial: UInt64 = 0
+        var dueSerials = ScopeSerials()
         var presenceSerial: UInt64 = 0
         var account: AccountFloors
         var lastUsed: WallTime
@@ -93,7 +93,12 @@ extension ChangeFeed {
         let serial: UInt64
         /// The serial number of the last change that the request has read.
         let seen: UInt64
+        let scope: FeedScope
         let wake: @Sendable (FeedWakeCause) -> Void
+
+        func isWoken(by change: UInt64, in scope: FeedScope) -> Bool {
+            seen < change && scope <= self.scope
+        }
     }
 
     /// Finds or creates the user's subscription. The feed tracks every change for the user from
@@ -142,18 +147,19 @@ extension ChangeFeed {
     package func wait(
         _ subscription: FeedSubscription,
         after serial: UInt64,
+        scope: FeedScope = .all,
         now: WallTime,
         _ wake: @escaping @Sendable (FeedWakeCause) -> Void
     ) -> FeedWaiter? {
         state.withLock { state in
             guard state.isAlive(subscription),
-                state.subscriptions[subscription.id]!.dueSerial <= serial
+                state.subscriptions[subscription.id]!.dueSerials[scope] <= serial
             else { return nil }
             state.waiterSerial += 1
             state.waiterCount += 1
             state.subscriptions[subscription.id]!.lastUsed = now
             state.subscriptions[subscription.id]!.waiters.append(
-                Waiter(serial: state.waiterSerial, seen: serial, wake: wake)
+                Waiter(serial: state.waiterSerial, seen: serial, scope: scope, wake: wake)
             )
             return FeedWaiter(subscription: subscription, serial: state.waiterSerial)
         }

@@ -159,7 +159,8 @@ package final class ChangeFeed: Sendable {
                 lastEvent: max(floor, slot.lastEvent.index),
                 lastRedaction: max(floor, slot.lastRedaction),
                 lastReceipt: max(floor, slot.lastReceipt),
-                lastDeviceList: max(floor, slot.lastDeviceList)
+                lastDeviceList: max(floor, slot.lastDeviceList),
+                lastRecipients: max(floor, slot.lastRecipients)
             )
         }
     }
@@ -202,6 +203,8 @@ package struct RoomChangeIndexes: Sendable, Equatable {
     package let lastReceipt: LogIndex
     /// The index after which no member's device list has changed.
     package let lastDeviceList: LogIndex
+    /// The index after which there is no member event and no `m.room.encryption` event.
+    package let lastRecipients: LogIndex
 }
 
 /// The change feed's classification of a room's activity since a log index.
@@ -244,6 +247,7 @@ extension ChangeFeed {
         var lastReceipt = LogIndex.zero
         var lastRedaction = LogIndex.zero
         var lastDeviceList = LogIndex.zero
+        var lastRecipients = LogIndex.zero
         /// The serial number of the last change of typing or receipts.
         var backgroundSerial: UInt64 = 0
         /// The digest of the room ID, by which a sync token refers to the room's typing state.
@@ -343,7 +347,7 @@ extension ChangeFeed {
                     slots[slot].previousEvent = slots[slot].lastEvent
                     slots[slot].lastEvent = position
                 }
-                notify(slot, &woken)
+                notify(slot, in: .rooms, &woken)
             case .redaction(let roomID, let index):
                 let slot = slot(roomID)
                 slots[slot].lastRedaction = max(slots[slot].lastRedaction, index)
@@ -351,13 +355,18 @@ extension ChangeFeed {
                 let slot = slot(roomID)
                 slots[slot].lastDeviceList = max(slots[slot].lastDeviceList, index)
                 slots[slot].lastReceipt = max(slots[slot].lastReceipt, index)
-                notify(slot, &woken)
+                notify(slot, in: .account, &woken)
+            case .recipients(let roomID, let index):
+                let slot = slot(roomID)
+                slots[slot].lastRecipients = max(slots[slot].lastRecipients, index)
+                notify(slot, in: .account, &woken)
             case .receipts(let roomID, let index, let readers):
                 let slot = slot(roomID)
                 slots[slot].lastReceipt = max(slots[slot].lastReceipt, index)
                 // A receipt clears the unread count on the reader's other devices.
                 for reader in readers {
-                    if let id = subscriptionIDs[reader] { notify(subscription: id, &woken) }
+                    guard let id = subscriptionIDs[reader] else { continue }
+                    notify(subscription: id, in: .rooms, &woken)
                 }
                 enqueue(.receipt, in: slot)
             case .membership(let userID, let roomID, let membership):
@@ -406,35 +415,42 @@ extension ChangeFeed {
             }
         }
 
-        mutating func notify(_ slot: Int, _ woken: inout [Wake]) {
-            for id in slots[slot].subscribers { notify(subscription: id, &woken) }
+        mutating func notify(_ slot: Int, in scope: FeedScope, _ woken: inout [Wake]) {
+            for id in slots[slot].subscribers { notify(subscription: id, in: scope, &woken) }
         }
 
-        mutating func notify(subscription id: Int, _ woken: inout [Wake]) {
+        mutating func notify(
+            subscription id: Int,
+            in scope: FeedScope = .account,
+            _ woken: inout [Wake]
+        ) {
             #if PLANTED_BUGS
             if PlantedBug.queuedPollNotWoken.isActive,
-                let seen = subscriptions[id]?.waiters.first?.seen,
-                hasBackgroundChange(for: id, after: seen)
+                let waiter = subscriptions[id]?.waiters.first,
+                hasBackgroundChange(for: waiter, of: id)
             {
                 return
             }
             #endif
             serial += 1
-            wake(id, for: serial, .urgent, &woken)
+            wake(id, for: serial, in: scope, .urgent, &woken)
         }
 
         /// Wakes the subscription's waiters that have not seen the change with the given serial number.
+        ///
+        /// - Parameter scope: The narrowest scope that includes the change.
         mutating func wake(
             _ id: Int,
             for change: UInt64,
+            in scope: FeedScope,
             _ cause: FeedWakeCause,
             _ woken: inout [Wake]
         ) {
-            guard let due = subscriptions[id]?.dueSerial, due < change else { return }
-            subscriptions[id]!.dueSerial = change
+            guard let due = subscriptions[id]?.dueSerials[scope], due < change else { return }
+            subscriptions[id]!.dueSerials.record(change, in: scope)
             var offset = 0
             while offset < subscriptions[id]!.waiters.count {
-                if subscriptions[id]!.waiters[offset].seen < change {
+                if subscriptions[id]!.waiters[offset].isWoken(by: change, in: scope) {
                     let wake = removeWaiter(at: offset, of: id).wake
                     woken.append { wake(cause) }
                 } else {

@@ -41,8 +41,13 @@ private final class Fixture: Sendable {
         return listening
     }
 
-    func wait(_ listening: FeedListenResult, in room: RoomID = room) -> FeedWaiter? {
-        feed.wait(listening.subscription, after: listening.serial, now: 0) { [unowned self] cause in
+    func wait(
+        _ listening: FeedListenResult,
+        in room: RoomID = room,
+        scope: FeedScope = .all
+    ) -> FeedWaiter? {
+        feed.wait(listening.subscription, after: listening.serial, scope: scope, now: 0) {
+            [unowned self] cause in
             wakes.withLock { $0.append((room, cause)) }
         }
     }
@@ -60,6 +65,9 @@ private final class Fixture: Sendable {
         case .message: publish(.room(roomID: room, position: StreamPosition(index, 0)))
         case .receipt: publish(.receipts(roomID: room, index: index, readers: ["@other:t"]))
         case .ownReceipt: publish(.receipts(roomID: room, index: index, readers: [member(0)]))
+        case .join: publish(.recipients(roomID: room, index: index))
+        case .newDevice: publish(.deviceLists(roomID: room, index: index))
+        case .toDevice: publish(.user(userID: member(0), .deviceCounts))
         case .typingStart: feed.setTyping(roomID: room, userID: "@other:t", until: 1, now: 0)
         case .typingEnd: feed.setTyping(roomID: room, userID: "@other:t", until: nil, now: 0)
         case .presence: feed.notify([member(0, of: room)])
@@ -84,7 +92,10 @@ private let small: RoomID = "!small:t"
 /// Tests of the order, delays and budget of wake-ups for typing, receipts and presence.
 @Suite("Background wake-ups")
 struct BackgroundQueueTests {
-    enum Action { case message, receipt, ownReceipt, typingStart, typingEnd, presence }
+    enum Action {
+        case message, receipt, ownReceipt, typingStart, typingEnd, presence, join, newDevice,
+            toDevice
+    }
 
     private static let delays: [(Action, Int, Int, Int)] = [
         (.typingStart, 20, 0, 0), (.typingStart, 21, 0, 2_000), (.typingStart, 101, 0, 4_000),
@@ -103,6 +114,25 @@ struct BackgroundQueueTests {
             #expect(fixture.causes.isEmpty)
             fixture.advance(milliseconds: min(delay, 100))
             #expect(fixture.causes == Array(repeating: .background, count: members))
+        }
+    }
+
+    private static let narrowestScopes: [(Action, FeedScope)] = [
+        (.join, .account), (.newDevice, .account), (.toDevice, .account), (.message, .rooms),
+        (.receipt, .rooms), (.ownReceipt, .rooms), (.typingStart, .rooms), (.presence, .all),
+    ]
+
+    @Test("A change ends only the waits whose scope includes it", arguments: narrowestScopes)
+    func scopes(action: Action, narrowest: FeedScope) throws {
+        for scope in [FeedScope.account, .rooms, .all] {
+            let (fixture, isIncluded) = (Fixture(), narrowest <= scope)
+            let listening = fixture.listen()
+            let waiter = try #require(fixture.wait(listening, scope: scope))
+            fixture.perform(action)
+            fixture.advance(milliseconds: 60_000)
+            #expect(fixture.causes.count == (isIncluded ? 1 : 0))
+            #expect(fixture.feed.wakeIfChanged(waiter) == isIncluded)
+            #expect((fixture.wait(listening, scope: scope) == nil) == isIncluded)
         }
     }
 

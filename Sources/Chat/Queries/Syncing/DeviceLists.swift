@@ -222,9 +222,7 @@ extension SyncFetch {
         var lists = DeviceLists()
         for room in plan.rooms where !messageOnlyRooms.contains(room.roomMembership) {
             let entry = account.memberships[room.roomMembership]
-            guard !deferred.contains(entry.partition),
-                let rows = try view.rows(of: entry.roomID)
-            else { continue }
+            guard !deferred.contains(entry.partition) else { continue }
             switch room.section {
             case .join(let since, let until):
                 // A forged token can cause the log entry with the user's leave to be deferred.
@@ -234,6 +232,12 @@ extension SyncFetch {
                     in: entry.partition,
                     asOf: until
                 )
+                if view.usesRoomTails, let since, let changes,
+                    max(changes.lastDeviceList, changes.lastRecipients) <= since
+                {
+                    continue
+                }
+                guard let rows = try view.rows(of: entry.roomID) else { continue }
                 try lists.note(
                     rows,
                     since: since,
@@ -241,6 +245,7 @@ extension SyncFetch {
                     lastKeyChange: changes?.lastDeviceList
                 )
             case .leave(.some, let last) where entry.previous == .join:
+                guard let rows = try view.rows(of: entry.roomID) else { continue }
                 try lists.noteLeft(rows, at: StreamPosition(last))
             default: break
             }

@@ -1,3 +1,4 @@
+import ChangeFeeds
 package import MatrixModel
 import Primitives
 package import Sync
@@ -14,6 +15,13 @@ package final class SlidingRequest: Sendable {
     package init(_ parameters: SlidingSyncParameters, isCacheable: Bool = true) {
         self.parameters = parameters
         self.isCacheable = isCacheable
+    }
+
+    /// The changes that can produce a response. Sliding sync has no presence, and a connection for
+    /// encryption requests no rooms.
+    var feedScope: FeedScope {
+        parameters.lists.isEmpty && parameters.subscriptions.isEmpty && parameters.typing == nil
+            ? .account : .rooms
     }
 }
 

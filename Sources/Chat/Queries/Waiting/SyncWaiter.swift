@@ -472,6 +472,7 @@ package final class SyncWaiter: Sendable {
         let waiter = service.feed.wait(
             subscription,
             after: serial,
+            scope: sync.sliding?.feedScope ?? .all,
             now: service.now()
         ) { [self, sync = sync.afterWait] cause in
             poll.wakeCause = cause

@@ -14,6 +14,9 @@ package enum Change: Sendable, Hashable {
     case receipts(roomID: RoomID, index: LogIndex, readers: [UserID])
     /// The devices or device keys of room members changed.
     case deviceLists(roomID: RoomID, index: LogIndex)
+    /// The room has a new member event or `m.room.encryption` event, so clients may have to encrypt
+    /// for different users.
+    case recipients(roomID: RoomID, index: LogIndex)
     case membership(userID: UserID, roomID: RoomID, membership: String)
     case user(userID: UserID, AccountPart)
     /// The given number of to-device messages were dropped to make room for newer ones.
@@ -68,7 +71,8 @@ extension Change {
         case .role, .initialOwner, .initialOwnersReplaced, .ipRules, .pendingIPRuleChange,
             .accessReplaced, .policy, .policiesReplaced:
             true
-        case .room, .redaction, .receipts, .deviceLists, .membership, .user, .messagesDropped,
+        case .room, .redaction, .receipts, .deviceLists, .recipients, .membership, .user,
+            .messagesDropped,
             .groups, .linkedRoom,
             .tokensRevoked, .profile, .deactivated, .locked, .outbox, .delayedEvent, .integrations,
             .deliveryCursor, .keyBlock, .keysDestroyed, .media, .partitionReplaced:

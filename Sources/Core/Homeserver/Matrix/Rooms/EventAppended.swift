@@ -71,6 +71,9 @@ package struct EventAppended: FactPayload {
                 rows.putBlind(rows.keys.pendingMember(room.number, position), BareRow(member.raw))
             }
         }
+        if event.type == "m.room.member" || event.type == "m.room.encryption" {
+            rows.notify(.recipients(roomID: roomID, index: position.index))
+        }
         try rows.updateLinkedMembers(of: roomID, after: event)
         rows.put(key, StateRow(position: position, event: event))
         rows.putBlind(
