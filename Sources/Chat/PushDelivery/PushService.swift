@@ -228,6 +228,7 @@ package final class PushService: @unchecked Sendable {
         var session =
             before ?? Session(partition: readService.map.partition(of: user), reader: reader)
         session.reader = reader
+        session.badge = BadgeCounter()
         let hasMissedChanges = session.hasMissedChanges
         session.hasMissedChanges = false
         if hasMissedChanges { session.rooms = [] }
@@ -305,7 +306,6 @@ package final class PushService: @unchecked Sendable {
         case .locked(let user): for id in pushers(of: user) { pump(user, id) }
         case .user(let user, .pushSettings):
             guard sessions[user] != nil else { return }
-            sessions[user]?.counts = [:]
             for id in pushers(of: user) where sessions[user]?.pushers[id]?.queued.isEmpty == false {
                 sessions[user]?.pushers[id]?.badgeMayBeStale = true
                 sessions[user]?.pushers[id]?.badgeMayRise = true
@@ -314,12 +314,13 @@ package final class PushService: @unchecked Sendable {
         case .membership(let user, let room, let membership):
             guard sessions[user] != nil else { return }
             if membership == "invite" { invited[room, default: []].insert(user) }
-            sessions[user]?.counts[room] = nil
             lowerBadge(of: user)
             // The room's and the account's partitions report the change independently, so the
             // room's state is checked.
             do {
-                if try readService.localView().isMember(user, of: room) {
+                let isJoined = try readService.localView().isMember(user, of: room)
+                sessions[user]?.badge.invalidateMembership(in: room, isJoined: isJoined)
+                if isJoined {
                     sessions[user]?.rooms.insert(room)
                     members[room, default: []].insert(user)
                 } else {
@@ -332,7 +333,7 @@ package final class PushService: @unchecked Sendable {
             }
         case .redaction(let room, _):
             for user in members[room] ?? [] {
-                sessions[user]?.counts[room] = nil
+                sessions[user]?.badge.invalidate(room)
                 lowerBadge(of: user)
             }
         case .keysDestroyed:
@@ -340,12 +341,11 @@ package final class PushService: @unchecked Sendable {
             // of their devices would receive a request.
             let users = sessions.filter { $0.value.pushers.values.contains { ($0.badge ?? 0) > 0 } }
             for user in users.keys {
-                sessions[user]?.counts = [:]
+                sessions[user]?.badge = BadgeCounter()
                 lowerBadge(of: user)
             }
         case .partitionReplaced:
             for user in Array(sessions.keys) {
-                sessions[user]?.counts = [:]
                 sessions[user]?.hasMissedChanges = true
                 lowerBadge(of: user)
                 load(user)
@@ -363,7 +363,7 @@ package final class PushService: @unchecked Sendable {
         let present = members[room] ?? []
         var waiting = present.union(invited.removeValue(forKey: room) ?? [])
         guard !waiting.isEmpty else { return }
-        for user in present { sessions[user]?.counts[room] = nil }
+        for user in present { sessions[user]?.badge.invalidate(room) }
         let readers = waiting.compactMap { user -> PushUser? in
             guard let session = sessions[user], session.reader.hasDefaultRules,
                 session.backlog.isEmpty, throttled[user] != true
@@ -436,35 +436,19 @@ package final class PushService: @unchecked Sendable {
 
     /// Handles a user reading a room, after which the badge on their other devices may be too high.
     private func read(_ room: RoomID, by user: UserID) {
-        sessions[user]?.counts[room] = nil
+        sessions[user]?.badge.invalidate(room)
         for id in pushers(of: user) {
             sessions[user]?.pushers[id]?.badgeMayBeStale = true
             pump(user, id)
         }
     }
 
-    /// Returns the badge count: the number of rooms with unread notifications, plus invitations.
-    private func badge(
-        of user: UserID,
-        with notification: PushNotification?,
-        _ view: ReadView
-    ) -> Int {
-        guard let session = sessions[user] else { return 0 }
-        var counts = session.counts
-        for room in session.rooms where counts[room] == nil {
-            // A room that cannot be read has no count, so the next badge tries again.
-            counts[room] = try? view.unreadCount(of: session.reader, in: room)
-        }
-        sessions[user]?.counts = counts
-        let unread = session.rooms.count { counts[$0] ?? 0 > 0 }
-        return unread + ((try? view.invitationCount(of: session.reader, with: notification)) ?? 0)
-    }
-
     // MARK: Delivery
 
     private func pump(_ user: UserID, _ id: PusherID) {
         guard !isStopped, throttled[user] == nil, let reader = sessions[user]?.reader,
-            var pusher = sessions[user]?.pushers[id], !pusher.isBusy
+            var pusher = sessions[user]?.pushers[id], !pusher.isBusy,
+            !pusher.pending.isEmpty || pusher.badgeMayBeStale
         else { return }
         let begun = threadNanoseconds()
         defer { charge(user, since: begun) }
@@ -480,7 +464,9 @@ package final class PushService: @unchecked Sendable {
         }
         defer { sessions[user]?.pushers[id] = pusher }
         guard notification != nil || pusher.badgeMayBeStale else { return }
-        let badge = badge(of: user, with: notification, view)
+        let rooms = sessions[user]?.rooms ?? []
+        let badge =
+            sessions[user]?.badge.count(for: reader, in: rooms, with: notification, view) ?? 0
         let isNeeded = notification != nil || pusher.needsUpdate(to: badge)
         pusher.badgeMayBeStale = false
         pusher.badgeMayRise = false

@@ -18,8 +18,7 @@ extension PushService {
         let partition: PartitionID
         var reader: PushUser
         var rooms: Set<RoomID> = []
-        /// The unread count of each room that has been counted.
-        var counts: [RoomID: Int] = [:]
+        var badge = BadgeCounter()
         var pushers: [PusherID: Pusher] = [:]
         var backlog: [BacklogEntry] = []
         /// The CPU time for which the user has not been throttled yet.

@@ -1,3 +1,4 @@
+import ChangeFeeds
 package import Homeserver
 package import MatrixModel
 import MatrixRules
@@ -126,9 +127,7 @@ extension ReadView {
         guard let rows = try rows(of: roomID), let event = try rows.event(at: position) else {
             return nil
         }
-        return (
-            event.sender, try readers.compactMap { try notification(of: event, in: rows, to: $0) }
-        )
+        return (event.sender, try notifications(of: event, in: rows, to: readers))
     }
 
     func notification(
@@ -136,18 +135,27 @@ extension ReadView {
         in rows: RoomRows,
         to reader: PushUser
     ) throws -> PushNotification? {
-        guard event.redactedBy == nil, event.sender != reader.userID,
-            !reader.preferences.ignored.contains(event.sender),
-            let head = try rows.reader.head(rows.room),
+        try notifications(of: event, in: rows, to: [reader]).first
+    }
+
+    private func notifications(
+        of event: RenderedEvent,
+        in rows: RoomRows,
+        to readers: [PushUser]
+    ) throws -> [PushNotification] {
+        let readers = readers.filter {
+            event.sender != $0.userID && !$0.preferences.ignored.contains(event.sender)
+        }
+        guard event.redactedBy == nil, !readers.isEmpty, let head = try rows.reader.head(rows.room),
             let parsed = service.caches.unread.events.parsed(event, in: rows)
-        else { return nil }
-        let outcome = reader.preferences.rules.evaluate(
-            parsed,
-            in: try service.caches.unread.room(rows, head).push,
-            for: try rows.recipient(reader.userID, reader.preferences)
-        )
-        return outcome.notifies
-            ? PushNotification(event, outcome, to: reader.userID, in: rows) : nil
+        else { return [] }
+        let room = try service.caches.unread.room(rows, head).push
+        return try readers.compactMap { reader in
+            let recipient = try rows.recipient(reader.userID, reader.preferences)
+            let outcome = reader.preferences.rules.evaluate(parsed, in: room, for: recipient)
+            return outcome.notifies
+                ? PushNotification(event, outcome, to: reader.userID, in: rows) : nil
+        }
     }
 
     /// Returns the unread notifications that have not yet been sent to one of the user's pushers,
@@ -169,12 +177,12 @@ extension ReadView {
             var (left, oldCount) = (min(settings.pageRowsMax, 1_000), 0)
             try rows.timeline(from: floor, to: end(of: rows), reverse: true) { scanned in
                 left -= 1
-                let event = try scanned.render()
                 guard left > 0 else { return false }
+                let timestamp = try scanned.header?.timestamp ?? scanned.render().timestamp
                 // A bridge can backdate events, so newer events may precede an old one.
-                oldCount = event.timestamp < time ? oldCount + 1 : 0
+                oldCount = timestamp < time ? oldCount + 1 : 0
                 if oldCount > 0 { return oldCount <= RoomRows.backdatedRunMax }
-                if let notification = try notification(of: event, in: rows, to: reader),
+                if let notification = try notification(of: scanned.render(), in: rows, to: reader),
                     try isUnread(notification, by: reader)
                 {
                     found.append(notification)
@@ -200,11 +208,12 @@ extension ReadView {
                 && membershipRow.membership == Membership.invite.name
         }
         guard !reader.preferences.ignored.contains(notification.sender),
-            try isMember(reader.userID, of: notification.roomID),
+            // Counting also checks the membership and finds the events that the user has sent.
+            try unread(of: reader, in: notification.roomID) != nil,
             let rows = try rows(of: notification.roomID),
             let event = try rows.event(at: notification.position), event.redactedBy == nil
         else { return false }
-        return try !readPositions(of: reader, in: rows).hasRead(
+        return try !service.caches.unread.readPositions(of: reader.userID, in: rows).hasRead(
             notification.position.raw,
             thread: notification.thread
         )
@@ -249,7 +258,24 @@ extension ReadView {
         return known + 1
     }
 
+    /// Returns nil unless `reader` is joined.
     private func unread(of reader: PushUser, in roomID: RoomID) throws -> UnreadCounts? {
+        let (unread, partition) = (service.caches.unread, service.map.partition(of: roomID))
+        if !store.withheld.contains(partition),
+            let changes = service.feed.changeIndexes(
+                of: roomID,
+                in: partition,
+                asOf: applied(partition)
+            ),
+            let counts = unread.cachedCounts(
+                for: reader.userID,
+                reader.preferences,
+                in: roomID,
+                lastChange: max(changes.lastEvent, changes.lastReceipt)
+            )
+        {
+            return counts
+        }
         guard let rows = try rows(of: roomID), let head = try rows.reader.head(rows.room),
             let own = try rows.reader.state(
                 "m.room.member",
@@ -258,7 +284,6 @@ extension ReadView {
             ),
             Membership(ofContent: own.event.clear[...]) == .join
         else { return nil }
-        let unread = service.caches.unread
         return try unread.count(
             for: reader.userID,
             reader.preferences,

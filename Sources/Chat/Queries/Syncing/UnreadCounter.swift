@@ -225,6 +225,20 @@ final class UnreadCounter: Sendable {
         return try count(for: userID, request.preferences, member, source, continuing: known)
     }
 
+    /// Returns a joined user's cached counts if they include the room's last change. It reads no rows.
+    func cachedCounts(
+        for userID: UserID,
+        _ preferences: AccountCache.NotificationPreferences,
+        in roomID: RoomID,
+        lastChange: LogIndex
+    ) -> UnreadCounts? {
+        let key = Key(userID: userID, roomID: roomID)
+        guard let entry = entries.withLock(of: key, { $0.find(key) }), entry.member.isJoined,
+            entry.preferences == preferences.version, entry.end >= .after(lastChange)
+        else { return nil }
+        return entry.counted.counts
+    }
+
     /// The inputs of a count that do not depend on the user.
     private struct Source {
         let rows: RoomRows
