@@ -31,6 +31,8 @@ package enum KeyDerivationLabel: String, CaseIterable, Sendable {
     case thumbnail = "warbler/thumbnail/1"
     /// The key that hashes the tokens of one sender in one room for the search index.
     case searchIndex = "warbler/search-index/1"
+    /// The key that hashes the email addresses that one account has had.
+    case addressHistory = "warbler/address-history/1"
 
     // MARK: Cluster, backups and integrations
 

@@ -294,7 +294,7 @@ def test_recovery_blocks_a_managed_address_until_the_user_confirms_it(context):
     scim.patch(anna, replace(emails=[{"value": address.upper()}]))
     file.write_text(f"username,email\nanna,{address}\n")
     node.cli("user", "import", str(file), "--allow-sign-in-changes")
-    for text in "", address:
+    for text in "", "other@corp.example", address:
         node.cli("user", "edit", "anna", "--email", text)
     account.send(do="changeEmail", address=address)
     link = mail.wait_for(address, CONFIRM).link("email=")
@@ -308,7 +308,7 @@ def test_recovery_blocks_a_managed_address_until_the_user_confirms_it(context):
     assert visit(node, mail.wait_for(address, SUBJECT).link("/reset?")).fill(password=PASSWORD).status == 200
 
 
-def test_block_outlasts_a_restore_stops_sign_in_links_and_ends_with_another_address(context):
+def test_block_outlasts_restore_key_rotation_and_deactivation_and_spares_a_new_address(context):
     mail, key = MailServer(context), context.scratch / "recovery.key"
     node = context.node("old", settings=SETTINGS | mail.settings).start()
     node.cli("backup", "start", str(context.scratch / "backups"), "--recovery-file", str(key))
@@ -332,6 +332,16 @@ def test_block_outlasts_a_restore_stops_sign_in_links_and_ends_with_another_addr
     request_reset(node, "anna2")
     mail.wait_for("anna2@corp.example", SUBJECT)
     assert cli_json(node, "user", "sign-in-links", "--send")["emailed"] == 1
+    assert cli_json(node, "user", "show", "anna")["email_blocked"] is False
+
+    node.cli("keys", "rotate", "--cluster")
+    node.cli("user", "deactivate", "ben", "--yes")
+    node.cli("user", "reactivate", "ben")
+    for name in "anna", "ben":
+        node.cli("user", "edit", name, "--email", f"{name}@corp.example")
+        assert re.search(r"email blocked +yes", node.cli("user", "show", name).stdout)
+    assert cli_json(node, "user", "sign-in-links", "--send")["emailed"] == 0
+    assert_reset_blocked(node, mail, "anna")
 
 
 def test_recovery_of_a_compromised_account_warns_without_a_key_backup(context):

@@ -48,6 +48,7 @@ struct KeyDerivationLabelTests {
         .contentGeneration: "65d1c522fcd3b8ac33c48ba42dec52549d17e8784f593187dc2c4c53fac5aaeb",
         .thumbnail: "65ae1b4495ab390e34e8d19da8e3c1bcf5e543e6f07c6d7d1977f974bea646da",
         .searchIndex: "153cd0373b905508eacd948081a979d4918ff57e60f48e137e15e6cd19ce2afa",
+        .addressHistory: "650821db203b20d49893b35e721f5c8454a6dfd7ae0494dc9ba268977fe677ed",
         .peerKey: "340a476301f290049cf55cb86a845c49795d8bb327e0cccd9ed86ba56f8fe3c0",
         .seedProof: "971739ba2c72c0d99b3f0bee115be052be8289f962fde336b3a8747c0f447e34",
         .recoveryProof: "9b12aca98a4f7700bf8860a65585e0c4b23f73ec8e4aa75fbcb27676dc93ec77",

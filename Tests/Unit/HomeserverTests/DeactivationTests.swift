@@ -22,6 +22,8 @@ struct DeactivationTests {
         .role, .invitation, .openIDTokens, .groupMember, .removal,
         // The sender discards these rows when they are due.
         .queuedEmail,
+        // The hashes of blocked addresses are needed after a reactivation.
+        .email,
     ]
 
     @Test("Deactivation deletes a user's rows from every table that is not listed as retained")

@@ -47,6 +47,14 @@ struct EmailBlockTests {
         try run(.revokeCredentials(command))
     }
 
+    /// Sets each address as an administrator, and returns those that are blocked.
+    private mutating func blocked(among addresses: String...) throws -> [String] {
+        try addresses.filter {
+            try set($0)
+            return try row.isBlocked
+        }
+    }
+
     @Test("Neither a first password nor the user's own change blocks, but a second password does")
     mutating func firstPassword() throws {
         try recover(passwordHash: "$1$")
@@ -65,13 +73,45 @@ struct EmailBlockTests {
         #expect(try row.isBlocked)
     }
 
-    @Test("A repetition or a removal keeps the block, and a different address ends it")
+    @Test("An administrator can set a new address, but cannot end a block")
     mutating func administrator() throws {
         try recover()
-        for text in ["A@t", "", "a@t", "b@t"] {
-            try set(text)
-            #expect(try row.isBlocked == (text != "b@t"))
+        #expect(try blocked(among: "A@t", "", "a@t", "", "b@t", "a@t") == ["A@t", "a@t", "a@t"])
+    }
+
+    @Test("The blocks of several recoveries add up, and a confirmation ends only one")
+    mutating func severalRecoveries() throws {
+        try recover()
+        try set("b@t")
+        try recover()
+        try set("c@t", byUser: true)
+        #expect(try blocked(among: "a@t", "b@t", "c@t") == ["a@t", "b@t"])
+        try set("b@t", byUser: true)
+        #expect(try blocked(among: "a@t", "b@t") == ["a@t"])
+    }
+
+    @Test("A deactivation keeps the blocks, and an erasure deletes them")
+    mutating func deactivation() throws {
+        try recover()
+        try run(.deactivateAccount(DeactivateAccount(userID: alice, erase: false)))
+        #expect(try row.ciphertext.isEmpty)
+        try run(.reactivateAccount(ReactivateAccount(userID: alice)))
+        #expect(try blocked(among: "b@t", "a@t") == ["a@t"])
+        for erase in [false, true] {
+            try run(.deactivateAccount(DeactivateAccount(userID: alice, erase: erase)))
         }
+        #expect(try leader.reader[leader.reader.keys.email(alice)] == nil)
+    }
+
+    @Test("An overflow before or after a recovery ends no block", arguments: [true, false])
+    mutating func overflow(isRecoveredFirst: Bool) throws {
+        if isRecoveredFirst { try recover() }
+        for number in 0...AddressHistory.countMax { try set("\(number)@t") }
+        #expect(try row.isBlocked == isRecoveredFirst)
+        if !isRecoveredFirst { try recover() }
+        #expect(try blocked(among: "a@t", "new@t") == ["a@t", "new@t"])
+        try set("a@t", byUser: true)
+        #expect(try blocked(among: "new@t", "a@t") == ["new@t"])
     }
 
     @Test("A confirmation ends the block and leaves the address managed")
@@ -79,7 +119,8 @@ struct EmailBlockTests {
         let ciphertext = try row.ciphertext
         try recover()
         try set("a@t", byUser: true)
-        #expect(try row == EmailRow(ciphertext, setAt: row.setAt))
+        let row = try row
+        #expect(row.ciphertext == ciphertext && !row.isChosenByUser && !row.isBlocked)
     }
 
     @Test("An address that an intruder has replaced returns blocked")
@@ -87,8 +128,7 @@ struct EmailBlockTests {
         try set("intruder@t", byUser: true)
         try recover()
         #expect(try row.ciphertext.isEmpty)
-        try set("a@t")
-        #expect(try row.isBlocked)
+        #expect(try blocked(among: "b@t", "a@t", "intruder@t") == ["a@t", "intruder@t"])
     }
 
     @Test("A reverted change keeps a block from before or after it", arguments: [true, false])

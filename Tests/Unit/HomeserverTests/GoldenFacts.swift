@@ -184,7 +184,7 @@ struct GoldenFact: Sendable, CustomStringConvertible {
             fact: .emailSet(
                 EmailSet(userID: alice, row: EmailRow([1, 2], setAt: 5, isChosenByUser: true))
             ),
-            hex: "72010440613a74020102050100"
+            hex: "72010440613a7402010205010000"
         ),
         GoldenFact(
             fact: .emailDigestSet(EmailDigestSet(userID: alice, row: .init(coveredUntil: 5))),

@@ -65,8 +65,11 @@ struct GoldenRowTests {
 
     @Test("An email address and a digest subscription have their golden bytes")
     func emailAddress() throws {
-        try check(EmailRow([1, 2], setAt: 5, isChosenByUser: true), "01020102050100")
-        try check(EmailRow([], setAt: 5, isBlocked: true), "0100050001")
+        try check(EmailRow([1, 2], setAt: 5, isChosenByUser: true), "0102010205010000")
+        var history = AddressHistory()
+        history.record(7, isConfirmed: false)
+        history.blockAll()
+        try check(EmailRow([], setAt: 5, history: history), "010005000100000000000000070100")
         try check(EmailDigestRow(isSubscribed: false, coveredUntil: 5), "01000500")
     }
 

@@ -287,7 +287,9 @@ struct RandomFacts {
                 let row = EmailDigestRow(isSubscribed: below(2) == 0, coveredUntil: 5)
                 return .emailDigestSet(EmailDigestSet(userID: user, row: row))
             }
-            let row = EmailRow(below(4) == 0 ? [] : sealed(), setAt: 5, isBlocked: below(2) == 0)
+            var row = EmailRow(below(4) == 0 ? [] : sealed(), setAt: 5)
+            row.history.record(7, isConfirmed: false)
+            if below(2) == 0 { row.history.blockAll() }
             return .emailSet(EmailSet(userID: user, row: row))
         case 11 where below(3) == 0:
             let locks = AccountLocks(rawValue: UInt8(below(4)))

@@ -114,16 +114,33 @@ struct RestoreRuleTests {
 
     @Test("The block of an email address outlasts a restore, whatever follows it")
     func blockedAddress() {
-        func address(_ bytes: [UInt8], isBlocked: Bool = true) -> Fact {
-            .emailSet(EmailSet(userID: alice, row: EmailRow(bytes, setAt: 0, isBlocked: isBlocked)))
+        func address(_ bytes: [UInt8], blocked: [UInt64] = [], usable: UInt64? = nil) -> Fact {
+            var row = EmailRow(bytes, setAt: 0)
+            for hash in blocked { row.history.record(hash, isConfirmed: false) }
+            row.history.blockAll()
+            if let usable { row.history.record(usable, isConfirmed: true) }
+            return .emailSet(EmailSet(userID: alice, row: row))
         }
-        let (first, second) = (address([1], isBlocked: false), address([2], isBlocked: false))
-        #expect(appended(before: [first], later: [address([1]), first]).contains(address([1])))
-        #expect(appended(before: [first], later: [second, address([1])]).contains(address([])))
-        #expect(appended(before: [address([1])], later: [second]).contains(address([])))
-        let unchanged = appended(before: [address([1])], later: [])
-        #expect(appended(before: [address([1])], later: [first]) == unchanged)
-        #expect(appended(later: [first, address([1])]).contains(address([])))
+        let (usable, blocked) = (address([1], usable: 1), address([1], blocked: [1]))
+        let removed = address([], blocked: [1])
+        #expect(appended(before: [usable], later: [blocked, usable]).contains(blocked))
+        let unchanged = appended(before: [blocked], later: [])
+        #expect(appended(before: [blocked], later: [usable]) == unchanged)
+        #expect(appended(before: [blocked], later: [address([2], usable: 2)]).contains(removed))
+        #expect(appended(later: [usable, blocked]).contains(removed))
+
+        let other = address([1], blocked: [2], usable: 1)
+        #expect(appended(before: [usable], later: [other]).contains(other))
+        let closed = Fact.accountDeactivated(AccountDeactivated(userID: alice, erased: false))
+        #expect(appended(before: [usable, closed], later: [blocked]).contains(removed))
+        let overflowed = address([2], blocked: Array(1...UInt64(AddressHistory.countMax + 1)))
+        guard case .emailSet(var kept)? = appended(later: [overflowed]).first else {
+            Issue.record("The restore dropped the blocks.")
+            return
+        }
+        kept.row.ciphertext = [1]
+        kept.row.history.record(1, isConfirmed: false)
+        #expect(kept.row.isBlocked)
     }
 
     @Test("A later unsubscription stays in effect, unless the user has subscribed again")

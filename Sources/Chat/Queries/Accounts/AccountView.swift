@@ -130,6 +130,11 @@ package struct AccountView: Sendable {
         try open(emailRow().ciphertext, .email(userID))
     }
 
+    /// Returns the email address if it may receive links that open the account.
+    package func unblockedEmail() throws(MatrixError) -> String? {
+        try emailRow().isBlocked ? nil : email()
+    }
+
     /// Returns the row of the email address, which is empty if the account never had one.
     package func emailRow() throws(MatrixError) -> EmailRow {
         try view.mappingErrors {

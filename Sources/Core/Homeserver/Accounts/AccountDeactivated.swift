@@ -34,7 +34,12 @@ package struct AccountDeactivated: FactPayload {
         row.encryptedCredentials = []
         rows.put(rows.keys.account(userID), row)
         rows.delete(rows.keys.profile(userID))
-        rows.delete(rows.keys.email(userID))
+        if erased {
+            rows.delete(rows.keys.email(userID))
+        } else {
+            // Blocked addresses must still be blocked after a reactivation.
+            try rows.change(rows.keys.email(userID)) { $0.removeAddress() }
+        }
         rows.delete(rows.keys.emailDigest(userID))
         rows.delete(rows.keys.spentCodes(userID))
         rows.delete(rows.keys.cliLogins(userID))

@@ -23,13 +23,12 @@ package struct EmailAddress: Sendable, Hashable {
 /// A command that sets or removes the email address of an account. It does not check whether the
 /// address is unique.
 ///
-/// The block from a recovery ends if the user sets any address, or if an address directly replaces
-/// a different one.
+/// The block of an address ends only if the user sets that address.
 package struct SetEmail: UserCommand {
     package var userID: UserID
     package var address: String?
     package var isChosenByUser: Bool
-    /// The earlier row to write instead of `address`, if the command reverts a change.
+    /// The earlier row of `address`, if the command reverts a change. Its history is ignored.
     package var revertsTo: EmailRow?
 
     package init(of userID: UserID, to address: EmailAddress?, isChosenByUser: Bool = false) {
@@ -64,18 +63,22 @@ package struct SetEmail: UserCommand {
             if case .absent = decider.userKey(key.id.raw, toOpen: current.ciphertext) {
                 return .parked
             }
+            // Unlike `key`, the stored key stays the same when the server keys are rotated.
+            guard case .found(let storedKey) = decider.keys.key(key.id.raw) else { return .parked }
             let old = decider.decrypt(current.ciphertext, .email(userID), key)
             let new = address.map { Array($0.utf8) }
             // The same address keeps its row, so that a confirmation leaves it managed.
             var row = revertsTo ?? current
-            if revertsTo != nil {
-                row.isBlocked = row.isBlocked || current.isBlocked
-            } else if new == nil || new != old {
+            if revertsTo == nil, new == nil || new != old {
                 row.ciphertext = new.map { decider.encrypt($0, .email(userID), key) } ?? []
                 row.isChosenByUser = isChosenByUser
-                if old != nil, new != nil { row.isBlocked = false }
             }
-            if isChosenByUser { row.isBlocked = false }
+            row.history = current.history
+            if let new {
+                let mac = Cipher.hmacSHA256(key: storedKey.expanded(for: .addressHistory), new)
+                var reader = ByteReader(mac)
+                row.history.record(try reader.u64(), isConfirmed: isChosenByUser)
+            }
             row.setAt = context.now
             return .append([.emailSet(EmailSet(userID: userID, row: row))], .done)
         }
@@ -89,10 +92,12 @@ package struct EmailRow: Row {
     package var setAt: WallTime
     /// Whether the address was set in My account, and therefore possibly by an intruder.
     package var isChosenByUser: Bool
+    /// The addresses that the account has had. The current address is the latest one.
+    package var history: AddressHistory
+
     /// Whether the address receives no links that open the account, because the account was
-    /// recovered and an intruder may read the mailbox. Without an address, the block applies to the
-    /// next one, which may be the same mailbox.
-    package var isBlocked: Bool
+    /// recovered and an intruder may read the mailbox.
+    package var isBlocked: Bool { !ciphertext.isEmpty && history.isLatestBlocked }
 
     /// The row of an account that has never had an address.
     package static let unset = EmailRow([], setAt: .zero)
@@ -101,24 +106,27 @@ package struct EmailRow: Row {
         _ ciphertext: [UInt8],
         setAt: WallTime,
         isChosenByUser: Bool = false,
-        isBlocked: Bool = false
+        history: AddressHistory = AddressHistory()
     ) {
         (self.ciphertext, self.setAt) = (ciphertext, setAt)
-        (self.isChosenByUser, self.isBlocked) = (isChosenByUser, isBlocked)
+        (self.isChosenByUser, self.history) = (isChosenByUser, history)
     }
+
+    /// Removes the address and keeps the history.
+    mutating func removeAddress() { (ciphertext, isChosenByUser) = ([], false) }
 
     package func encode(into writer: inout ByteWriter) {
         writer.blob(ciphertext)
         writer.varint(setAt)
         writer.bool(isChosenByUser)
-        writer.bool(isBlocked)
+        history.encode(into: &writer)
     }
 
     package init(from reader: inout ByteReader) throws(DecodeError) {
         ciphertext = Array(try reader.blob())
         setAt = try reader.wallTime()
         isChosenByUser = try reader.bool()
-        isBlocked = try reader.bool()
+        history = try AddressHistory(from: &reader)
     }
 }
 

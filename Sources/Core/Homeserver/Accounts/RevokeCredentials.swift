@@ -24,8 +24,8 @@ package struct RevokeCredentials: UserCommand {
     /// The device that stays logged in.
     package var retainedDevice: DeviceID?
     /// Whether to also remove second factors, recovery codes, and the provider links and the email
-    /// address that the user added, and to block any other address. Only administrators may set
-    /// this.
+    /// address that the user added, and to block every address that the account has had. Only
+    /// administrators may set this.
     package var resetsFactors: Bool
 
     package init(
@@ -81,8 +81,8 @@ package struct RevokeCredentials: UserCommand {
             if resetsFactors, var email = try rows[rows.keys.email(userID)],
                 try email.isChosenByUser || !setsFirstPassword(in: decider, key, factors)
             {
-                if email.isChosenByUser { email = EmailRow([], setAt: context.now) }
-                email.isBlocked = true
+                if email.isChosenByUser { email.removeAddress() }
+                email.history.blockAll()
                 facts.append(.emailSet(EmailSet(userID: userID, row: email)))
             }
             let devices = try rows.devices(userID).map(\.deviceID).filter { $0 != retainedDevice }

@@ -68,7 +68,7 @@ package struct InvitationMailer: Sendable {
 
     private func recipient(of account: AccountView) throws -> EmailAddress? {
         // A recovery removes the password, so an account can await its first sign-in again.
-        guard try !account.emailRow().isBlocked, let text = try account.email() else { return nil }
+        guard let text = try account.unblockedEmail() else { return nil }
         return EmailAddress(text).flatMap { $0.isMailable ? $0 : nil }
     }
 

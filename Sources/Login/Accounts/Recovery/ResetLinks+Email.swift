@@ -56,7 +56,8 @@ extension ResetLinks {
     ) async throws {
         guard let user = try await EmailDirectory(accounts).owner(of: address),
             let account = try await gateway.account(user), account.mayHaveCredentials,
-            try !account.emailRow().isBlocked, try obstacle(to: .password, for: account) == nil
+            try account.unblockedEmail() == address.raw,
+            try obstacle(to: .password, for: account) == nil
         else { return }
         let holder = try await RoleDirectory(gateway).holder(user)
         let links = try gateway.reading.localView().credentialHashes(.resetLink, of: user)
@@ -67,7 +68,7 @@ extension ResetLinks {
         let link = newLink(.password, for: account, holder)
         let url = try await urlPrefix() + issue(link)
         // A change of the address revokes only the links that are already stored.
-        guard try await gateway.account(user)?.email() == address.raw else { return }
+        guard try await gateway.account(user)?.unblockedEmail() == address.raw else { return }
         try await gateway.record(
             AuditEvent("account.request-password-reset", address: client, subject: user)
         )

@@ -106,6 +106,9 @@ extension AdminCommands {
             )
             let backup = try gateway.reading.localView().keyBackup(of: account.userID, nil)
             response.keyBackup = (backup?.row.count ?? 0) > 0
+            if response.summary.email != nil {
+                response.emailBlocked = try account.emailRow().isBlocked
+            }
             if role.has(.moderateRooms) { response.rooms = joinedRooms(rooms) }
             return response
         }

@@ -81,6 +81,8 @@ package struct UserResponse: Codable, Sendable {
     package let roomsJoined: Int64
     /// Whether the user has a key backup that contains keys. Release 0.9.0 omits the field.
     package var keyBackup: Bool?
+    /// Whether a recovery has blocked the email address, or nil if the account has no address.
+    package var emailBlocked: Bool?
     /// The joined rooms, or nil if the caller lacks the permission `rooms.moderate`.
     package var rooms: [JoinedRoom]?
     package let devices: [DeviceSummary]

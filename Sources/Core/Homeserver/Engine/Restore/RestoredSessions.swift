@@ -107,7 +107,9 @@ struct RestoredSessions {
         switch rule {
         case .keepLocks(let fact): accounts[fact.userID]?.restrictions = fact.locks
         case .narrowKind(let fact): accounts[fact.userID]?.kind = fact.kind
-        case .lockUnlessErased(let fact): accounts[fact.userID]?.isDeactivated = true
+        case .lockUnlessErased(let fact):
+            accounts[fact.userID]?.isDeactivated = true
+            addresses[fact.userID]?.removeAddress()
         case .undoReactivation(let user): accounts[user]?.isDeactivated = false
         case .removeChangedEmail(let fact): addresses[fact.userID] = fact.row
         case .keepPusherRemoval, .keepUnsubscription: break
@@ -174,11 +176,12 @@ struct RestoredSessions {
         let user = latest.userID
         let restored = addresses[user] ?? .unset
         var row = restored
-        if !row.ciphertext.isEmpty, row.ciphertext != latest.row.ciphertext {
-            row = EmailRow([], setAt: latest.row.setAt)
-        }
-        row.isBlocked = restored.isBlocked || latest.row.isBlocked
-        guard row != restored, concernsRestoredAccount(.emailSet(latest), of: user) else { return }
+        if row.ciphertext != latest.row.ciphertext { row.removeAddress() }
+        row.history.addBlocks(of: latest.row.history)
+        // A deactivated account also needs the later blocks, because it can be reactivated.
+        let isDeactivated = accounts[user]?.isDeactivated == true
+        guard row != restored, isDeactivated || concernsRestoredAccount(.emailSet(latest), of: user)
+        else { return }
         addresses[user] = row
         revocations[.email(user)] = .emailSet(EmailSet(userID: user, row: row))
         requiredLevel = max(requiredLevel, EmailSet.introduced)
@@ -268,7 +271,7 @@ struct RestoredSessions {
     ) throws {
         guard [.account, .factors, .email, .emailDigest].contains(table),
             let user = key.last(as: UserID.self),
-            let restored = accounts[user], !restored.isDeactivated
+            let restored = accounts[user], !restored.isDeactivated || table == .email
         else { return }
         auditedAccount = nil
         if table == .email {
