@@ -71,6 +71,28 @@ struct NotificationCostTests {
         } ?? []
     }
 
+    @Test("The unread count for a badge reads no rows until the room or the rules change")
+    func badgeCount() throws {
+        func check(_ expected: Int) throws {
+            let view = world.service.localView()
+            let reader = try #require(try view.pushUser(bob))
+            var counts = [try view.unreadCount(of: reader, in: room)]
+            let reads = try world.reads.during {
+                counts.append(try view.unreadCount(of: reader, in: room))
+            }
+            #expect(counts == [expected, expected])
+            #expect(reads == 0)
+        }
+        try check(0)
+        let first = world.send(room, alice, "one")
+        world.send(room, alice, "two")
+        try check(2)
+        world.receipt(room, bob, first)
+        try check(1)
+        setRules("room", [#"{"rule_id":"!r:t","enabled":true,"actions":[]}"#])
+        try check(0)
+    }
+
     @Test("Conditions that read no content use up the budget of an unread count")
     func unreadBudget() throws {
         sendCostlyEvents(120)

@@ -370,6 +370,25 @@ struct SlidingSyncTests {
         #expect(try waiting[0].view?["pos"]?.string?.isEmpty == false)
     }
 
+    @Test("A connection without rooms wakes when a room is encrypted and when a user joins it")
+    func encryptionConnection() throws {
+        let fixture = Fixture(rooms: 1)
+        let (room, body) = (fixture.rooms[0], #"{"extensions":{"e2ee":{"enabled":true}}}"#)
+        func changedUsers(after change: () -> Void) throws -> [String]? {
+            let waiting = try fixture.slide(body, from: fixture.sync(body), timeout: 30_000)
+            fixture.send(room, "x")
+            change()
+            fixture.node.advance()
+            return try waiting.view?.at("extensions", "e2ee", "device_lists", "changed")?.strings
+        }
+        let members = try changedUsers {
+            fixture.world.setState(room, bob, "m.room.encryption", "{}")
+        }
+        #expect(members == [bob.raw])
+        let joined = try changedUsers { fixture.world.member(room, "@carol:t", "join") }
+        #expect(joined == ["@carol:t"])
+    }
+
     @Test("The messages before a kick are sent although the account records the kick later")
     func messagesBeforeKick() throws {
         let fixture = Fixture(rooms: 1)
