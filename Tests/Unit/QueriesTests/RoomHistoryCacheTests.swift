@@ -38,6 +38,25 @@ struct RoomHistoryCacheTests {
         return try String(decoding: view.messages(request, by: reader), as: UTF8.self)
     }
 
+    @Test("A repeated page has the same previous contents, without a scan for each state event")
+    func replacedState() throws {
+        let world = world()
+        for number in 0..<20 {
+            world.setState(room, alice, "m.room.topic", #"{"topic":"\#(number)"}"#)
+        }
+        let request = MessagesRequest(roomID: room, dir: "b", limit: "20")
+        func read() throws -> [UInt8] {
+            try world.service.localView().messages(request, by: world.user(bob))
+        }
+        var pages = [try read()]
+        let scans = try world.reads.scans { pages.append(try read()) }
+        #expect(scans < 5)
+        #expect(pages[0] == pages[1])
+        #expect(
+            String(decoding: pages[1], as: UTF8.self).contains(#""prev_content":{"topic":"18"}"#)
+        )
+    }
+
     /// Applies one random change to the room.
     private func applyRandomChange(
         _ world: SyncWorld,

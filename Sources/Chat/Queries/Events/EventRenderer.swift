@@ -8,6 +8,9 @@ import Sync
 package final class EventRenderer: Sendable {
     let decryptor: EventDecryptor
     let cache: EventCache
+    /// For recently read state events, the position of the event that each one replaced, or zero if
+    /// there is none. Redaction and expiry do not change these positions.
+    let replacedPositions: Shards<GenerationalCache<EventCache.Key, StreamPosition>>
     private let failed: @Sendable (any Error) -> Void
 
     /// - Parameter failed: Called for each event that fails to decrypt.
@@ -19,12 +22,15 @@ package final class EventRenderer: Sendable {
         self.decryptor = decryptor
         self.failed = failed
         cache = EventCache(bytes: cacheBytes)
+        // There are about as many entries as cached events.
+        replacedPositions = Shards(16, of: GenerationalCache(max: max(16, cacheBytes / 512 / 16)))
     }
 
     /// Drops the cached keys and events. Call this when keys have been destroyed.
     package func clearCaches() {
         decryptor.clearKeyCache()
         cache.removeAll()
+        replacedPositions.forEach { $0.removeAll() }
     }
 
     /// Renders a stored event, using the cache if possible.

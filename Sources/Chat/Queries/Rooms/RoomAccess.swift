@@ -139,15 +139,10 @@ struct RoomAccess {
         }
         extras.membership = membership(at: event.position).name
         extras.redactedBecause = try redaction(of: event)
-        if let stateKey = event.stateKey {
-            let before = try rows.state(
-                event.type,
-                stateKey,
-                before: StreamPosition(event.position)
-            )
+        if event.isState, let before = try rows.state(replacedBy: event) {
             // A member may see the state that any visible event replaced. Other readers see it only
             // if it is itself visible.
-            if let before, permits(before) || isJoined && permits(event) {
+            if permits(before) || isJoined && permits(event) {
                 extras.replaced = before
             }
         }

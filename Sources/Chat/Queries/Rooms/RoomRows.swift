@@ -205,6 +205,22 @@ struct RoomRows {
         return try event(at: found.position)
     }
 
+    /// Returns the previous state event with the same type and state key as `event`, which this view
+    /// must contain. Its position is cached, because finding it takes a reverse scan.
+    func state(replacedBy event: RenderedEvent) throws -> RenderedEvent? {
+        guard let stateKey = event.stateKey else { return nil }
+        let position = StreamPosition(event.position)
+        guard stateHistory == nil else { return try state(event.type, stateKey, before: position) }
+        let key = EventCache.Key(partition: reader.partition.raw, position: event.position)
+        if let known = renderer.replacedPositions.withLock(of: key, { $0.find(key) }) {
+            return known == .zero ? nil : try self.event(at: known)
+        }
+        let replaced = try state(event.type, stateKey, before: position)
+        let found = StreamPosition(replaced?.position ?? 0)
+        renderer.replacedPositions.withLock(of: key) { $0.keep(found, key) }
+        return replaced
+    }
+
     /// Returns one current state event.
     func currentState(_ type: ByteString, _ stateKey: ByteString = "") throws -> RenderedEvent? {
         let key = reader.keys.currentState(room.number, type, stateKey).bytes

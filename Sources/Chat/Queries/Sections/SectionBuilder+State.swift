@@ -186,12 +186,12 @@ extension SectionBuilder {
             extras.transactionID = event.transactionID
         }
         if let redaction = event.redactedBy { extras.redactedBecause = try rows.event(redaction) }
-        guard let stateKey = event.stateKey else { return extras }
+        guard event.isState else { return extras }
         let position = StreamPosition(event.position)
         if let cached = tail?.stateEvent(at: position) {
             extras.replaced = cached.replaced
         } else {
-            extras.replaced = try rows.state(event.type, stateKey, before: position)
+            extras.replaced = try rows.state(replacedBy: event)
         }
         return extras
     }
