@@ -43,6 +43,7 @@ package final class PushService: @unchecked Sendable {
 
     private let settings: Settings
     private let readService: ReadService
+    private let feed: ChangeFeed
     private let client: EgressClient
     private let perform: Perform
     private let report: @Sendable (any Error) -> Void
@@ -89,6 +90,7 @@ package final class PushService: @unchecked Sendable {
     ) {
         self.settings = settings
         self.readService = readService
+        self.feed = feed
         self.client = client
         self.leads = leads
         self.isSingleNode = isSingleNode
@@ -185,7 +187,10 @@ package final class PushService: @unchecked Sendable {
     ///
     /// After a read error, the user has no session until a retry succeeds, because a pusher may
     /// have been removed. The retry finds the notifications of that period.
-    private func load(_ user: UserID) {
+    ///
+    /// - Parameter start: The positions at which the user set a pusher. A new pusher has missed no
+    ///   earlier event, so most rooms need not be read.
+    private func load(_ user: UserID, newPushersAfter start: [PartitionID: StreamPosition] = [:]) {
         guard throttled[user] == nil else {
             throttled[user] = true
             return
@@ -199,7 +204,13 @@ package final class PushService: @unchecked Sendable {
         let before = sessions[user]
         end(user)
         do {
-            guard let session = try readSession(of: user, replacing: before, failures: failures)
+            guard
+                let session = try readSession(
+                    of: user,
+                    replacing: before,
+                    newPushersAfter: start,
+                    failures: failures
+                )
             else { return }
             sessions[user] = session
             for room in session.rooms { members[room, default: []].insert(user) }
@@ -219,6 +230,7 @@ package final class PushService: @unchecked Sendable {
     private func readSession(
         of user: UserID,
         replacing before: Session?,
+        newPushersAfter start: [PartitionID: StreamPosition],
         failures: Int
     ) throws -> Session? {
         let view = readService.localView()
@@ -258,7 +270,8 @@ package final class PushService: @unchecked Sendable {
                 )
             do {
                 let since = max(pusher.setAt, oldest)
-                let missed = try view.missedNotifications(to: reader, after: pushed, since: since)
+                let floors = known == nil ? pushed.merging(start) { max($0, $1) } : pushed
+                let missed = try view.missedNotifications(to: reader, after: floors, since: since)
                 for notification in missed { made.queue(notification) }
             } catch {
                 // One unreadable event must not prevent all future notifications.
@@ -285,8 +298,13 @@ package final class PushService: @unchecked Sendable {
             }
         }
         guard !relevant.isEmpty else { return }
+        // The client has no response yet, so every event that it causes afterwards is later.
+        let setsPusher = relevant.contains {
+            if case .user(_, .pushers) = $0 { true } else { false }
+        }
+        let positions = setsPusher ? feed.publishedPositions : [:]
         queue.async { [self] in
-            for change in relevant where !isStopped { handle(change) }
+            for change in relevant where !isStopped { handle(change, at: positions) }
             // A count is sent only after all changes of the batch, which may be a redaction and
             // its event or a membership and its event.
             let users = staleBadges
@@ -297,9 +315,9 @@ package final class PushService: @unchecked Sendable {
         }
     }
 
-    private func handle(_ change: Change) {
+    private func handle(_ change: Change, at positions: [PartitionID: StreamPosition]) {
         switch change {
-        case .user(let user, .pushers): load(user)
+        case .user(let user, .pushers): load(user, newPushersAfter: positions)
         case .tokensRevoked(let user, _), .deactivated(let user):
             if sessions[user] != nil { load(user) }
         // This change also reports an unlock, after which the queued notifications are sent.

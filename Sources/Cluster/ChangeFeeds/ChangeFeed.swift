@@ -84,6 +84,18 @@ package final class ChangeFeed: Sendable {
         state.withLock { $0.published(partition) }
     }
 
+    /// The highest position that a published event can have, for each published partition.
+    package var publishedPositions: [PartitionID: StreamPosition] {
+        let (indexes, floors) = state.withLock { ($0.positions, $0.floors) }
+        var positions: [PartitionID: StreamPosition] = [:]
+        for offset in floors.indices where floors[offset] != nil {
+            positions[PartitionID(feedIndex: offset)] = StreamPosition(
+                StreamPosition.after(indexes[offset]).raw - 1
+            )
+        }
+        return positions
+    }
+
     /// Returns the activity of each room after its `since` index, in the order of `rooms`.
     package func activity(
         of rooms: [(roomID: RoomID, partition: PartitionID, since: LogIndex)]
@@ -219,6 +231,8 @@ extension PartitionID {
     /// IDs and wrap around to the front. This keeps the array short, which matters because each
     /// sync pass copies it.
     var feedIndex: Int { Int(raw &+ 2) }
+
+    init(feedIndex: Int) { self.init(UInt16(feedIndex) &- 2) }
 }
 
 extension Change {

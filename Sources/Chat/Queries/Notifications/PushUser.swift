@@ -169,11 +169,13 @@ extension ReadView {
         since time: WallTime
     ) throws -> [PushNotification] {
         var found: [PushNotification] = []
-        for roomID in try rooms(of: reader.userID) {
-            guard let counts = try unread(of: reader, in: roomID), counts.total.notifications > 0,
+        let memberships = try home(of: reader.userID).memberships(reader.userID)
+        for (roomID, row) in memberships where row.membership == Membership.join.name {
+            let floor = pushed[row.roomPartition]?.next ?? .zero
+            guard try hasEvents(in: roomID, row.roomPartition, from: floor),
+                let counts = try unread(of: reader, in: roomID), counts.total.notifications > 0,
                 let rows = try rows(of: roomID)
             else { continue }
-            let floor = pushed[rows.reader.partition]?.next ?? .zero
             var (left, oldCount) = (min(settings.pageRowsMax, 1_000), 0)
             try rows.timeline(from: floor, to: end(of: rows), reverse: true) { scanned in
                 left -= 1
@@ -190,14 +192,31 @@ extension ReadView {
                 return true
             }
         }
-        for (roomID, row) in try home(of: reader.userID).memberships(reader.userID)
-        where row.membership == Membership.invite.name {
+        for (roomID, row) in memberships where row.membership == Membership.invite.name {
             let floor = pushed[row.roomPartition] ?? .zero
             guard row.position > floor else { continue }
             let result = try notices(of: row.position, in: roomID, to: [reader])
             found += result?.notices.filter { $0.timestamp >= time } ?? []
         }
         return found.sorted { ($0.partition, $0.position) < ($1.partition, $1.position) }
+    }
+
+    /// Returns whether a room has events at or after `start`.
+    private func hasEvents(
+        in roomID: RoomID,
+        _ partition: PartitionID,
+        from start: StreamPosition
+    ) throws -> Bool {
+        let changes = service.feed.changeIndexes(
+            of: roomID,
+            in: partition,
+            asOf: applied(partition)
+        )
+        if let changes, StreamPosition.after(changes.lastEvent) <= start { return false }
+        guard let rows = try rows(of: roomID), let head = try rows.reader.head(rows.room) else {
+            return false
+        }
+        return head.lastPosition >= start
     }
 
     /// Returns whether a notification is still unread. The user may have read it on another device.
