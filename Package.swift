@@ -186,7 +186,7 @@ let package = Package(
 
         // MARK: Cluster
         pure("Cluster/Partitions", ["Homeserver", "Raft", "RaftSnapshots"]),
-        pure("Cluster/ChangeFeeds", ["Partitions"]),
+        pure("Cluster/ChangeFeeds", ["CMutex", "Partitions"]),
         effectful("Cluster/MultiRaft", ["ChangeFeeds", "Platform"]),
         effectful(
             "Cluster/PeerLinks",
@@ -307,6 +307,7 @@ let package = Package(
         library("CLibraries/CRE2", linking: ["re2"]),
         library("CLibraries/CRocksDB", linking: ["rocksdb", "crypto"]),
         library("CLibraries/CSandbox", linking: ["seccomp"]),
+        library("CLibraries/CMutex"),
         library("CLibraries/CSemaphore"),
         library("CLibraries/CStemmer", linking: ["stemmer"]),
         library("CLibraries/CZlib", linking: ["z"]),

@@ -1,5 +1,4 @@
 package import MatrixModel
-import Synchronization
 
 /// The reason for which the change feed wakes a waiter.
 package enum FeedWakeCause: Sendable {

@@ -1,5 +1,4 @@
 package import Primitives
-import Synchronization
 
 /// A handle for cancelling a wait until this node has applied given log positions.
 package struct FeedMilestone: Sendable, Hashable {

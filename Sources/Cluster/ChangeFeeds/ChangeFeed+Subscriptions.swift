@@ -1,7 +1,6 @@
 import Homeserver
 package import MatrixModel
 package import Primitives
-import Synchronization
 
 /// A handle for one user's subscription to the change feed. It is valid until the user has been
 /// idle for `ChangeFeed.idleLimit`, or until a Raft snapshot replaces the account's partition.

@@ -27,7 +27,7 @@ package final class ChangeFeed: Sendable {
     /// The number of tracked rooms above which rooms without subscribers are evicted.
     package static let roomsMax = 200_000
 
-    let state: Mutex<State>
+    let state: UnfairMutex<State>
     private let observers = Mutex<[@Sendable (Change) -> Void]>([])
     private let listeners = Mutex<[@Sendable ([Change]) -> Void]>([])
     let typingObservers = Mutex<[@Sendable (RoomID) -> Void]>([])
@@ -40,7 +40,7 @@ package final class ChangeFeed: Sendable {
         dispatch: @escaping @Sendable ([Wake]) -> Void
     ) {
         self.dispatch = dispatch
-        state = Mutex(State(background: BackgroundQueue(background)))
+        state = UnfairMutex(State(background: BackgroundQueue(background)))
     }
 
     /// Registers an observer for the changes that must invalidate caches immediately.

@@ -16,7 +16,7 @@ package final class PresenceTracker: Sendable {
 
     /// The interval at which the owner calls `tick`.
     package let tickMilliseconds: UInt64
-    private let table: Mutex<PresenceTable>
+    private let table: UnfairMutex<PresenceTable>
     /// The numbered messages that wait to be sent. One thread at a time sends them, which keeps them
     /// in order.
     private let outgoing = Mutex(Outgoing())
@@ -38,7 +38,7 @@ package final class PresenceTracker: Sendable {
         send: @escaping @Sendable ([(to: NodeID, message: PeerMessage)]) -> Void
     ) {
         tickMilliseconds = intervalMilliseconds / 5
-        table = Mutex(
+        table = UnfairMutex(
             PresenceTable(
                 of: node,
                 instanceID: instanceID,
