@@ -3,7 +3,7 @@ package import Primitives
 package import Projections
 
 /// A consistent view of the rows of all partitions on this node.
-package struct StoreView: Sendable {
+package final class StoreView: Sendable {
     private let store: CorruptionReportingReader
     private let spaces: RowSpaces
     package let map: PartitionMap

@@ -12,11 +12,12 @@ final class RoomSyncConfiguration: Sendable {
     init(_ detail: SlidingSyncParameters.Detail) {
         self.detail = detail
         digest = SentRooms.SentConfiguration(detail)
-        var filter = SyncFilter.none
-        filter.timeline.limit = detail.timelineLimit
-        filter.state.lazyLoadMembers = detail.required.isLazy
+        var (timeline, state, ephemeral) = (EventFilter(), EventFilter(), EventFilter())
+        timeline.limit = detail.timelineLimit
+        state.lazyLoadMembers = detail.required.isLazy
         // Receipts and typing are sent by their own extensions.
-        filter.ephemeral.types = TypeList([])
+        ephemeral.types = TypeList([])
+        let filter = SyncFilter(timeline: timeline, state: state, ephemeral: ephemeral)
         let bytes = detail.required.entries.reduce(0) { bytes, entry in
             entry.stateKeys.reduce(bytes + entry.type.utf8.count) { $0 + $1.utf8.count }
         }

@@ -180,7 +180,7 @@ extension SyncFetch {
     func addMessages(
         to section: inout DeviceSection,
         _ last: inout StreamPosition,
-        limit: Int = Self.messagesMax
+        limit: Int = SyncFetch.messagesMax
     ) throws -> Bool {
         let known = last
         var delivered: [StreamPosition] = []

@@ -9,7 +9,7 @@ import Sync
 
 /// A builder that plans, fetches and serialises one sync response from one view. It processes rooms
 /// one at a time, so an initial sync holds only one room's events in addition to the output.
-struct SyncFetch {
+final class SyncFetch {
     let sync: PreparedSync
     let since: StreamToken?
     /// The position of a sliding sync.
