@@ -55,15 +55,23 @@ struct Query {
     ///
     /// The accessors omit such an item. Callers use this property to reject the request instead.
     var hasTooManyCombiningMarks: Bool {
-        guard bytes.count >= CombiningMarks.shortestViolation,
-            bytes.contains(where: { $0 == 0x25 || $0 >= 0x80 })
-        else { return false }
+        guard bytes.count >= CombiningMarks.shortestViolation, !decodesToASCII else { return false }
         return bytes.split(separator: 0x26).contains { item in
             guard item.count >= CombiningMarks.shortestViolation,
                 let decoded = PercentCoding.decodeBytes(item, plusIsSpace: true)
             else { return false }
             return CombiningMarks.exceedLimit(in: decoded[...])
         }
+    }
+
+    /// Whether no byte and no escape is above 0x7F, as in most inline filters.
+    private var decodesToASCII: Bool {
+        var followsPercent = false
+        for byte in bytes {
+            if byte > (followsPercent ? UInt8(ascii: "7") : 0x7f) { return false }
+            followsPercent = byte == 0x25
+        }
+        return true
     }
 
     func first(_ name: String) -> String? {
