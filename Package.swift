@@ -467,6 +467,16 @@ for target in package.targets where ["Console", "warbler"].contains(target.name)
     target.swiftSettings = unoptimized
 }
 
+// Other modules can neither inline nor specialize `package` declarations, even `@inlinable` ones, so
+// comparing two log indexes would be a dynamic call. `-enable-testing` makes the optimizer treat the
+// declarations as public. It adds no test code.
+let inlinedModules = [
+    "KeyValue", "MatrixModel", "MatrixRules", "Primitives", "Projections", "Sync",
+]
+for target in package.targets where inlinedModules.contains(target.name) {
+    target.swiftSettings = settings + [.unsafeFlags(["-enable-testing"])]
+}
+
 if let variant, ["address", "thread"].contains(variant) {
     for target in package.targets where target.path?.hasPrefix("Sources/CLibraries/") == true {
         // SwiftPM passes these flags to the C++ compiler too.
