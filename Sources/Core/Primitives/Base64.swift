@@ -4,6 +4,14 @@ package enum Base64 {
     private static let letters = "ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789"
     private static let standard = Array("\(letters)+/".utf8)
     private static let urlSafe = Array("\(letters)-_".utf8)
+    /// The value of each byte in an alphabet, or nil if the byte is not in it. Comparing the
+    /// characters of a hash with ranges would cause many mispredicted branches.
+    private static let standardValues = values(in: standard)
+    private static let urlSafeValues = values(in: urlSafe)
+
+    private static func values(in alphabet: [UInt8]) -> [UInt8?] {
+        (0...UInt8.max).map { byte in alphabet.firstIndex(of: byte).map { UInt8($0) } }
+    }
 
     /// Length of the encoding of `count` bytes.
     package static func encodedCount(_ count: Int) -> Int { (count * 4 + 2) / 3 }
@@ -22,7 +30,7 @@ package enum Base64 {
     {
         withContiguousBytes(by: bytes) { bytes in
             String(unsafeUninitializedCapacity: encodedCount(bytes.count)) {
-                write(bytes, isURLSafe, to: $0)
+                write(bytes, urlSafe: isURLSafe, to: $0)
             }
         }
     }
@@ -34,7 +42,7 @@ package enum Base64 {
     ) {
         output += withContiguousBytes(by: bytes) { bytes in
             [UInt8](unsafeUninitializedCapacity: encodedCount(bytes.count)) {
-                $1 = write(bytes, isURLSafe, to: $0)
+                $1 = write(bytes, urlSafe: isURLSafe, to: $0)
             }
         }
     }
@@ -49,9 +57,10 @@ package enum Base64 {
             ?? Array(bytes).withUnsafeBufferPointer(body)
     }
 
-    private static func write(
+    /// Writes the encoding and returns its length. `output` must have room for `encodedCount` bytes.
+    package static func write(
         _ bytes: UnsafeBufferPointer<UInt8>,
-        _ isURLSafe: Bool,
+        urlSafe isURLSafe: Bool,
         to output: UnsafeMutableBufferPointer<UInt8>
     ) -> Int {
         (isURLSafe ? urlSafe : standard).withUnsafeBufferPointer { alphabet in
@@ -81,33 +90,35 @@ package enum Base64 {
         _ text: some Collection<UInt8>,
         urlSafe isURLSafe: Bool = false
     ) -> [UInt8]? {
-        withContiguousBytes(by: text) { read($0, isURLSafe) }
+        withContiguousBytes(by: text) { read($0, urlSafe: isURLSafe) }
     }
 
-    private static func read(_ text: UnsafeBufferPointer<UInt8>, _ isURLSafe: Bool) -> [UInt8]? {
-        var output: [UInt8] = []
+    /// Decodes like `decode`, without the cost of a generic call.
+    package static func read(
+        _ text: UnsafeBufferPointer<UInt8>,
+        urlSafe isURLSafe: Bool
+    ) -> [UInt8]? {
+        var count = text.count
+        while count > 0, text[count - 1] == UInt8(ascii: "=") { count -= 1 }
+        let padding = text.count - count
+        guard count % 4 != 1, padding == 0 || text.count % 4 == 0 && padding <= 2 else {
+            return nil
+        }
+        let values = isURLSafe ? urlSafeValues : standardValues
         // One allocation, so that decoding a secret leaves no copy in a discarded buffer.
-        output.reserveCapacity(text.count * 3 / 4)
+        var output = [UInt8](repeating: 0, count: count * 3 / 4)
         var bits: UInt32 = 0
-        var pending = 0
-        var count = 0
-        var padding = 0
-        for byte in text {
-            if byte == UInt8(ascii: "=") {
-                padding += 1
-                continue
-            }
-            guard padding == 0, let value = sextet(byte, isURLSafe) else { return nil }
-            bits = bits << 6 | value
-            count += 1
+        var pending: UInt32 = 0
+        var written = 0
+        for byte in text[..<count] {
+            guard let value = values[Int(byte)] else { return nil }
+            bits = bits << 6 | UInt32(value)
             pending += 6
             if pending >= 8 {
                 pending -= 8
-                output.append(UInt8(truncatingIfNeeded: bits >> UInt32(pending)))
+                output[written] = UInt8(truncatingIfNeeded: bits >> pending)
+                written += 1
             }
-        }
-        guard count % 4 != 1, padding == 0 || (count + padding) % 4 == 0 && padding <= 2 else {
-            return nil
         }
         return output
     }
@@ -125,21 +136,7 @@ package enum Base64 {
     /// True for the 43 characters of a 32-byte hash in the URL-safe alphabet.
     package static func isHash(_ text: some Collection<UInt8>) -> Bool {
         withContiguousBytes(by: text) {
-            $0.count == 43 && $0.allSatisfy { sextet($0, true) != nil }
-        }
-    }
-
-    @inline(__always)
-    private static func sextet(_ byte: UInt8, _ isURLSafe: Bool) -> UInt32? {
-        switch byte {
-        case UInt8(ascii: "A")...UInt8(ascii: "Z"): UInt32(byte &- UInt8(ascii: "A"))
-        case UInt8(ascii: "a")...UInt8(ascii: "z"): UInt32(byte &- UInt8(ascii: "a") &+ 26)
-        case UInt8(ascii: "0")...UInt8(ascii: "9"): UInt32(byte &- UInt8(ascii: "0") &+ 52)
-        case UInt8(ascii: "+") where !isURLSafe: 62
-        case UInt8(ascii: "/") where !isURLSafe: 63
-        case UInt8(ascii: "-") where isURLSafe: 62
-        case UInt8(ascii: "_") where isURLSafe: 63
-        default: nil
+            $0.count == 43 && $0.allSatisfy { urlSafeValues[Int($0)] != nil }
         }
     }
 }

@@ -20,10 +20,13 @@ package struct EventID: MatrixIdentifier {
     /// - Parameter isURLSafe: Whether the room version uses URL-safe Base64.
     package init(referenceHash: [UInt8], urlSafe isURLSafe: Bool = true) {
         precondition(referenceHash.count == 32, "the reference hash is not 32 bytes long")
-        var text: [UInt8] = [UInt8(ascii: "$")]
-        text.reserveCapacity(44)
-        Base64.encode(referenceHash, urlSafe: isURLSafe, into: &text)
-        raw = String(decoding: text, as: UTF8.self)
+        raw = String(unsafeUninitializedCapacity: 1 + Base64.encodedCount(32)) { text in
+            text[0] = UInt8(ascii: "$")
+            let rest = UnsafeMutableBufferPointer(rebasing: text[1...])
+            return referenceHash.withUnsafeBufferPointer {
+                1 + Base64.write($0, urlSafe: isURLSafe, to: rest)
+            }
+        }
     }
 
     /// The 32-byte reference hash, or nil if the ID is not a hash.

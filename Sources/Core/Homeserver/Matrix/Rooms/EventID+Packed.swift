@@ -14,7 +14,7 @@ extension EventID {
             // ID, so it must not have the same packed form.
             guard text.first == UInt8(ascii: "$"), encoded.count == 43,
                 "AEIMQUYcgkosw048".utf8.contains(encoded[42]),
-                let hash = Base64.decode(encoded, urlSafe: true)
+                let hash = Base64.read(encoded, urlSafe: true)
             else { return Array(text) }
             return [0] + hash
         }
