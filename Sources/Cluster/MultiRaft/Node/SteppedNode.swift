@@ -14,7 +14,7 @@ import Synchronization
 package final class SteppedNode<Store: KeyValueStore> {
     package let node: Node<Store>
     package let findings: [LogFinding]
-    private var scheduler: SchedulerLoop
+    private let scheduler: SchedulerLoop
     private var storage = StorageOrder()
     private var liveness: LivenessLoop
     private var transfers: TransferLoop<Store>

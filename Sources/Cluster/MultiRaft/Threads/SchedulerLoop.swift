@@ -28,7 +28,8 @@ package struct NodeTime: Sendable {
 /// per pass and performs the resulting effects.
 ///
 /// Both the scheduler thread and the simulator run this loop. It contains no Matrix or Raft logic.
-struct SchedulerLoop {
+/// It is a class because reading a property of an optional struct would copy the whole scheduler.
+final class SchedulerLoop {
     enum Item: Sendable {
         case input(SchedulerInput)
         /// The support between nodes has changed.
@@ -110,14 +111,14 @@ struct SchedulerLoop {
     }
 
     /// Returns the status of every replica, in partition order.
-    mutating func partitionStatuses() -> [PartitionStatus] { scheduler.statuses() }
-    mutating func clusterStatus() -> ClusterStatus? { scheduler.clusterStatus() }
-    mutating func handoverProgress() -> HandoverProgress { scheduler.handoverProgress() }
+    func partitionStatuses() -> [PartitionStatus] { scheduler.statuses() }
+    func clusterStatus() -> ClusterStatus? { scheduler.clusterStatus() }
+    func handoverProgress() -> HandoverProgress { scheduler.handoverProgress() }
 
     /// Runs one scheduler iteration over `items` and performs its effects.
     ///
     /// - Returns: False if this was the last pass.
-    mutating func pass(_ items: [Item]) throws -> Bool {
+    func pass(_ items: [Item]) throws -> Bool {
         inputs.removeAll(keepingCapacity: true)
         // Ticks go first, because other inputs may rely on support that has since expired. Only the
         // latest support update precedes them, backdated, because other nodes continued to grant

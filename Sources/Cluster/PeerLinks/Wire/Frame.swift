@@ -63,6 +63,8 @@ package struct FrameReader {
 
     /// Returns the next frame, or nil if it is incomplete.
     package mutating func next() throws(LinkFailure) -> Frame? {
+        // The TLS handler reuses its buffer, and would copy all of it if it were still shared.
+        if isEmpty { buffer = ByteBuffer() }
         guard let length = buffer.getInteger(at: buffer.readerIndex, as: UInt32.self) else {
             return nil
         }
@@ -78,7 +80,7 @@ package struct FrameReader {
     }
 
     /// Zeroes the bytes consumed since the last `add`. Call this after reading a message that
-    /// contains keys.
+    /// contains keys, before calling `next` again.
     func wipeRead() { buffer.wipeStorage(upTo: buffer.readerIndex) }
 }
 
