@@ -21,8 +21,7 @@ struct RoomRows {
         self.room = room
         self.reader = reader
         self.renderer = renderer
-        // `RoomVersion(rawValue:)` allocates, and this runs for each room of each sync.
-        version = RoomVersion.allCases.last { $0.rawValue == room.version }
+        version = RoomVersion(rawValue: room.version)
     }
 
     private func render(

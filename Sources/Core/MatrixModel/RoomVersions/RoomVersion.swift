@@ -22,23 +22,7 @@ package struct RoomVersion: RawRepresentable, Hashable, Sendable, CaseIterable {
     /// Whether `auth_events` includes the create event. In later versions the room ID implies it.
     package private(set) var authEventsNameCreate = true
     /// The content that redaction preserves, by event type. Other types lose all content.
-    package private(set) var keptContent: [String: KeptContent] = [
-        "m.room.aliases": .keys("aliases"),
-        "m.room.create": .keys("creator"),
-        "m.room.history_visibility": .keys("history_visibility"),
-        "m.room.join_rules": .keys("join_rule"),
-        "m.room.member": .keys("membership"),
-        "m.room.power_levels": .keys(
-            "ban",
-            "events",
-            "events_default",
-            "kick",
-            "redact",
-            "state_default",
-            "users",
-            "users_default"
-        ),
-    ]
+    package private(set) var keptContent: [String: KeptContent]
 
     // MARK: Authorization and state resolution
 
@@ -134,7 +118,27 @@ extension RoomVersion {
 }
 
 extension RoomVersion {
-    private init(first name: String) { rawValue = name }
+    private init(first name: String) {
+        rawValue = name
+        // As a default value, this dictionary would also be built by each `init(rawValue:)`.
+        keptContent = [
+            "m.room.aliases": .keys("aliases"),
+            "m.room.create": .keys("creator"),
+            "m.room.history_visibility": .keys("history_visibility"),
+            "m.room.join_rules": .keys("join_rule"),
+            "m.room.member": .keys("membership"),
+            "m.room.power_levels": .keys(
+                "ban",
+                "events",
+                "events_default",
+                "kick",
+                "redact",
+                "state_default",
+                "users",
+                "users_default"
+            ),
+        ]
+    }
 
     private init(
         _ name: String,
