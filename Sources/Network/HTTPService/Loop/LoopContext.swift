@@ -44,11 +44,6 @@ final class LoopContext {
         body()
         batches -= 1
         guard batches == 0, !written.isEmpty else { return }
-        // The common case, which needs no second array.
-        if written.count == 1 {
-            let connection = written.removeLast()
-            return connection.flushWritten()
-        }
         let flushes = written
         written.removeAll(keepingCapacity: true)
         for connection in flushes { connection.flushWritten() }
