@@ -36,7 +36,7 @@ package final class ClientServices: Sendable {
             executeAll: { pool.submit(all: $0) },
             executeInLane: { pool.submit(in: $0, $1) },
             // One queued job may be the background queue's own.
-            isSaturated: { pool.waiting > 1 },
+            hasQueuedRequests: { pool.waiting > 1 },
             schedule: { timers.schedule(afterMilliseconds: $0, $1) },
             cpuTime: coarseThreadNanoseconds,
             onWorkDone: { gateway.chargeThreadTime($1, to: $0) }

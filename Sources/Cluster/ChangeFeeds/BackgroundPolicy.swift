@@ -3,7 +3,8 @@
 /// Each wake-up costs one response, and these changes are far more frequent than messages. A change
 /// that waits usually costs nothing, because it joins a response that is sent anyway. A node therefore
 /// has a budget of wake-ups. A change waits for its minimum delay while the budget lasts, and for its
-/// maximum delay otherwise. On a saturated node, most changes wait longer still.
+/// maximum delay otherwise. Requests that wait for a thread also drain the budget. A node whose
+/// budget is negative is overloaded, and most changes then wait longer still.
 package struct BackgroundPolicy: Sendable {
     /// The largest number of subscribed users in a small room.
     package let smallRoomMax: Int
@@ -62,9 +63,9 @@ enum BackgroundClass: Int, CaseIterable {
         }
     }
 
-    /// The delay while requests wait for a thread. Most classes outlast the usual poll timeout, so
-    /// their changes leave the queue after they have been delivered, and wake nobody.
-    var saturatedDelay: UInt64 {
+    /// The delay on an overloaded node. Most classes outlast the usual poll timeout, so
+    /// their changes leave the queue after they have been delivered, and wake no request.
+    var overloadDelay: UInt64 {
         self == .conversation || self == .smallRoomTypingEnd ? delay.upperBound : 60_000
     }
 

@@ -4,6 +4,8 @@ struct BackgroundQueue: Sendable {
     static let tickMilliseconds: UInt64 = 100
     /// The capacity of each class. A further change arrives with the next response or the timeout.
     static let changesMax = 65_536
+    /// The number of ticks in which a node repays the largest debt.
+    private static let debtTicksMax = 20
 
     private struct Entry {
         let serial: UInt64
@@ -13,23 +15,13 @@ struct BackgroundQueue: Sendable {
         var subscribers: ArraySlice<Int>
     }
 
-    private struct List {
-        let kind: BackgroundClass
-        /// The oldest entries, in reverse order. It is empty only if `back` is also empty.
-        var front: [Entry] = []
-        var back: [Entry] = []
-
-        var count: Int { front.count + back.count }
-    }
-
     let policy: BackgroundPolicy
-    private var lists = BackgroundClass.allCases.map { List(kind: $0) }
+    /// The changes of each class, oldest first. A slice removes its first element in constant time.
+    private var lists = BackgroundClass.allCases.map { _ in ArraySlice<Entry>() }
     /// The total duration of all ticks, in milliseconds.
     private var elapsed: UInt64 = 0
-    /// The remaining budget, in thousandths of a wake-up.
+    /// The remaining budget, in thousandths of a wake-up. A negative value is a debt.
     private var budget: Int
-    /// Whether requests were waiting for a thread at the last tick.
-    private var isSaturated = false
     /// The number of queued changes.
     private(set) var count = 0
 
@@ -39,16 +31,18 @@ struct BackgroundQueue: Sendable {
     }
 
     /// Whether the passing of time would change anything.
-    var needsTick: Bool { count > 0 || isSaturated || budget < 1_000 * policy.budgetMax }
+    var needsTick: Bool { count > 0 || budget < 1_000 * policy.budgetMax }
+
+    var isOverloaded: Bool { budget < 0 }
 
     /// The class with the highest priority whose oldest change may wake its subscribers now.
     var dueClass: BackgroundClass? {
         guard count > 0 else { return nil }
         for index in lists.indices {
-            guard let elapsedBefore = lists[index].front.last?.elapsedBefore else { continue }
-            let kind = lists[index].kind
+            guard let elapsedBefore = lists[index].first?.elapsedBefore else { continue }
+            let kind = BackgroundClass(rawValue: index)!
             let delay = budget > reserve(for: kind) ? kind.delay.lowerBound : kind.delay.upperBound
-            if elapsed - elapsedBefore >= (isSaturated ? kind.saturatedDelay : delay) {
+            if elapsed - elapsedBefore >= (isOverloaded ? kind.overloadDelay : delay) {
                 return kind
             }
         }
@@ -64,34 +58,34 @@ struct BackgroundQueue: Sendable {
         guard !subscribers.isEmpty, lists[index].count < Self.changesMax else { return }
         let entry = Entry(serial: serial, elapsedBefore: elapsed, subscribers: subscribers[...])
         count += 1
-        if lists[index].front.isEmpty {
-            lists[index].front.append(entry)
-        } else {
-            lists[index].back.append(entry)
-        }
+        lists[index].append(entry)
     }
 
-    mutating func tick(isSaturated: Bool) {
-        self.isSaturated = isSaturated
+    /// Refills the budget, or drains it at the same rate if requests are waiting for a thread. A
+    /// brief gap between requests therefore does not release the changes that an overload postponed.
+    mutating func tick(hasQueuedRequests: Bool) {
         elapsed += Self.tickMilliseconds
-        budget += policy.wakesPerSecond * Int(Self.tickMilliseconds)
-        budget = min(budget, 1_000 * policy.budgetMax)
+        let step = max(1, policy.wakesPerSecond * Int(Self.tickMilliseconds))
+        budget += hasQueuedRequests ? -step : step
+        budget = min(max(budget, -Self.debtTicksMax * step), 1_000 * policy.budgetMax)
     }
 
     /// Removes the next subscriber of the oldest change in a class, which must not be empty.
     mutating func removeFirst(of kind: BackgroundClass) -> (subscription: Int, serial: UInt64) {
         let index = kind.rawValue
-        let last = lists[index].front.count - 1
-        let serial = lists[index].front[last].serial
-        let subscription = lists[index].front[last].subscribers.removeFirst()
-        if lists[index].front[last].subscribers.isEmpty {
-            lists[index].front.removeLast()
+        let first = lists[index].startIndex
+        let serial = lists[index][first].serial
+        let subscription = lists[index][first].subscribers.removeFirst()
+        if lists[index][first].subscribers.isEmpty {
+            lists[index].removeFirst()
             count -= 1
-            if last == 0 { lists[index] = List(kind: kind, front: lists[index].back.reversed()) }
+            // A slice retains removed elements until it is reallocated.
+            if lists[index].isEmpty { lists[index] = [] }
         }
         return (subscription, serial)
     }
 
     /// Deducts wake-ups from the budget, including those that reached their maximum delay.
-    mutating func charge(wakes: Int) { budget = max(0, budget - 1_000 * wakes) }
+    /// Wake-ups cause no debt, because the node may have threads to spare.
+    mutating func charge(wakes: Int) { budget -= min(max(0, budget), 1_000 * wakes) }
 }

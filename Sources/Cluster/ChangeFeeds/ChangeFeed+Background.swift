@@ -18,7 +18,7 @@ extension ChangeFeed {
     struct BackgroundDriver: Sendable {
         let schedule: @Sendable (_ milliseconds: UInt64, _ job: @escaping Wake) -> Void
         let execute: @Sendable (@escaping Wake) -> Void
-        let isSaturated: @Sendable () -> Bool
+        let hasQueuedRequests: @Sendable () -> Bool
         var hasTimer = false
         var hasJob = false
     }
@@ -32,19 +32,22 @@ extension ChangeFeed {
     ///
     /// - Parameter schedule: Runs a short job after a delay.
     /// - Parameter execute: Runs a job at low priority. The job calls the waiters directly.
-    /// - Parameter isSaturated: Returns whether requests are waiting for a thread.
+    /// - Parameter hasQueuedRequests: Returns whether requests are waiting for a thread.
     package func startBackground(
         schedule: @escaping @Sendable (_ milliseconds: UInt64, _ job: @escaping Wake) -> Void,
         execute: @escaping @Sendable (@escaping Wake) -> Void,
-        isSaturated: @escaping @Sendable () -> Bool = { false }
+        hasQueuedRequests: @escaping @Sendable () -> Bool = { false }
     ) {
         let driver = BackgroundDriver(
             schedule: schedule,
             execute: execute,
-            isSaturated: isSaturated
+            hasQueuedRequests: hasQueuedRequests
         )
         update { state, _ in state.driver = driver }
     }
+
+    /// Whether requests that wait for a thread have overdrawn the budget of wake-ups.
+    package var isOverloaded: Bool { state.withLock { $0.background.isOverloaded } }
 
     /// Records that these users have presence changes to receive, which do not appear in any log.
     package func notify(_ userIDs: [UserID]) {
@@ -96,10 +99,10 @@ extension ChangeFeed {
         effects.jobDriver?.execute { [weak self] in self?.wakeDueWaiters() }
         guard let driver = effects.timerDriver else { return }
         driver.schedule(BackgroundQueue.tickMilliseconds) { [weak self] in
-            let isSaturated = driver.isSaturated()
+            let hasQueuedRequests = driver.hasQueuedRequests()
             self?.update { state, _ in
                 state.driver?.hasTimer = false
-                state.background.tick(isSaturated: isSaturated)
+                state.background.tick(hasQueuedRequests: hasQueuedRequests)
             }
         }
     }

@@ -9,7 +9,7 @@ import Testing
 /// A change feed whose timers and background jobs run only when the test requests it.
 private final class Fixture: Sendable {
     let feed: ChangeFeed
-    let isSaturated = Mutex(false)
+    let hasQueuedRequests = Mutex(false)
     private let partition = PartitionID(1)
     private let timers = Mutex<[ChangeFeed.Wake]>([])
     private let jobs = Mutex<[ChangeFeed.Wake]>([])
@@ -23,7 +23,7 @@ private final class Fixture: Sendable {
         feed.startBackground(
             schedule: { [unowned self] _, job in timers.withLock { $0.append(job) } },
             execute: { [unowned self] job in jobs.withLock { $0.append(job) } },
-            isSaturated: { [unowned self] in isSaturated.withLock { $0 } }
+            hasQueuedRequests: { [unowned self] in hasQueuedRequests.withLock { $0 } }
         )
     }
 
@@ -136,7 +136,7 @@ struct BackgroundQueueTests {
         }
     }
 
-    @Test("A message overtakes queued typing, which then wakes nobody who has read it")
+    @Test("A message overtakes queued typing, which then wakes no member who has read it")
     func overtaking() {
         let fixture = Fixture()
         fixture.wait(members: 50)
@@ -161,10 +161,10 @@ struct BackgroundQueueTests {
         #expect(fixture.rooms.prefix(4) == [small, small, small, room])
     }
 
-    @Test("A saturated node postpones a large room's changes", arguments: [true, false])
-    func saturation(recovers: Bool) {
+    @Test("An overloaded node postpones a large room's changes", arguments: [true, false])
+    func overload(recovers: Bool) {
         let fixture = Fixture(wakesPerSecond: 0)
-        fixture.isSaturated.withLock { $0 = true }
+        fixture.hasQueuedRequests.withLock { $0 = true }
         fixture.wait(members: 50)
         fixture.wait(members: 3, in: small)
         fixture.perform(.typingStart)
@@ -172,9 +172,24 @@ struct BackgroundQueueTests {
         fixture.perform(.typingStart, in: small)
         fixture.advance(milliseconds: 0)
         #expect(fixture.rooms == [small, small, small])
-        fixture.isSaturated.withLock { $0 = !recovers }
-        fixture.advance(milliseconds: recovers ? 100 : 20_000)
+        fixture.hasQueuedRequests.withLock { $0 = !recovers }
+        fixture.advance(milliseconds: recovers ? 2_000 : 20_000)
         #expect(fixture.causes.count == 53)
+    }
+
+    @Test("One tick neither starts an overload on an idle node nor ends a long overload")
+    func hysteresis() {
+        let fixture = Fixture()
+        fixture.wait(members: 50)
+        fixture.perform(.receipt)
+        for isCongested in [true, false] {
+            fixture.hasQueuedRequests.withLock { $0 = isCongested }
+            fixture.advance(milliseconds: 100)
+            #expect(fixture.feed.isOverloaded != isCongested)
+            fixture.advance(milliseconds: 15_000)
+            #expect(fixture.feed.isOverloaded == isCongested)
+        }
+        #expect(!fixture.hasTimer)
     }
 
     @Test("A receipt wakes its own reader at once on a busy node")

@@ -47,13 +47,13 @@ struct MessagesFirstTests {
         #expect(pending.result == nil)
         switch ending {
         case .message:
-            world.send(room, alice, "news")
+            world.send(room, alice, "lunch")
             node.advance()
         case .timeout: node.fireTimers()
         }
         let response = String(decoding: try #require(pending.result).get(), as: UTF8.self)
         #expect(response.contains(#""user_ids":[]"#))
-        #expect(response.contains("news") == (ending == .message))
+        #expect(response.contains("lunch") == (ending == .message))
         #expect(node.service.counters.responses(ending == .message ? .urgent : .timeout) == 1)
     }
 

@@ -65,19 +65,28 @@ struct WaitingTests {
         #expect(world.feed.statistics.waiters == 1)
     }
 
-    @Test("A saturated node delivers each to-device message once, without a pass for the deletion")
-    func saturatedToDevice() throws {
+    @Test("An overloaded node delivers each to-device message once, without a pass to delete it")
+    func overloadedToDevice() throws {
         let world = SyncWorld()
         let device = world.user(alice)
         world.addDevice(device)
         let node = FollowingNode(world)
-        let jobs = Jobs()
+        let (jobs, timers) = (Jobs(), Jobs())
         let waiter = SyncWaiter(
             service: node.service,
             execute: { job in jobs.waiting.withLock { $0.append(job) } },
-            isSaturated: { true },
-            schedule: { _, _ in {} }
+            hasQueuedRequests: { true },
+            schedule: { _, job in
+                timers.waiting.withLock { $0.append(job) }
+                return {}
+            }
         )
+        // A background change starts the ticks, which drain the budget.
+        _ = try node.service.sync(SyncRequest(requester: device, since: nil, timeout: 0))
+        node.feed.notify([alice])
+        for _ in 0..<200 { timers.waiting.withLock { $0.popLast() }?() }
+        jobs.runAll()
+        try #require(node.feed.isOverloaded)
         var since = try world.sync(device).nextBatch
         func poll(sendsMessage: Bool) throws -> (messages: Int?, usedPool: Bool) {
             let body = Mutex<[UInt8]>([])

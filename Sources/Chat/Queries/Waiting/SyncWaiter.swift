@@ -47,7 +47,6 @@ package final class SyncWaiter: Sendable {
     private let fairQueue: FairQueue
     /// The queue in front of the bulk lane, in which each user has at most one job.
     private let catchUpQueue: FairQueue?
-    private let isSaturated: @Sendable () -> Bool
     private let schedule: Schedule
     private let limits: Limits
     private struct Table: Sendable {
@@ -93,7 +92,7 @@ package final class SyncWaiter: Sendable {
     ///
     /// - Parameter executeAll: A batch form of `execute`.
     /// - Parameter executeInLane: Runs the jobs that yield to messages, or nil if there are no lanes.
-    /// - Parameter isSaturated: Returns whether requests are waiting for a thread of the pool.
+    /// - Parameter hasQueuedRequests: Returns whether requests are waiting for a thread of the pool.
     /// - Parameter cpuTime: Returns the CPU time of the calling thread in nanoseconds.
     /// - Parameter onWorkDone: Receives the time that each pass took for a user.
     package init(
@@ -102,7 +101,7 @@ package final class SyncWaiter: Sendable {
         execute: @escaping ReadService.Execute,
         executeAll: ReadService.ExecuteAll? = nil,
         executeInLane: ExecuteInLane? = nil,
-        isSaturated: @escaping @Sendable () -> Bool = { false },
+        hasQueuedRequests: @escaping @Sendable () -> Bool = { false },
         schedule: @escaping Schedule,
         cpuTime: (@Sendable () -> UInt64)? = nil,
         onWorkDone: @escaping @Sendable (_ user: UserID, _ nanoseconds: UInt64) -> Void = { _, _ in
@@ -117,7 +116,6 @@ package final class SyncWaiter: Sendable {
                 .init(threadTime: cpuTime) { onWorkDone(UserID(trusted: $0.raw), $1) }
             }
         )
-        self.isSaturated = isSaturated
         self.schedule = schedule
         catchUpQueue = executeInLane.map { execute in FairQueue(on: { execute(.bulk, $0) }) }
         let devicesMax = service.settings.caches.entries(for: .lastResponses, bytesEach: 1_024)
@@ -127,7 +125,7 @@ package final class SyncWaiter: Sendable {
             execute: { job in
                 if let executeInLane { executeInLane(.background, job) } else { execute(job) }
             },
-            isSaturated: isSaturated
+            hasQueuedRequests: hasQueuedRequests
         )
     }
 
@@ -163,7 +161,7 @@ package final class SyncWaiter: Sendable {
         case .begin: execute(for: poll) { self.begin(poll) }
         case .syncPass(let sync):
             // A peek would overtake the polls that are waiting for a thread.
-            if isSaturated() || !peek(poll, sync) {
+            if service.feed.isOverloaded || !peek(poll, sync) {
                 execute(for: poll) { self.syncPass(poll, sync) }
             }
         }
@@ -208,10 +206,10 @@ package final class SyncWaiter: Sendable {
     }
 
     /// Resumes a poll. A client that continues from a caught-up position and has missed nothing
-    /// waits without a pass. A saturated node leaves delivered to-device messages to a later pass.
+    /// waits without a pass. An overloaded node leaves delivered to-device messages to a later pass.
     private func resume(_ poll: Poll, _ lastResponse: LastResponse) -> Next {
         guard let caughtUp = lastResponse.caughtUp,
-            !caughtUp.hasMessagesToDelete || isSaturated(),
+            !caughtUp.hasMessagesToDelete || service.feed.isOverloaded,
             let sync = service.prepare(poll.request, after: caughtUp)
         else {
             return .begin

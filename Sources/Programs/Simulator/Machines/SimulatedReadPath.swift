@@ -59,6 +59,7 @@ final class SimulatedReadPath: Sendable {
             service: service,
             limits: scenario?.limits ?? SyncWaiter.Limits(),
             execute: { job in output.change { $0.jobs.append(job) } },
+            hasQueuedRequests: { scenario?.hasQueuedRequests(at: node.time.wall()) ?? false },
             schedule: schedule
         )
         gateway = NodeGateway(node, service, contact, output, schedule: schedule)

@@ -1,10 +1,13 @@
 import ChangeFeeds
+import Primitives
 import Queries
 
 /// The settings of the long polls in a run with conversations.
 struct SyncScenario: Sendable {
     let background: BackgroundPolicy
     let limits: SyncWaiter.Limits
+    /// The number of seconds, out of every four, in which requests wait for a thread.
+    private let congestedSeconds: UInt64
 
     /// Draws limits that are low enough for six users to form a large room on a busy node.
     init(_ random: inout RandomStreams) {
@@ -14,5 +17,10 @@ struct SyncScenario: Sendable {
             wakesPerSecond: random.one(of: [0, 10, 100])
         )
         limits = SyncWaiter.Limits(pauseMilliseconds: random.one(of: [0, 25]))
+        congestedSeconds = random.one(of: [0, 1, 4])
+    }
+
+    func hasQueuedRequests(at now: WallTime) -> Bool {
+        now.milliseconds / 1_000 % 4 < congestedSeconds
     }
 }
