@@ -106,7 +106,10 @@ restore:
 resources:
   requests:
     cpu: 250m
-    memory: 512Mi
+    memory: 1Gi
+  limits:
+    # The caches use at most three eighths of this limit.
+    memory: 2Gi
 
 # The defaults satisfy the `restricted` Pod Security Standard.
 podSecurityContext:
