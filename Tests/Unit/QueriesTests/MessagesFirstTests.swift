@@ -64,12 +64,14 @@ struct MessagesFirstTests {
         var lengths: [UInt64] = []
         for gap: UInt64 in [0, 0, 0, 0, 0, 0, 3, 25] {
             now = now.adding(milliseconds: gap)
-            pause = ResponsePause(after: pause, now: now, limit: 50)
+            pause = ResponsePause(after: pause, hasWaited: true, now: now, limit: 50)
             #expect(pause?.end(after: 999) == nil, "The clock was set back")
             let end = pause?.end(after: now) ?? now
             lengths.append(end.milliseconds(since: now))
             now = end
         }
         #expect(lengths == [0, 10, 20, 30, 40, 50, 47, 0])
+        let late = ResponsePause(after: pause, hasWaited: false, now: 2_000, limit: 50)
+        #expect(late.end(after: 2_000) == 2_010)
     }
 }

@@ -12,11 +12,13 @@ package struct ResponsePause: Sendable {
     /// Creates the pause after a response that is sent at `now`.
     ///
     /// - Parameter previous: The pause after the device's previous response.
+    /// - Parameter hasWaited: Whether the request had to wait for updates. If not, the pause grows even
+    ///   after a late response, because a slow node needs the pause most.
     /// - Parameter limit: The longest pause, in milliseconds.
-    package init(after previous: ResponsePause?, now: WallTime, limit: UInt64) {
+    package init(after previous: ResponsePause?, hasWaited: Bool, now: WallTime, limit: UInt64) {
         let step = max(1, limit / 5)
         start = now
-        if let previous, now < previous.end.adding(milliseconds: limit / 2) {
+        if let previous, !hasWaited || now < previous.end.adding(milliseconds: limit / 2) {
             milliseconds = min(limit, previous.milliseconds + step)
         } else {
             milliseconds = 0

@@ -524,6 +524,7 @@ package final class SyncWaiter: Sendable {
             ? nil
             : ResponsePause(
                 after: poll.previousPause,
+                hasWaited: cause != nil,
                 now: service.now(),
                 limit: limits.pauseMilliseconds
             )
