@@ -36,7 +36,7 @@ package final class NodeMaintenance: @unchecked Sendable {
     private let rotation: KeyRotation
     private let clockCheckSeconds: Int
     private let logger: Logger
-    private var secondsSinceFlush = 0
+    private var secondsSinceFlush: Int
     private let flushedAt = Mutex<WallTime?>(nil)
     /// The unavailable partitions that have already been logged.
     private let reportedFaults = Mutex<Set<PartitionID>>([])
@@ -67,6 +67,7 @@ package final class NodeMaintenance: @unchecked Sendable {
         closedTime = ClosedTimestampFile(seal)
         scrubFile = ScrubFile(directory: seal.directory)
         scrubbed = LogScrub(resumingAt: scrubFile.read())
+        secondsSinceFlush = Self.flushOffsetSeconds(of: node.number)
         self.node = node
         self.feed = feed
         self.disk = disk
@@ -75,6 +76,12 @@ package final class NodeMaintenance: @unchecked Sendable {
         self.rotation = rotation
         self.clockCheckSeconds = clockCheckSeconds
         self.logger = logger
+    }
+
+    /// Returns how much earlier a node's first flush is due. Nodes that start together would
+    /// otherwise flush together every minute. The step keeps any five consecutive IDs 9 s apart.
+    private static func flushOffsetSeconds(of node: NodeID) -> Int {
+        max(Int(node.raw) - 1, 0) * 23 % flushSeconds
     }
 
     var isHealthy: Bool { health.isHealthy }
