@@ -2,7 +2,7 @@ import MultiRaft
 import Primitives
 import Testing
 
-/// Tests of the conditions under which the scheduler's inputs wait for a batch.
+/// Tests of how the scheduler classifies its load.
 @Suite("Scheduler load")
 struct SchedulerLoadTests {
     private var load = SchedulerLoad(startingAt: .zero)
@@ -17,21 +17,21 @@ struct SchedulerLoadTests {
         }
     }
 
-    @Test("Many senders wait for a batch, and one sender does not, however busy the scheduler is")
+    @Test("Only passes with few entries are light, however busy the scheduler is")
     mutating func senders() {
         run(every: 1_000, lasting: 500, entries: 10)
         #expect(load.busyNanoseconds == 1_000_000_000)
-        #expect(load.gatherEnd == now.adding(milliseconds: 1) && !load.isLight)
+        #expect(!load.isLight)
         run(every: 500, lasting: 400, entries: 1)
-        #expect(load.gatherEnd == nil && load.isLight && load.isBusy)
+        #expect(load.isLight && load.isBusy)
     }
 
-    @Test("Inputs wait neither after a long pass nor on a scheduler with time to spare")
-    mutating func noWait() {
+    @Test("A scheduler is no longer busy when it has time to spare")
+    mutating func busy() {
         run(every: 4_000, lasting: 4_000, entries: 50)
-        #expect(load.gatherEnd == nil && load.isBusy)
+        #expect(load.isBusy)
         run(every: 10_000, lasting: 500, entries: 10)
-        #expect(load.gatherEnd == nil && !load.isBusy)
+        #expect(!load.isBusy)
     }
 
     @Test("Only passes that append entries count as frequent writes")

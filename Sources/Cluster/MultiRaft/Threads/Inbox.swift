@@ -112,13 +112,6 @@ package final class Inbox<Item: Sendable>: @unchecked Sendable {
         return !(batch.isEmpty && isClosed)
     }
 
-    /// Blocks the owner until `end`. Items accumulate in the meantime without waking it.
-    package func gather(until end: MonotonicTime) {
-        condition.lock()
-        while condition.wait(until: end) {}
-        condition.unlock()
-    }
-
     private func sleep(until deadline: MonotonicTime?) {
         while true {
             switch owner {

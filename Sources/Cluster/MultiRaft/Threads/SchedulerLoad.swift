@@ -1,15 +1,10 @@
 package import Primitives
 
-/// A measurement of the scheduler's recent passes, which decides when inputs wait to form batches.
-///
-/// Each pass, `fsync` and message to a peer has a fixed cost. Waiting spreads that cost over more
-/// entries, but on a node with little work it would only add latency.
+/// A measurement of the scheduler's recent passes, which decides when work without urgency waits.
 package struct SchedulerLoad: Sendable {
     private static var windowNanoseconds: UInt64 { 250_000_000 }
     private static var quickNanoseconds: UInt64 { 1_000_000 }
-    private static var gatherNanoseconds: UInt64 { 1_000_000 }
     private static var lightEntriesMax: Int { 2 }
-    private static var gatherEntriesMin: Int { 6 }
     private static var busyPercentMin: UInt64 { 25 }
     private static var frequentWritesPerSecond: UInt64 { 50 }
 
@@ -21,18 +16,17 @@ package struct SchedulerLoad: Sendable {
     private var writesPerSecond: UInt64 = 0
     /// A decaying maximum of the number of entries that recent passes appended.
     private var entries = 0
-    private var lastPass: (start: MonotonicTime, end: MonotonicTime)
+    private var lastPassNanoseconds: UInt64 = 0
 
     package init(startingAt now: MonotonicTime) {
         window = (now, 0, 0)
-        lastPass = (now, now)
     }
 
     /// Records a pass and the number of entries that it appended to the logs.
     package mutating func recordPass(from start: MonotonicTime, to end: MonotonicTime, entries: Int)
     {
-        lastPass = (start, end)
         let duration = end.nanoseconds(since: start)
+        lastPassNanoseconds = duration
         busyNanoseconds += duration
         window.busyNanoseconds += duration
         if entries > 0 {
@@ -49,8 +43,7 @@ package struct SchedulerLoad: Sendable {
     /// Whether passes are short and small, so that a thread that submits an input may run the pass
     /// itself.
     package var isLight: Bool {
-        entries <= Self.lightEntriesMax
-            && lastPass.end.nanoseconds(since: lastPass.start) < Self.quickNanoseconds
+        entries <= Self.lightEntriesMax && lastPassNanoseconds < Self.quickNanoseconds
     }
 
     /// Whether background work should yield to writes. The threshold is low, because the other
@@ -59,15 +52,4 @@ package struct SchedulerLoad: Sendable {
 
     /// Whether the next write is so near that a write without urgency should wait to join it.
     package var writesFrequently: Bool { writesPerSecond >= Self.frequentWritesPerSecond }
-
-    /// The time until which inputs should accumulate for the next pass, or nil if they should not.
-    /// A few senders gain nothing from waiting, and a long pass has already collected a batch.
-    package var gatherEnd: MonotonicTime? {
-        guard isBusy, entries >= Self.gatherEntriesMin else { return nil }
-        let end = min(
-            lastPass.end.adding(nanoseconds: Self.gatherNanoseconds),
-            lastPass.start.adding(nanoseconds: 2 * Self.gatherNanoseconds)
-        )
-        return end > lastPass.end ? end : nil
-    }
 }

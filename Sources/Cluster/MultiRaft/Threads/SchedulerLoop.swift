@@ -80,7 +80,6 @@ final class SchedulerLoop {
     private static var pauseNanoseconds: UInt64 { 500_000 }
     private var inputs: [SchedulerInput] = []
     private(set) var load: SchedulerLoad
-    private var hasPeers = false
 
     init(
         _ scheduler: ReplicaScheduler,
@@ -100,10 +99,6 @@ final class SchedulerLoop {
     var due: MonotonicTime {
         needsIteration ? .zero : min(tickCounter.next, pauseEnd ?? .distantFuture)
     }
-
-    /// The time before which no pass should start, if any. The appends and responses of several
-    /// leaders would otherwise cause many small passes. A single node batches well without waiting.
-    var gatherEnd: MonotonicTime? { hasPeers && !needsIteration ? load.gatherEnd : nil }
 
     private static func latestSupport(_ items: [Item]) -> NodeSupport? {
         for case .support(let support) in items.reversed() { return support }
@@ -178,7 +173,6 @@ final class SchedulerLoop {
             effects.keepAlive()
             needsIteration = true
         }
-        if let nodes = output.peerNodes { hasPeers = !nodes.isEmpty }
         load.recordPass(from: now, to: time.monotonic(), entries: output.log?.entries ?? 0)
         return keepAlive
     }

@@ -57,7 +57,6 @@ final class SchedulerThread: @unchecked Sendable {
             if items.isEmpty, loop.due > MonotonicTime.now { continue }
             guard pass(items) else { return inbox.close() }
             items.removeAll(keepingCapacity: true)
-            if let end = loop.gatherEnd { inbox.gather(until: end) }
         }
     }
 
