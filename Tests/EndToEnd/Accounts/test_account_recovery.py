@@ -15,6 +15,7 @@ from harness.cluster import Cluster
 from harness.console import CONSOLE, ConsoleCluster
 from harness.console_user import HOSTILE_MARKUP
 from harness.defaults import FEW
+from harness.eventually import eventually
 from harness.login_pages import log_in, open_my_account
 from harness.mail import MailServer
 from harness.matrix import Client
@@ -342,6 +343,21 @@ def test_block_outlasts_restore_key_rotation_and_deactivation_and_spares_a_new_a
         assert re.search(r"email blocked +yes", node.cli("user", "show", name).stdout)
     assert cli_json(node, "user", "sign-in-links", "--send")["emailed"] == 0
     assert_reset_blocked(node, mail, "anna")
+
+
+def test_recovery_discards_a_queued_sign_in_link(context):
+    mail = MailServer(context)
+    node = context.node(settings=SETTINGS | mail.settings).start()
+    scim = SCIM.with_new_owner(node)
+    mail.stop()
+    for name in "anna", "ben":
+        scim.user(name, emails=[{"value": f"{name}@corp.example"}])
+    node.cli("user", "sign-in-links", "--send")
+    node.cli("user", "recover", "anna")
+    mail.start()
+    subject = mail.wait_for("ben@corp.example", "Join the chat", seconds=120).subject
+    eventually(lambda: cli_json(node, "email", "status")["waiting"] == 0, "the queue is empty", 120)
+    assert subject not in [each.subject for each in mail.to("anna@corp.example")]
 
 
 def test_recovery_of_a_compromised_account_warns_without_a_key_backup(context):

@@ -196,8 +196,9 @@ package final class EmailSender: Sendable {
                 try await gateway.reading.latestAccess().invitation(of: user) != nil
             }
         }
+        guard kind == .digest else { return try account.unblockedEmail() == address.raw }
         guard try account.email() == address.raw else { return false }
-        return try kind != .digest || account.locks.isEmpty && account.emailDigest().isSubscribed
+        return try account.locks.isEmpty && account.emailDigest().isSubscribed
     }
 
     /// Logs a failure, at most once per minute.
