@@ -91,7 +91,7 @@ final class CheckedReader: Sendable {
         guard let request = state.change({ $0.request }),
             let pending = try? Response(service.syncFromRows(request))
         else { return }
-        guard !pending.hasEvents else {
+        guard !pending.hasEvents(thatWake: requester.userID) else {
             throw Violation(
                 "an event wakes a poll at once, even in the background queue",
                 "\(requester.userID) is still waiting for \(pending)"
@@ -121,7 +121,9 @@ final class CheckedReader: Sendable {
             guard expected != nil else { return }
             func count(_ activity: SyncActivity) { state.activity[activity, default: 0] += 1 }
             count(.comparison)
-            if state.wasQueued, response.hasEvents { count(.overtaking) }
+            if state.wasQueued, response.hasEvents(thatWake: requester.userID) {
+                count(.overtaking)
+            }
             if !owners.isEmpty { count(.privateReceipt) }
             if !response.values(of: "thread_id").isEmpty { count(.threadedReceipt) }
         }
@@ -143,8 +145,15 @@ private struct Response: CustomStringConvertible {
     var description: String { String(decoding: content.serialized(), as: UTF8.self) }
     var rooms: [JSONValue.Member] { content["rooms"]?.members ?? [] }
 
-    var hasEvents: Bool {
-        values(of: "timeline").contains { ($0["events"] ?? $0).elements?.isEmpty == false }
+    /// Returns whether the response has an event that must wake the user's poll. The user's own
+    /// removal does so only after the account's partition has moved the room to `leave`.
+    func hasEvents(thatWake user: UserID) -> Bool {
+        if content["rooms"]?["leave"]?.members?.isEmpty == false { return true }
+        let events = values(of: "timeline").flatMap { ($0["events"] ?? $0).elements ?? [] }
+        return events.contains { event in
+            event["state_key"]?.string != user.raw
+                || event["content"]?["membership"]?.string != "leave"
+        }
     }
 
     var hasEphemeral: Bool { values(of: "type").contains { $0 == "m.typing" || $0 == "m.receipt" } }
