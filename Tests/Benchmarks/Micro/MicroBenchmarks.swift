@@ -2,8 +2,8 @@ import Glibc
 
 /// A command that benchmarks individual components without a server.
 ///
-/// Each result is printed with its target from `Specs/Explanation/Performance.md`, if it has one. A
-/// two-second run on a busy machine is not a meaningful measurement.
+/// Each result is printed with its target, if it has one. A two-second run on a busy machine is not
+/// a meaningful measurement.
 @main
 enum MicroBenchmarks {
     static func main() throws {
