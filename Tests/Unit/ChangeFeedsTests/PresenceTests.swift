@@ -164,6 +164,25 @@ struct PresenceTests {
         #expect(late.received == ["anna": .unavailable] && late.status == ["anna": "at lunch"])
     }
 
+    @Test("A node that has just started wakes its syncs when it can return presence")
+    func wakeAfterStart() {
+        let cluster = cluster()
+        cluster[1].set(.online, status: "at lunch", of: "carl", "C")
+        cluster[1].set(.online, status: "", of: "anna", "A")
+        cluster.pass(seconds: 3)
+        cluster.mute.withLock { $0 = [NodeID(3)] }
+        cluster.start(NodeID(2))
+        var (bert, carl) = (SyncClient("bert"), SyncClient("carl"))
+        bert.poll(cluster, at: 2)
+        carl.poll(cluster, at: 2)
+        cluster.pass(seconds: 9)
+        #expect(cluster.wokenUsers.withLock { $0 }.isEmpty)
+        cluster.pass(seconds: 1)
+        #expect(cluster.wokenUsers.withLock { $0.sorted() } == ["bert", "carl"])
+        let endsPoll = carl.poll(cluster, at: 2)
+        #expect(endsPoll && carl.status == ["carl": "at lunch"])
+    }
+
     @Test(
         "The most active device on any node determines presence, and a user who stops syncing goes offline"
     )

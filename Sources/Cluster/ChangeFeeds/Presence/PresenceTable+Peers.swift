@@ -97,6 +97,7 @@ extension PresenceTable {
             users[number].publishedStatus = users[number].status.time
             users[number].publishedActive = users[number].active
             setStamp(max(WallTime(milliseconds: 1), time(lastPublished.ago)), of: number)
+            users[number].ownChange = stamps[number]
         }
         due[number] = .zero
     }

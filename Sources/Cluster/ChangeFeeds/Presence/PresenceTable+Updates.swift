@@ -166,6 +166,8 @@ extension PresenceTable {
     /// Users are checked round-robin and rate-limited, so that many changes cost little more than
     /// one and clients are not all woken at once.
     mutating func usersToWake(now: WallTime) -> [UserID] {
+        // A sync would receive nothing yet, and the same change does not wake it again.
+        guard isSynchronised else { return [] }
         var woken: [UserID] = []
         for _ in 0..<min(users.count, Self.wakeScanMax) where woken.count < Self.wakesMax {
             wakeCursor = (wakeCursor + 1) % users.count
