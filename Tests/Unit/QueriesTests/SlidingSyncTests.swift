@@ -404,6 +404,18 @@ struct SlidingSyncTests {
         #expect(second.at("rooms", room, "required_state").types == ["m.room.member"])
     }
 
+    @Test("A kicked user has no unread events although the account records the kick later")
+    func unreadAfterKick() throws {
+        let fixture = Fixture(rooms: 1)
+        let (room, body) = (fixture.rooms[0], list(0...9))
+        fixture.send(room, "unread")
+        let known = try fixture.sync(body)
+        #expect(known.at("rooms", room, "notification_count")?.integer ?? 0 > 0)
+        fixture.world.member(room, alice, "leave", by: bob, isLate: true)
+        let kicked = try fixture.sync(body, from: known)
+        #expect(kicked.at("rooms", room, "notification_count")?.integer == 0)
+    }
+
     @Test("A forged position does not reveal whether a room was active after the user left")
     func activityAfterLeaving() throws {
         func sentRooms(isActive: Bool) throws -> SentRooms? {

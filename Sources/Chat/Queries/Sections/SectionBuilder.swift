@@ -75,6 +75,12 @@ extension ReadView {
             lastRelated: head.lastRelated
         )
         guard var section = try builder.joinedSection(head) else { return nil }
+        // A removed user has no unread events. A count that ends at the removal would also miss
+        // later redactions if it continued from the cache.
+        guard isIn else {
+            section.unread = UnreadCounts()
+            return section
+        }
         let unread = usesRoomTails ? service.caches.unread : UnreadCounter(settings)
         section.unread = try unread.count(
             for: user,
