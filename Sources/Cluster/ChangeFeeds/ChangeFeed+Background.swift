@@ -61,7 +61,7 @@ extension ChangeFeed {
         }
     }
 
-    /// Wakes a waiter whose time is up, if it has background changes to receive.
+    /// Wakes a waiter whose time is up, if it has background changes or a removal to receive.
     ///
     /// - Returns: False if the waiter is still registered, because nothing has changed for it.
     package func wakeIfChanged(_ waiter: FeedWaiter) -> Bool {
@@ -139,6 +139,7 @@ extension ChangeFeed.State {
 
     func hasBackgroundChange(for waiter: ChangeFeed.Waiter, of id: Int) -> Bool {
         waiter.isWoken(by: subscriptions[id]!.presenceSerial, in: .all)
+            || waiter.isWoken(by: subscriptions[id]!.removalSerial, in: .rooms)
             || subscriptions[id]!.rooms.contains {
                 waiter.isWoken(by: slots[$0].backgroundSerial, in: .rooms)
             }

@@ -82,6 +82,9 @@ extension ChangeFeed {
         /// change that has left the queue.
         var dueSerials = ScopeSerials()
         var presenceSerial: UInt64 = 0
+        /// The serial number of the user's last removal from a room. The removal ends a wait only
+        /// at its timeout, or when the account's partition has recorded it.
+        var removalSerial: UInt64 = 0
         var account: AccountFloors
         var lastUsed: WallTime
         var waiters: [Waiter] = []
@@ -248,6 +251,8 @@ extension ChangeFeed.State {
             let offset = subscriptions[id]?.rooms.firstIndex(of: slot)
         else { return }
         subscriptions[id]!.rooms.remove(at: offset)
+        serial += 1
+        subscriptions[id]!.removalSerial = serial
         removeSubscriber(id, from: slot)
     }
 

@@ -214,6 +214,21 @@ struct ChangeFeedTests {
         #expect(wakeRecorder.woken.count == 1)
     }
 
+    @Test("A removal that the account has not recorded ends a wait at its timeout")
+    func removalAtTimeout() throws {
+        let waiter = try #require(wait(listen()))
+        #expect(!feed.wakeIfChanged(waiter))
+        feed.publish(
+            [.membership(userID: alice, roomID: room, membership: "leave")],
+            partition: rooms,
+            applied: LogIndex(11)
+        )
+        #expect(wakeRecorder.woken == [])
+        #expect(feed.wakeIfChanged(waiter))
+        #expect(wakeRecorder.woken.count == 1)
+        #expect(!feed.wakeIfChanged(try #require(wait(listen()))))
+    }
+
     @Test("Account changes, revoked tokens, deactivation and receipts wake waiters")
     func accountChanges() {
         let changes: [Change] = [
