@@ -21,9 +21,10 @@ package final class EventRenderer: Sendable {
     ) {
         self.decryptor = decryptor
         self.failed = failed
-        cache = EventCache(bytes: cacheBytes)
-        // There are about as many entries as cached events.
-        replacedPositions = Shards(16, of: GenerationalCache(max: max(16, cacheBytes / 512 / 16)))
+        // With an eighth of the bytes, there are about as many positions as cached events.
+        let positionBytes = cacheBytes / 8
+        cache = EventCache(bytes: cacheBytes - positionBytes)
+        replacedPositions = Shards(16, of: GenerationalCache(max: max(16, positionBytes / 64 / 16)))
     }
 
     /// Drops the cached keys and events. Call this when keys have been destroyed.
