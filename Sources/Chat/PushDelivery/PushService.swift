@@ -70,6 +70,7 @@ package final class PushService: @unchecked Sendable {
     private var staleBadges: Set<UserID> = []
     /// The number of consecutive failures to load each user's pushers.
     private var loadFailures: [UserID: Int] = [:]
+    private var gateways = GatewayLimiter()
     private var isStopped = false
     private var serials: UInt64 = 0
 
@@ -468,6 +469,14 @@ package final class PushService: @unchecked Sendable {
             var pusher = sessions[user]?.pushers[id], !pusher.isBusy,
             !pusher.pending.isEmpty || pusher.badgeMayBeStale
         else { return }
+        let (configuration, serial) = (pusher.configuration, pusher.serial)
+        guard !gateways.isFull(configuration.url) else {
+            sessions[user]?.pushers[id]?.isBusy = true
+            return gateways.enqueue(
+                .init(user: user, id: id, serial: serial),
+                for: configuration.url
+            )
+        }
         let begun = threadNanoseconds()
         defer { charge(user, since: begun) }
         let view = readService.localView()
@@ -497,10 +506,14 @@ package final class PushService: @unchecked Sendable {
             details: settings.includesContent && pusher.maySendContent
                 ? notification.map { view.details(of: $0) } : nil
         )
-        let (configuration, serial) = (pusher.configuration, pusher.serial)
         sent.add(1, ordering: .relaxed)
+        gateways.beginRequest(to: configuration.url)
         client.post(body, to: configuration.url) { [self] result in
             queue.async { [self] in
+                gateways.endRequest(to: configuration.url)
+                while let next = gateways.dequeue(for: configuration.url) {
+                    release(next.user, next.id, next.serial)
+                }
                 handleResponse(result, notification, badge, configuration, of: user, id, serial)
             }
         }

@@ -129,3 +129,37 @@ def test_unlocked_user_receives_pending_pushes_but_none_from_before_joining(cont
         listed = ben.get("/_matrix/client/v3/notifications")["notifications"]
         assert [one["event"]["event_id"] for one in listed] == [second, first], listed
         node.stop()
+
+
+@pytest.mark.ci
+@pytest.mark.timeout(60)
+def test_slow_gateway_receives_64_requests_at_a_time_and_delays_no_other_gateway(context):
+    arrived, may_respond = threading.Semaphore(0), threading.Event()
+
+    def respond(_):
+        arrived.release()
+        return 200 if may_respond.wait(30) else 503
+
+    with PushGateway(respond) as slow, PushGateway() as fast:
+        node = context.node(settings={"push": {"allowed_private_networks": ["127.0.0.1"]}}).start()
+        anna, ben, *others = (Client.register(node.port, f"user{number}") for number in range(6))
+        crowded, quiet = (anna.create_room(preset="public_chat") for _ in range(2))
+        ben.join(quiet)
+        ben.post("/_matrix/client/v3/pushers/set", fast.pusher("phone"))
+        for other in others:
+            other.join(crowded)
+            for number in range(25):
+                other.post("/_matrix/client/v3/pushers/set", slow.pusher(f"{other.user} {number}"))
+
+        to_all = anna.send(crowded, "1", "to 100 phones")
+        assert all(arrived.acquire(timeout=30) for _ in range(64))
+        to_one = anna.send(quiet, "2", "to one phone")
+        fast.wait_until(lambda _: to_one in fast.events())
+        assert len(slow.ports) == 64
+
+        may_respond.set()
+        slow.wait_until(lambda _: len(slow.events()) == 100)
+        assert slow.events() == [to_all] * 100
+        assert len({one["devices"][0]["pushkey"] for one in slow.notifications}) == 100
+        assert len(set(slow.ports)) == 64, "the waiting requests did not reuse the connections"
+        node.stop()

@@ -49,6 +49,8 @@ class PushGateway:
                 pass
 
         self.server = ThreadingHTTPServer(("127.0.0.1", 0), Handler)
+        # The default backlog of five would drop the connections of a burst.
+        self.server.socket.listen(1024)
         if tls:
             self.server.socket = tls.wrap_socket(self.server.socket, server_side=True)
         self.url = f"{'https' if tls else 'http'}://127.0.0.1:{self.server.server_port}{PATH}"
