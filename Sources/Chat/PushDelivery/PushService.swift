@@ -70,7 +70,7 @@ package final class PushService: @unchecked Sendable {
     private var staleBadges: Set<UserID> = []
     /// The number of consecutive failures to load each user's pushers.
     private var loadFailures: [UserID: Int] = [:]
-    private var gateways = GatewayLimiter()
+    private var limiter = RequestLimiter()
     private var isStopped = false
     private var serials: UInt64 = 0
 
@@ -470,12 +470,10 @@ package final class PushService: @unchecked Sendable {
             !pusher.pending.isEmpty || pusher.badgeMayBeStale
         else { return }
         let (configuration, serial) = (pusher.configuration, pusher.serial)
-        guard !gateways.isFull(configuration.url) else {
+        let request = PushRequest(user: user, id: id, serial: serial, url: configuration.url)
+        if limiter.enqueueIfFull(request) {
             sessions[user]?.pushers[id]?.isBusy = true
-            return gateways.enqueue(
-                .init(user: user, id: id, serial: serial),
-                for: configuration.url
-            )
+            return
         }
         let begun = threadNanoseconds()
         defer { charge(user, since: begun) }
@@ -507,11 +505,11 @@ package final class PushService: @unchecked Sendable {
                 ? notification.map { view.details(of: $0) } : nil
         )
         sent.add(1, ordering: .relaxed)
-        gateways.beginRequest(to: configuration.url)
+        limiter.begin(request)
         client.post(body, to: configuration.url) { [self] result in
             queue.async { [self] in
-                gateways.endRequest(to: configuration.url)
-                while let next = gateways.dequeue(for: configuration.url) {
+                limiter.end(request)
+                while let next = limiter.dequeue(after: request) {
                     release(next.user, next.id, next.serial)
                 }
                 handleResponse(result, notification, badge, configuration, of: user, id, serial)

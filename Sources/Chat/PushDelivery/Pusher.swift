@@ -53,7 +53,7 @@ struct Pusher {
     /// Whether a higher count is sent without a notification. Usually the notification that raises
     /// the count is about to follow.
     var badgeMayRise = false
-    /// Whether the pusher waits for its gateway, a response, a commit or a retry.
+    /// Whether the pusher waits for its turn, a response, a commit or a retry.
     var isBusy = false
     private(set) var failures = 0
 

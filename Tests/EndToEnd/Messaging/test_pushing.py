@@ -163,3 +163,39 @@ def test_slow_gateway_receives_64_requests_at_a_time_and_delays_no_other_gateway
         assert len({one["devices"][0]["pushkey"] for one in slow.notifications}) == 100
         assert len(set(slow.ports)) == 64, "the waiting requests did not reuse the connections"
         node.stop()
+
+
+@pytest.mark.timeout(60)
+def test_user_who_replaces_pushers_cannot_occupy_a_shared_gateway(context):
+    held, may_respond = threading.Semaphore(0), threading.Event()
+
+    def respond(notification):
+        if notification["devices"][0]["pushkey"] != "ben":
+            held.release()
+            may_respond.wait(30)
+        return 200
+
+    with PushGateway(respond) as gateway:
+        node = context.node(settings={"push": {"allowed_private_networks": ["127.0.0.1"]}}).start()
+        anna, ben, mallory = (Client.register(node.port, name) for name in ("anna", "ben", "mallory"))
+        rooms = {user: anna.create_room(preset="public_chat") for user in (ben, mallory)}
+        for user, room in rooms.items():
+            user.join(room)
+        ben.post("/_matrix/client/v3/pushers/set", gateway.pusher("ben"))
+
+        pushers = []
+        for generation, new_requests in enumerate((25, 7, 0)):
+            for pusher in pushers:
+                mallory.post("/_matrix/client/v3/pushers/set", pusher | {"kind": None})
+            pushers = [gateway.pusher(f"{generation} {number}") for number in range(25)]
+            for pusher in pushers:
+                mallory.post("/_matrix/client/v3/pushers/set", pusher)
+            last = anna.send(rooms[mallory], str(generation), "to 25 phones")
+            assert all(held.acquire(timeout=30) for _ in range(new_requests))
+        to_ben = anna.send(rooms[ben], "ben", "to one phone")
+        gateway.wait_until(lambda _: to_ben in gateway.events())
+        assert len(gateway.ports) == 32 + 1
+
+        may_respond.set()
+        gateway.wait_until(lambda _: gateway.events().count(last) == 25)
+        node.stop()
