@@ -7,6 +7,7 @@ import pytest
 
 from harness.backups import FAST_RETRY, backup_status, control_leader, restore, verify_backup, wait_for_backup
 from harness.cluster import Cluster
+from harness.context import child_pids
 from harness.defaults import FEW
 from harness.eventually import eventually
 from harness.matrix import Client
@@ -78,7 +79,11 @@ def test_messages_overtake_slow_files_which_stay_pending_across_a_leader_change(
     eventually(lambda: len(list(remote.directory.glob("media/*"))) == 4, "all four uploads run at once")
     lag = eventually(lambda: node.metric(FILE_LAG), "the lag of files grows", until=lambda seconds: seconds > 8)
 
+    former, rclones = node, child_pids(node.pid)
+    assert rclones
     node = _change_leader(cluster)
+    # If an upload of the former leader failed later, rclone would delete the new leader's copy of the file.
+    eventually(lambda: not rclones & child_pids(former.pid), "the former leader ends its uploads", 30)
     assert eventually(lambda: node.metric(FILE_LAG), "the new leader reports the lag", 60) > lag
     anna.send(room, "second", "after the change")
     assert _await_messages(node)["pending_files"] == 4

@@ -47,7 +47,7 @@ package final class Rclone: Sendable {
         case request
         case listing
         case versionListing
-        case upload(bytes: Int)
+        case upload(bytes: Int, isCancelled: @Sendable () -> Bool)
         case download(to: String, bytesMax: Int)
 
         /// The time limit that applies even if the command makes progress.
@@ -55,7 +55,7 @@ package final class Rclone: Sendable {
             switch self {
             case .request, .listing: Int(StorageTimes.listingMilliseconds)
             case .versionListing: Int(StorageTimes.versionListingMilliseconds)
-            case .upload(let bytes), .download(_, let bytes):
+            case .upload(let bytes, _), .download(_, let bytes):
                 Work.request.millisecondsMax + min(bytes, 1 << 32) / Rclone.bytesPerMillisecondMin
             }
         }
@@ -184,6 +184,10 @@ package final class Rclone: Sendable {
             // A remote can send more than it lists, and the spool is on the data disk.
             if case .download(let file, let bytesMax) = work, fileSize(file) > bytesMax {
                 throw sizeError(bytesMax)
+            }
+            // A transient error kills rclone, which would otherwise delete the file.
+            if case .upload(_, let isCancelled) = work, isCancelled() {
+                throw StorageError(message: "the upload was cancelled", isTransient: true)
             }
             if case .listing = work { return }
             if case .versionListing = work { return }

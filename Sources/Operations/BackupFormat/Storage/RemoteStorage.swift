@@ -13,6 +13,17 @@ extension BackupTarget {
         if settings.isLocal { return BackupTarget(DirectoryStorage(path.isEmpty ? "." : path)) }
         return BackupTarget(RemoteStorage(Rclone(settings, path: path, spool: spool)))
     }
+
+    /// Returns this target with uploads that throw `StorageError` once `isCancelled` returns true.
+    ///
+    /// rclone deletes a file whose upload fails, even if another node has stored it in the meantime.
+    /// A cancelled upload deletes nothing. A directory needs no cancellation, because it receives
+    /// each file by a rename.
+    package func cancellingUploads(when isCancelled: @escaping @Sendable () -> Bool) -> Self {
+        guard var remote = storage as? RemoteStorage else { return self }
+        remote.isCancelled = isCancelled
+        return BackupTarget(remote)
+    }
 }
 
 /// Backup storage on an rclone remote, such as an S3-compatible store, SFTP or WebDAV.
@@ -32,6 +43,8 @@ struct RemoteStorage: BackupStorage {
     var listing = Rclone.Work.listing
     /// Additional HTTP headers for `put` and `remove`. rclone fixes them when it first opens `root`.
     var headers: [JSONValue] = []
+    /// Returns whether a running `put` must end.
+    var isCancelled: @Sendable () -> Bool = { false }
 
     init(_ rclone: Rclone) {
         self.rclone = rclone
@@ -65,8 +78,8 @@ struct RemoteStorage: BackupStorage {
             "dstFs": .string(root), "dstRemote": .string(name), "_group": Rclone.transferGroup,
             "_config": ["Headers": .array(headers)],
         ]
-        guard try call("operations/copyfile", arguments, .upload(bytes: fileSize(path))) != nil
-        else {
+        let work = Rclone.Work.upload(bytes: fileSize(path), isCancelled: isCancelled)
+        guard try call("operations/copyfile", arguments, work) != nil else {
             throw StorageError(
                 message: "cannot store \(name); check that the bucket or directory exists"
             )

@@ -357,8 +357,10 @@ final class TargetShipper: @unchecked Sendable {
         }
         if let stored, stored.branches.isEmpty, !stored.needsBase { media?.releaseUnreferenced() }
         let mayDelete = stored.map { !isRestoreSource($0) } ?? false
+        // The next leader uploads the same files under the same names.
+        let cancellable = target.cancellingUploads { [self] in isStopped.load(ordering: .relaxed) }
         try media?.ship(
-            access(to: target),
+            access(to: cancellable),
             at: now,
             deletingUpTo: mayDelete ? purgeCutoff(window, now) : nil
         )
