@@ -125,7 +125,10 @@ def test_huge_files_in_a_target_are_repaired(context, memory_directory, remote):
 def test_huge_listing_stalls_only_the_backup(context, memory_directory, remote):
     serve_webdav(context, memory_directory)
     # The node sees a memory limit of 4 MiB, which allows 4,096 entries or a response of 256 KiB.
-    limit = f'mount -t tmpfs none /sys/fs/cgroup; echo {4 << 20} > /sys/fs/cgroup/memory.max; exec "$@"'
+    limit = (
+        "for root in $(findmnt --list --noheadings --types cgroup,cgroup2 --output TARGET); do "
+        f'mount -t tmpfs none "$root"; echo {4 << 20} > "$root/memory.max"; done; exec "$@"'
+    )
     node = _start(context, remote or memory_directory, ["unshare", "--mount", "sh", "-ec", limit, "limit"])
     if remote:
         assert re.search(rf"Max data size +{130 << 20} ", (_rclone_of(node) / "limits").read_text())
