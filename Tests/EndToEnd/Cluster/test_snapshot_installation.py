@@ -10,7 +10,7 @@ from concurrent.futures import ThreadPoolExecutor
 import pytest
 
 from harness.cluster import Cluster
-from harness.corruption import corrupt_snapshot
+from harness.corruption import await_repair, corrupt_snapshot
 from harness.eventually import eventually
 from harness.matrix import Client, Refused
 from harness.media import digest, download, upload
@@ -151,14 +151,7 @@ def test_node_replaces_a_snapshot_with_a_corrupt_block(context, count):
     await_snapshots(node)
     node.stop()
     table = corrupt_snapshot(node)
-
-    def is_repaired():
-        # A compaction that reaches the block stops the node, and the next start drops the block.
-        if not node.is_running():
-            cluster.revive(node)
-        return not table.exists()
-
-    eventually(is_repaired, "the corrupt table is gone")
+    await_repair(node, table)
     await_snapshots(node)
     node.stop()
     shutil.rmtree(node.data / "state")
@@ -173,7 +166,7 @@ def test_node_replaces_a_snapshot_with_a_corrupt_block(context, count):
     node.stop()
     table = corrupt_snapshot(node)
     shutil.rmtree(node.data / "state")
-    eventually(is_repaired, "the corrupt table is gone")
+    await_repair(node, table)
     eventually(lambda: _status(lambda: _messages(anna.clone(), room)) == 200, "the partition is served again")
     assert _messages(anna.clone(), room) == sent
 

@@ -11,7 +11,7 @@ from harness.audit_log import line, lines
 from harness.backups import wait_for_backup
 from harness.cluster import Cluster
 from harness.console import CONSOLE, ConsoleCluster
-from harness.corruption import corrupt_snapshot
+from harness.corruption import await_repair, corrupt_snapshot
 from harness.defaults import FEW
 from harness.directories import directory_contents
 from harness.eventually import eventually
@@ -242,12 +242,14 @@ def test_partition_that_the_upgrade_put_out_of_service_prevents_finalization(con
     messages = read_messages(anna, room)
     node.stop()
     # The new release cannot build its rows from a corrupt Raft snapshot, but the old rows are intact.
-    corrupt_snapshot(node)
+    table = corrupt_snapshot(node)
     node.release = Release.NEXT
     node.launch()
     eventually(lambda: "out of service on node" in node.cli("cluster", "status", check=False).stdout, "the status names the obstacle", 60)
     assert "out of service" in _refusal(node, "--without-backup")
-    node.restart_as(Release.CURRENT)
+    node.stop()
+    node.release = Release.CURRENT
+    await_repair(node, table)
     assert read_messages(anna.clone(), room) == messages
 
 

@@ -1,5 +1,10 @@
 """Corrupts data for tests of integrity checks."""
 
+from contextlib import suppress
+
+from .eventually import eventually
+from .node import NotReady
+
 
 def with_flipped_bit(data, index):
     """Returns a copy of `data` in which the lowest bit of the byte at `index` is inverted.
@@ -31,3 +36,16 @@ def corrupt_snapshot(node):
     content[len(content) // 2] ^= 1
     table.write_bytes(content)
     return table
+
+
+def await_repair(node, table):
+    """Runs a node as a service manager does, until the corrupt table is gone."""
+
+    def is_repaired():
+        # A compaction that reaches the block stops the node, and the next start drops the block.
+        if not node.is_running():
+            with suppress(NotReady):
+                node.start()
+        return node.is_running() and not table.exists()
+
+    eventually(is_repaired, "the corrupt table is gone")
