@@ -207,7 +207,8 @@ def _make_cases(users, rooms, ignored):
     return cases
 
 
-@pytest.mark.timeout(600)
+# The test needs about nine minutes of CPU time, and shares the cores with two other tests.
+@pytest.mark.timeout(1500)
 def test_results_on_three_nodes_equal_the_oracle_with_a_stale_complete_deleted_and_rebuilt_index(context):
     corpus = search_corpus.load()
     settings = {"partitions": {"count": 4}, "testing": {"expiry_interval_seconds": 1, "room_retention_delay_seconds": 1} | search.CURRENT_INDEX}
