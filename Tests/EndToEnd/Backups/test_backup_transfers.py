@@ -1,6 +1,7 @@
 """Backups to a slow target: uploaded files, interrupted base backups and the number of requests."""
 
 import random
+import signal
 from collections import Counter
 
 import pytest
@@ -24,6 +25,14 @@ FILE_LAG = "warbler_backup_file_lag_seconds"
 def _start_backup(context, node, remote):
     key = context.scratch / "recovery"
     node.cli("backup", "start", remote.target, "--recovery-file", str(key))
+    return key
+
+
+def _start_and_drill_backup(context, node, remote):
+    """Starts a backup and completes its first drill, so that only the shipper runs rclone afterwards."""
+    key = _start_backup(context, node, remote)
+    wait_for_backup(node)
+    eventually(lambda: "restore drill passed" in node.log_text(), "the first drill passes")
     return key
 
 
@@ -69,8 +78,7 @@ def test_messages_overtake_slow_files_which_stay_pending_across_a_leader_change(
     node, remote = control_leader(cluster), start_webdav(context)
     anna = Client.register(node.port, "anna")
     room = anna.create_room()
-    key = _start_backup(context, node, remote)
-    wait_for_backup(node)
+    key = _start_and_drill_backup(context, node, remote)
     remote.proxy.bytes_per_second = 30_000
     for number in range(4):
         upload(anna, content(4_000_000, number))
@@ -91,6 +99,36 @@ def test_messages_overtake_slow_files_which_stay_pending_across_a_leader_change(
     remote.proxy.break_connections()
     wait_for_backup(node)
     eventually(lambda: node.metric(FILE_LAG) == 0, "no file lags")
+    done = verify_backup(key)
+    assert done.returncode == 0, done.stderr
+
+
+@pytest.mark.timeout(240)
+def test_leader_that_resumes_after_a_pause_does_not_overwrite_the_files_of_its_successor(context):
+    cluster = Cluster(context, 3, {**FAST_RETRY, "limits": None, "rate_limits": None})
+    paused, remote = control_leader(cluster), start_webdav(context, delay=0.01)
+    other = next(node for node in cluster.nodes.values() if node is not paused)
+    anna = Client.register(paused.port, "anna")
+    key = _start_and_drill_backup(context, paused, remote)
+    remote.proxy.bytes_per_second = 100_000
+    # Eight files reach the limit on the size of running uploads, so three wait.
+    for number in range(11):
+        upload(anna, content(8_500_000, number))
+    eventually(lambda: len(list(remote.directory.glob("media/*"))) == 8, "eight uploads run")
+    assert _await_messages(paused)["pending_files"] == 11
+
+    def complete_files():
+        return sum(file.stat().st_size > 8_500_000 for file in remote.directory.glob("media/*"))
+
+    rclones = child_pids(paused.pid)
+    paused.process.send_signal(signal.SIGSTOP)
+    remote.proxy.bytes_per_second = None
+    eventually(lambda: complete_files() == 11, "the new leader stores all files")
+    wait_for_backup(other)
+    remote.proxy.bytes_per_second = 100_000
+    paused.process.send_signal(signal.SIGCONT)
+    eventually(lambda: not rclones & child_pids(paused.pid), "the former leader ends its uploads")
+    remote.proxy.bytes_per_second = None
     done = verify_backup(key)
     assert done.returncode == 0, done.stderr
 

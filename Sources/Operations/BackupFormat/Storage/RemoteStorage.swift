@@ -14,14 +14,21 @@ extension BackupTarget {
         return BackupTarget(RemoteStorage(Rclone(settings, path: path, spool: spool)))
     }
 
-    /// Returns this target with uploads that throw `StorageError` once `isCancelled` returns true.
+    /// Returns this target for files that a successor of this node would upload too.
     ///
-    /// rclone deletes a file whose upload fails, even if another node has stored it in the meantime.
-    /// A cancelled upload deletes nothing. A directory needs no cancellation, because it receives
-    /// each file by a rename.
-    package func cancellingUploads(when isCancelled: @escaping @Sendable () -> Bool) -> Self {
+    /// On WebDAV and SFTP, an upload begins by truncating the file, and rclone deletes the file if
+    /// the upload fails. Either can destroy the successor's copy. A directory needs no such care,
+    /// because it receives each file by a rename.
+    ///
+    /// - Parameter mayStart: Called before each upload, which throws `StorageError` on false.
+    /// - Parameter isCancelled: Polled during each upload. On true, the upload throws
+    ///   `StorageError` and deletes nothing.
+    package func fencingUploads(
+        mayStart: @escaping @Sendable () -> Bool,
+        isCancelled: @escaping @Sendable () -> Bool
+    ) -> Self {
         guard var remote = storage as? RemoteStorage else { return self }
-        remote.isCancelled = isCancelled
+        (remote.mayStart, remote.isCancelled) = (mayStart, isCancelled)
         return BackupTarget(remote)
     }
 }
@@ -43,6 +50,8 @@ struct RemoteStorage: BackupStorage {
     var listing = Rclone.Work.listing
     /// Additional HTTP headers for `put` and `remove`. rclone fixes them when it first opens `root`.
     var headers: [JSONValue] = []
+    /// Returns whether `put` may send its file.
+    var mayStart: @Sendable () -> Bool = { true }
     /// Returns whether a running `put` must end.
     var isCancelled: @Sendable () -> Bool = { false }
 
@@ -78,6 +87,7 @@ struct RemoteStorage: BackupStorage {
             "dstFs": .string(root), "dstRemote": .string(name), "_group": Rclone.transferGroup,
             "_config": ["Headers": .array(headers)],
         ]
+        guard mayStart() else { throw StorageError(message: "the upload was cancelled") }
         let work = Rclone.Work.upload(bytes: fileSize(path), isCancelled: isCancelled)
         guard try call("operations/copyfile", arguments, work) != nil else {
             throw StorageError(

@@ -357,10 +357,15 @@ final class TargetShipper: @unchecked Sendable {
         }
         if let stored, stored.branches.isEmpty, !stored.needsBase { media?.releaseUnreferenced() }
         let mayDelete = stored.map { !isRestoreSource($0) } ?? false
-        // The next leader uploads the same files under the same names.
-        let cancellable = target.cancellingUploads { [self] in isStopped.load(ordering: .relaxed) }
+        let fenced = target.fencingUploads(
+            mayStart: { [self] in
+                if !source.confirmLeadership(in: raftTerm) { end() }
+                return !isStopped.load(ordering: .relaxed)
+            },
+            isCancelled: { [self] in isStopped.load(ordering: .relaxed) }
+        )
         try media?.ship(
-            access(to: cancellable),
+            access(to: fenced),
             at: now,
             deletingUpTo: mayDelete ? purgeCutoff(window, now) : nil
         )
