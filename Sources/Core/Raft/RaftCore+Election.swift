@@ -153,6 +153,7 @@ extension RaftCore {
         switch tracker.voteOutcome() {
         case .pending: break
         case .lost: becomeFollower(term: term, leader: .none)
+        case .won where !startsElections: becomeFollower(term: term, leader: .none)
         case .won where !hasOwnVote: break
         case .won where role == .preCandidate: requestVotes(.election)
         case .won:

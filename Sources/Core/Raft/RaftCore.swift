@@ -34,7 +34,7 @@ struct RaftCore {
     var now: UInt64 = 0
     /// If false, every proposal is rejected. Existing entries are still replicated.
     var acceptsProposals = true
-    /// If false, the replica never campaigns. It still votes, and a leader remains leader.
+    /// If false, the replica never becomes leader. It still votes, and a leader remains leader.
     var startsElections = true
     /// No membership change may be proposed before this index is applied.
     var pendingChangeIndex = LogIndex.zero

@@ -156,8 +156,8 @@ extension RaftNode {
         set { core.acceptsProposals = newValue }
     }
 
-    /// Whether the replica may campaign. If false, it also declines a leadership transfer. It still
-    /// votes, and a leader remains leader.
+    /// Whether the replica may campaign. If false, it also declines a leadership transfer and the
+    /// result of a campaign that it began earlier. It still votes, and a leader remains leader.
     package var startsElections: Bool {
         get { core.startsElections }
         set { core.startsElections = newValue }

@@ -23,6 +23,17 @@ struct PaperMembershipTests {
         #expect(group[3].isLeader && group[1].leader == id(3))
     }
 
+    @Test("A candidate that may no longer start elections declines its victory")
+    func lateVotes() throws {
+        var group = try TestGroup(3)
+        group[3].campaign()
+        group[3].startsElections = false
+        group.settle()
+        #expect(!group[3].isLeader)
+        group.elect(1)
+        #expect(group[3].leader == id(1))
+    }
+
     @Test("3.10 A lagging transfer target catches up first, and proposals are rejected meanwhile")
     func transferToLaggard() throws {
         var group = try TestGroup(3)

@@ -36,7 +36,6 @@ extension ReplicaScheduler {
 
     /// Continues the handover of a stopping node.
     mutating func handOver() {
-        for id in partitions { with(id) { $0.raft.startsElections = false } }
         if hasQuorumWithoutThisNode() { transferToSuccessors() }
     }
 
