@@ -133,6 +133,35 @@ def test_leader_that_resumes_after_a_pause_does_not_overwrite_the_files_of_its_s
     assert done.returncode == 0, done.stderr
 
 
+@pytest.mark.timeout(240)
+def test_leader_that_resumes_after_a_pause_does_not_overwrite_the_manifest_copy_of_its_successor(context):
+    cluster = Cluster(context, 3, FAST_RETRY)
+    paused, remote = control_leader(cluster), start_webdav(context, delay=0.01)
+    other = next(node for node in cluster.nodes.values() if node is not paused)
+    _start_and_drill_backup(context, paused, remote)
+    remote.proxy.delay = 0.5
+    remote.proxy.reset_counts()
+    Client.register(other.port, "anna")
+
+    def uploads(name):
+        return sum(method == "PUT" and name in path for method, path in remote.proxy.requests)
+
+    eventually(lambda: uploads("/manifests/"), "the leader uploads a manifest", 60)
+    rclones = child_pids(paused.pid)
+    paused.process.send_signal(signal.SIGSTOP)
+    remote.proxy.delay = 0.01
+    Client.register(other.port, "ben")
+    wait_for_backup(other)
+    # Without the other nodes, the former leader cannot learn of its successor, and nobody repairs the copy.
+    for node in cluster.nodes.values():
+        if node is not paused:
+            node.stop()
+    copy = (remote.directory / "manifest-copy").read_bytes()
+    paused.process.send_signal(signal.SIGCONT)
+    eventually(lambda: not rclones & child_pids(paused.pid), "the former leader ends its shipment")
+    assert (remote.directory / "manifest-copy").read_bytes() == copy
+
+
 @pytest.mark.timeout(400 + 2 * TURN_WAIT_SECONDS)
 def test_base_backup_completes_although_no_leader_lasts_long_enough(context):
     cluster = Cluster(context, 3, {"partitions": {"count": 1}})

@@ -8,6 +8,7 @@ package import Platform
 package struct DirectoryStorage: BackupStorage {
     package let isRemote = false
     package let path: String
+    package var fence: (any WriteFence)?
     private let timeLimit: FileTimeLimit
 
     /// Creates the storage.
@@ -51,6 +52,7 @@ package struct DirectoryStorage: BackupStorage {
     }
 
     package func remove(_ name: String) throws {
+        try fence?.confirm()
         do {
             try inDirectory(Files.parent(of: name)) { directory in
                 try timeLimit.run { () throws(SystemFailure) in
@@ -85,7 +87,8 @@ package struct DirectoryStorage: BackupStorage {
         _ name: String,
         _ body: (consuming FileDraft) throws -> Result
     ) throws -> Result {
-        try inDirectory(Files.parent(of: name)) {
+        try fence?.confirm()
+        return try inDirectory(Files.parent(of: name)) {
             try body(FileDraft(Files.name(of: name), in: $0, timeLimit: timeLimit))
         }
     }

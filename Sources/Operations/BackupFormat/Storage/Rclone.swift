@@ -47,7 +47,7 @@ package final class Rclone: Sendable {
         case request
         case listing
         case versionListing
-        case upload(bytes: Int, isCancelled: @Sendable () -> Bool)
+        case upload(bytes: Int, cancelledBy: (any WriteFence)?)
         case download(to: String, bytesMax: Int)
 
         /// The time limit that applies even if the command makes progress.
@@ -186,7 +186,7 @@ package final class Rclone: Sendable {
                 throw sizeError(bytesMax)
             }
             // A transient error kills rclone, which would otherwise delete the file.
-            if case .upload(_, let isCancelled) = work, isCancelled() {
+            if case .upload(_, let fence?) = work, fence.isRevoked {
                 throw StorageError(message: "the upload was cancelled", isTransient: true)
             }
             if case .listing = work { return }

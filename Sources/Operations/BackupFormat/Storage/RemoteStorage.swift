@@ -13,24 +13,6 @@ extension BackupTarget {
         if settings.isLocal { return BackupTarget(DirectoryStorage(path.isEmpty ? "." : path)) }
         return BackupTarget(RemoteStorage(Rclone(settings, path: path, spool: spool)))
     }
-
-    /// Returns this target for files that a successor of this node would upload too.
-    ///
-    /// On WebDAV and SFTP, an upload begins by truncating the file, and rclone deletes the file if
-    /// the upload fails. Either can destroy the successor's copy. A directory needs no such care,
-    /// because it receives each file by a rename.
-    ///
-    /// - Parameter mayStart: Called before each upload, which throws `StorageError` on false.
-    /// - Parameter isCancelled: Polled during each upload. On true, the upload throws
-    ///   `StorageError` and deletes nothing.
-    package func fencingUploads(
-        mayStart: @escaping @Sendable () -> Bool,
-        isCancelled: @escaping @Sendable () -> Bool
-    ) -> Self {
-        guard var remote = storage as? RemoteStorage else { return self }
-        (remote.mayStart, remote.isCancelled) = (mayStart, isCancelled)
-        return BackupTarget(remote)
-    }
 }
 
 /// Backup storage on an rclone remote, such as an S3-compatible store, SFTP or WebDAV.
@@ -50,10 +32,7 @@ struct RemoteStorage: BackupStorage {
     var listing = Rclone.Work.listing
     /// Additional HTTP headers for `put` and `remove`. rclone fixes them when it first opens `root`.
     var headers: [JSONValue] = []
-    /// Returns whether `put` may send its file.
-    var mayStart: @Sendable () -> Bool = { true }
-    /// Returns whether a running `put` must end.
-    var isCancelled: @Sendable () -> Bool = { false }
+    var fence: (any WriteFence)?
 
     init(_ rclone: Rclone) {
         self.rclone = rclone
@@ -87,8 +66,11 @@ struct RemoteStorage: BackupStorage {
             "dstFs": .string(root), "dstRemote": .string(name), "_group": Rclone.transferGroup,
             "_config": ["Headers": .array(headers)],
         ]
-        guard mayStart() else { throw StorageError(message: "the upload was cancelled") }
-        let work = Rclone.Work.upload(bytes: fileSize(path), isCancelled: isCancelled)
+        try fence?.confirm()
+        // rclone deletes a file whose upload fails, even if a successor has stored it meanwhile.
+        // The other shared files are small, and a cancellation would only leave them truncated.
+        let isMedia = Files.parent(of: name) == BackupTarget.Kind.media.rawValue
+        let work = Rclone.Work.upload(bytes: fileSize(path), cancelledBy: isMedia ? fence : nil)
         guard try call("operations/copyfile", arguments, work) != nil else {
             throw StorageError(
                 message: "cannot store \(name); check that the bucket or directory exists"
@@ -124,6 +106,7 @@ struct RemoteStorage: BackupStorage {
     }
 
     func remove(_ name: String) throws {
+        try fence?.confirm()
         let arguments: JSONValue = [
             "fs": .string(root), "remote": .string(name), "_group": Rclone.transferGroup,
             "_config": ["Headers": .array(headers)],

@@ -112,6 +112,7 @@ package final class BackupShipper: @unchecked Sendable {
     /// Ships the remaining entries and stops, because no other node may be left to ship them.
     package func stop() {
         let end = DispatchTime.now() + .seconds(Self.stopSeconds)
+        queue.sync { for target in targets.values { target.fence.beginShutdown() } }
         // The second pass records the files that the first one has uploaded.
         for _ in 0..<2 where work.wait(timeout: end) == .success && DispatchTime.now() < end {
             do { try queue.sync { try pass(isLast: true) } } catch { logFailedPass(error) }
@@ -254,7 +255,7 @@ package final class BackupShipper: @unchecked Sendable {
 
     private func stopShippers(where shouldStop: (ByteString) -> Bool) {
         for (name, target) in targets where shouldStop(name) {
-            target.end()
+            target.fence.revoke()
             leaving[name] = target
             targets[name] = nil
             errors.withLock { $0[name] = nil }
@@ -305,6 +306,7 @@ package final class BackupShipper: @unchecked Sendable {
                     reportDamage: { [self] in logDamage($0, in: name) }
                 )
             targets[name] = target
+            if isLast { target.fence.beginShutdown() }
             target.ship(seen, in: work)
             try confirm(target)
         }

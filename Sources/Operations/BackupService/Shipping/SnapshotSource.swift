@@ -43,18 +43,6 @@ package struct SnapshotSource: Sendable {
         try open(target, access: backupKeys.open(access: plan.access))
     }
 
-    /// Returns whether this node still leads the control partition in `term`. It first asks a
-    /// quorum, because a node that was paused does not know yet that it has been replaced.
-    func confirmLeadership(in term: UInt64) -> Bool {
-        let done = Semaphore()
-        node.readBarrier([.control]) { _ in done.signal() }
-        // While the whole cluster stops, no quorum responds, and the last files must still ship.
-        _ = done.wait(until: MonotonicTime.now.adding(milliseconds: 1_000))
-        return node.partitions().contains {
-            $0.partition == .control && $0.isLeader && $0.term.raw == term
-        }
-    }
-
     var spool: String { directory + "/spool" }
 
     /// The uploaded files of this node.

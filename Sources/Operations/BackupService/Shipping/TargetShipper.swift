@@ -39,9 +39,6 @@ final class TargetShipper: @unchecked Sendable {
     /// It is shorter than the interval between shipments.
     static let identityMilliseconds: UInt64 = 1_500
 
-    /// The error that ends shipping when another shipper takes over.
-    private struct Stopped: Error {}
-
     /// The error that pauses shipping until the cluster makes progress. The data shipped so far
     /// remains valid.
     private struct NotReady: Error {
@@ -55,8 +52,8 @@ final class TargetShipper: @unchecked Sendable {
     private var opened: BackupTarget?
     let plan: BackupPlan
     let keys: BackupKeys
-    /// The term of the control partition's leader.
-    private let raftTerm: UInt64
+    /// The right to change the target. Revoking it stops this shipper.
+    let fence: LeadershipFence
     /// The identity under which objects are written. Its term is the Raft term, prefixed with the
     /// era that distinguishes the timelines that have shipped to this target.
     var writer: BackupChain.Writer
@@ -65,7 +62,6 @@ final class TargetShipper: @unchecked Sendable {
     private let report: @Sendable (String?) -> Void
     private let queue: DispatchQueue
     private let isBusy = Atomic(false)
-    private let isStopped = Atomic(false)
     /// Whether the last shipment failed, in which case background workers start nothing new.
     private let hasFailed = Atomic(false)
     /// The background workers that are running.
@@ -159,7 +155,7 @@ final class TargetShipper: @unchecked Sendable {
         )
         self.plan = plan
         self.keys = keys
-        raftTerm = term
+        fence = LeadershipFence(source.node, term: term)
         writer = BackupChain.Writer(term: BackupManifest.firstTerm(of: 1) | term)
         self.settings = settings
         self.erasures = erasures
@@ -170,7 +166,7 @@ final class TargetShipper: @unchecked Sendable {
     }
 
     func isFor(_ plan: BackupPlan, _ term: UInt64) -> Bool {
-        self.plan == plan && raftTerm == term && hasCurrentKeys
+        self.plan == plan && fence.term == term && !fence.isRevoked && hasCurrentKeys
     }
 
     private var hasCurrentKeys: Bool {
@@ -186,8 +182,6 @@ final class TargetShipper: @unchecked Sendable {
         max(UInt64(settings.backupDaySeconds) * 1_000 / 144, 2 * retryMilliseconds)
     }
 
-    func end() { isStopped.store(true, ordering: .relaxed) }
-
     /// Ships new data, unless a shipment is already running.
     func ship(_ seen: [PartitionStatus], in work: DispatchGroup) {
         guard !isBusy.exchange(true, ordering: .acquiring) else { return }
@@ -197,15 +191,15 @@ final class TargetShipper: @unchecked Sendable {
             do {
                 try ship(seen)
                 waitsSince = nil
-                if !isStopped.load(ordering: .relaxed) { report(backgroundFailure) }
-            } catch is Stopped {
+                if !fence.isRevoked { report(backgroundFailure) }
+            } catch is LeadershipFence.Revoked {
                 return
             } catch let wait as NotReady {
                 let since = waitsSince ?? MonotonicTime.now
                 waitsSince = since
                 let isLong =
                     since.adding(milliseconds: Self.waitReportMilliseconds) <= MonotonicTime.now
-                if isLong, !isStopped.load(ordering: .relaxed) { report(wait.reason) }
+                if isLong, !fence.isRevoked { report(wait.reason) }
             } catch {
                 // Read the target again, because the last write may have succeeded.
                 (newest, erasuresAtKeySet, isBranching, needsManifest) = (nil, nil, false, false)
@@ -215,7 +209,7 @@ final class TargetShipper: @unchecked Sendable {
                 suspendBase()
                 waitsSince = nil
                 retryAt = MonotonicTime.now.adding(milliseconds: retryMilliseconds)
-                if !isStopped.load(ordering: .relaxed) { report("\(error)") }
+                if !fence.isRevoked { report("\(error)") }
             }
             // The lag of files also grows while the target is unavailable.
             if let files = try? media?.waiting() { pendingFiles.withLock { $0 = files } }
@@ -230,12 +224,12 @@ final class TargetShipper: @unchecked Sendable {
     }
 
     func checkNotStopped() throws {
-        if isStopped.load(ordering: .relaxed) || !hasCurrentKeys { throw Stopped() }
+        if fence.isRevoked || !hasCurrentKeys { throw LeadershipFence.Revoked() }
     }
 
     private func ship(_ seen: [PartitionStatus]) throws {
         let recipient = try RecoveryRecipient(plan.recipient)
-        let destination = try opened ?? source.open(name, by: plan)
+        let destination = try opened ?? source.open(name, by: plan).fenced(by: fence)
         opened = destination
         try checkIdentity(of: destination, ifOlderThan: retryMilliseconds)
         if newest == nil {
@@ -341,7 +335,7 @@ final class TargetShipper: @unchecked Sendable {
 
     private func access(to target: BackupTarget) -> TargetAccess {
         TargetAccess(target: target, id: plan.id) { [self] in
-            !isStopped.load(ordering: .relaxed) && !hasFailed.load(ordering: .relaxed)
+            !fence.isRevoked && !hasFailed.load(ordering: .relaxed)
         }
     }
 
@@ -357,15 +351,8 @@ final class TargetShipper: @unchecked Sendable {
         }
         if let stored, stored.branches.isEmpty, !stored.needsBase { media?.releaseUnreferenced() }
         let mayDelete = stored.map { !isRestoreSource($0) } ?? false
-        let fenced = target.fencingUploads(
-            mayStart: { [self] in
-                if !source.confirmLeadership(in: raftTerm) { end() }
-                return !isStopped.load(ordering: .relaxed)
-            },
-            isCancelled: { [self] in isStopped.load(ordering: .relaxed) }
-        )
         try media?.ship(
-            access(to: fenced),
+            access(to: target),
             at: now,
             deletingUpTo: mayDelete ? purgeCutoff(window, now) : nil
         )
@@ -531,7 +518,7 @@ final class TargetShipper: @unchecked Sendable {
             )
         }
         let era = newest.era + (lineage == newest.lineage ? 0 : 1)
-        writer.term = BackupManifest.firstTerm(of: era) | raftTerm
+        writer.term = BackupManifest.firstTerm(of: era) | fence.term
         guard newest.recipient == recipient.fingerprint else {
             throw ArchiveError.wrongKey(wanted: newest.recipient.description)
         }

@@ -1,0 +1,19 @@
+/// The right to change a backup target, which can pass to another node at any time.
+///
+/// Successive writers share file names, such as `erased-keys` and the names of uploaded files. A
+/// former writer would replace its successor's file with an outdated or truncated one.
+package protocol WriteFence: Sendable {
+    /// Blocks until the right is confirmed, and throws if it has ended.
+    func confirm() throws
+    /// Whether the right is known to have ended. This property does not block.
+    var isRevoked: Bool { get }
+}
+
+extension BackupTarget {
+    /// Returns this target with a fence that is confirmed before each write and each deletion.
+    package func fenced(by fence: any WriteFence) -> Self {
+        var storage = storage
+        storage.fence = fence
+        return BackupTarget(storage)
+    }
+}
