@@ -512,7 +512,7 @@ package final class PushService: @unchecked Sendable {
                 while let next = limiter.dequeue(after: request) {
                     release(next.user, next.id, next.serial)
                 }
-                handleResponse(result, notification, badge, configuration, of: user, id, serial)
+                handleResponse(result, notification, badge, configuration, to: request)
             }
         }
     }
@@ -522,10 +522,9 @@ package final class PushService: @unchecked Sendable {
         _ notification: PushNotification?,
         _ badge: Int,
         _ configuration: PusherConfiguration,
-        of user: UserID,
-        _ id: PusherID,
-        _ serial: UInt64
+        to request: PushRequest
     ) {
+        let (user, id, serial) = (request.user, request.id, request.serial)
         let partition = readService.map.partition(of: user)
         let isCurrent = sessions[user]?.pushers[id]?.serial == serial
         guard case .success(let response) = result, response.status / 100 == 2 else {
