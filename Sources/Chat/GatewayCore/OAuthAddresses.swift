@@ -48,6 +48,13 @@ extension Gateway {
     }
 }
 
+/// Returns the URL at which a user decides an agent's proposal.
+///
+/// - Parameter accountURL: The absolute or relative URL of the My account page.
+package func proposalURL(_ id: String, on accountURL: String?) -> String {
+    "\(accountURL ?? "")?proposal=\(id)"
+}
+
 /// The URLs of the MCP endpoint.
 package struct MCPAddresses: Sendable {
     package static let path = "/_warbler/mcp"

@@ -145,7 +145,7 @@ struct AgentTools {
         }
         let id = try await Proposals(gateway).propose(message, under: grant, from: address)
         accounts.notify(grant.userID, .agentProposal, about: id)
-        let url = (gateway.pageURL("account") ?? "") + "?proposal=" + id
+        let url = proposalURL(id, on: gateway.pageURL("account"))
         return ["status": "awaiting_approval", "approval_url": .string(url)]
     }
 

@@ -1,3 +1,4 @@
+import GatewayCore
 import HTTPService
 import Localization
 import Primitives
@@ -16,8 +17,8 @@ struct NoticeText: Sendable {
     func body(of pending: PendingNotice, count: Int) -> String {
         var first = pending.notice.sentence[language]
         if pending.notice == .agentProposal {
-            return
-                "\(first)\(language.t(".", context: "full stop"))\n\(accountURL ?? "")?proposal=\(pending.name ?? "")"
+            let url = proposalURL(pending.name ?? "", on: accountURL)
+            return first + language.t(".", context: "full stop") + "\n" + url
         }
         if let name = pending.name.map(Self.sanitized), !name.isEmpty {
             first += language.t(": “\(name)”")

@@ -53,7 +53,8 @@ extension AccountCall {
                 after: login
             )
         case .account(.email(let token)): response = Page.redirect(to: "account?email=" + token)
-        case .account(.proposal(let id)): response = Page.redirect(to: "account?proposal=" + id)
+        case .account(.proposal(let id)):
+            response = Page.redirect(to: proposalURL(id, on: "account"))
         case .account(.welcome): response = Page.redirect(to: AccountLink.welcomePage)
         case .account(let place):
             let query = place == .crossSigningReset ? "?action=\(AccountAction.reset.rawValue)" : ""
