@@ -87,7 +87,7 @@ package struct DirectoryStorage: BackupStorage {
         _ name: String,
         _ body: (consuming FileDraft) throws -> Result
     ) throws -> Result {
-        try fence?.confirm()
+        try fence?.confirmWrite(of: name)
         return try inDirectory(Files.parent(of: name)) {
             try body(FileDraft(Files.name(of: name), in: $0, timeLimit: timeLimit))
         }

@@ -66,7 +66,7 @@ struct RemoteStorage: BackupStorage {
             "dstFs": .string(root), "dstRemote": .string(name), "_group": Rclone.transferGroup,
             "_config": ["Headers": .array(headers)],
         ]
-        try fence?.confirm()
+        try fence?.confirmWrite(of: name)
         // rclone deletes a file whose upload fails, even if a successor has stored it meanwhile.
         // The other shared files are small, and a cancellation would only leave them truncated.
         let isMedia = Files.parent(of: name) == BackupTarget.Kind.media.rawValue

@@ -51,9 +51,9 @@ final class LeadershipFence: WriteFence {
     /// Waits until this node knows the current term, or no longer needs to know it.
     private func awaitQuorum() {
         let confirmed = DispatchSemaphore(value: 0)
-        while !isRevoked, MonotonicTime.now < needsQuorumUntil.withLock({ $0 }) {
+        repeat {
             node.readBarrier([.control]) { if $0 == nil { confirmed.signal() } }
             if confirmed.wait(timeout: .now() + Self.retryInterval) == .success { return }
-        }
+        } while !isRevoked && MonotonicTime.now < needsQuorumUntil.withLock({ $0 })
     }
 }
