@@ -18,7 +18,7 @@ extension RaftCore {
 
     mutating func campaign(_ reason: CampaignReason) {
         guard role != .leader, isPromotable, graceTicks == 0 || reason == .transfer else { return }
-        guard startsElections, rollbackCheckTicksLeft == 0 else { return }
+        guard mayBecomeLeader, rollbackCheckTicksLeft == 0 else { return }
         // The configuration may be about to change, so the replica could win with the wrong quorum.
         guard !mayHaveUnappliedChange else { return }
         // Without support the replica could not remain leader, and it would depose one that can.
@@ -153,7 +153,7 @@ extension RaftCore {
         switch tracker.voteOutcome() {
         case .pending: break
         case .lost: becomeFollower(term: term, leader: .none)
-        case .won where !startsElections: becomeFollower(term: term, leader: .none)
+        case .won where !mayBecomeLeader: becomeFollower(term: term, leader: .none)
         case .won where !hasOwnVote: break
         case .won where role == .preCandidate: requestVotes(.election)
         case .won:

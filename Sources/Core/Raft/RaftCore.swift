@@ -35,7 +35,7 @@ struct RaftCore {
     /// If false, every proposal is rejected. Existing entries are still replicated.
     var acceptsProposals = true
     /// If false, the replica never becomes leader. It still votes, and a leader remains leader.
-    var startsElections = true
+    var mayBecomeLeader = true
     /// No membership change may be proposed before this index is applied.
     var pendingChangeIndex = LogIndex.zero
     /// The payload bytes proposed here and not yet applied. The value may be too low but is never

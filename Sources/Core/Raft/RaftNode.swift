@@ -158,9 +158,9 @@ extension RaftNode {
 
     /// Whether the replica may campaign. If false, it also declines a leadership transfer and the
     /// result of a campaign that it began earlier. It still votes, and a leader remains leader.
-    package var startsElections: Bool {
-        get { core.startsElections }
-        set { core.startsElections = newValue }
+    package var mayBecomeLeader: Bool {
+        get { core.mayBecomeLeader }
+        set { core.mayBecomeLeader = newValue }
     }
 
     /// Appends a membership change to the leader's log. If `command` is given, it is appended

@@ -27,7 +27,7 @@ struct PaperMembershipTests {
     func lateVotes() throws {
         var group = try TestGroup(3)
         group[3].campaign()
-        group[3].startsElections = false
+        group[3].mayBecomeLeader = false
         group.settle()
         #expect(!group[3].isLeader)
         group.elect(1)

@@ -77,20 +77,20 @@ extension ReplicaScheduler {
         peerTracker.clockSkewMilliseconds =
             -peerTracker.clocks.aheadMilliseconds(now: reading.machineTime, tick: tick)
         guard !peerTracker.nodes.isEmpty, peerTracker.support != nil else {
-            return setStartsElections(true)
+            return setMayBecomeLeader(true)
         }
         if peerTracker.isStopping { handOver() }
         checkFitness(reading)
         // A leadership transfer needs no support, and its messages can be delayed for seconds.
-        setStartsElections(!peerTracker.isStopping && !peerTracker.isUnfit)
+        setMayBecomeLeader(!peerTracker.isStopping && !peerTracker.isUnfit)
         replaceExitedLeaders()
         closeTimestamps(floor, settled, reading, &output)
         sendHeartbeats(floor, reading, &output)
         peerTracker.wantsFloor = true
     }
 
-    private mutating func setStartsElections(_ startsElections: Bool) {
-        for id in partitions { with(id) { $0.raft.startsElections = startsElections } }
+    private mutating func setMayBecomeLeader(_ mayBecomeLeader: Bool) {
+        for id in partitions { with(id) { $0.raft.mayBecomeLeader = mayBecomeLeader } }
     }
 
     /// Campaigns in the partitions whose leader's process has exited, without waiting for the
