@@ -149,7 +149,8 @@ package struct RecoveryFile: Sendable {
             let opened = try BackupTarget.remote(
                 section: section,
                 path: path,
-                spool: Spool(in: spoolParent)
+                spool: Spool(in: spoolParent),
+                fence: nil
             )
             guard var storage = opened.storage as? RemoteStorage else { return opened }
             storage.retries = retries

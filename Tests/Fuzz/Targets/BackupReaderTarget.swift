@@ -137,7 +137,6 @@ private func temporaryFile(_ fill: (Int32) throws -> Void) throws -> FileStream 
 
 /// A store that answers with `input` by default. A listing has lines of `NAME SIZE`.
 private struct HostileStorage: BackupStorage {
-    var fence: (any WriteFence)?
     let isRemote = false
     let input: [UInt8]
     var objects: [BackupTarget.Kind: [UInt8]] = [:]

@@ -41,7 +41,7 @@ struct BackupAndRestoreTests {
         try NodeFiles.createDirectory(target)
         let plan = BackupPlan(
             recipient: try key.recipient.bytes,
-            id: try source.open(target, access: "").prepare(id: randomBytes(16)),
+            id: try source.open(target, access: "", fence: nil).prepare(id: randomBytes(16)),
             // This postpones the first restore drill.
             startedAt: WallTime.now.adding(milliseconds: 3_600_000)
         )

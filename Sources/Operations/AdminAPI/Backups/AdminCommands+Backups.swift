@@ -88,7 +88,7 @@ extension AdminCommands {
             return try startResponse(for: known.target)
         }
         do {
-            let storage = try source.open(target, access: access)
+            let storage = try source.open(target, access: access, fence: nil)
             if let found = try keys.newestManifest(in: storage, isStrict: true)?.manifest {
                 guard let recipient, found.recipient == recipient.fingerprint else {
                     throw Self.recoveryKeyMismatch(target, found.recipient)
@@ -165,7 +165,10 @@ extension AdminCommands {
     ) throws(AdminFailure) -> (target: String, id: [UInt8]) {
         do {
             let name = access.isEmpty ? try resolvingOwnLinks(given) : given
-            return (name, try source.open(name, access: access).prepare(id: Entropy.bytes(16)))
+            return (
+                name,
+                try source.open(name, access: access, fence: nil).prepare(id: Entropy.bytes(16))
+            )
         } catch {
             throw AdminFailure(
                 ArchiveError.versionCode(of: error) ?? ErrorCode.backupTarget,
@@ -312,7 +315,7 @@ extension AdminCommands {
                 let keys = try source.backupKeys
                 // The attempt counts as a failure until it succeeds, because it may never return.
                 shipper.confirmed.setFailing(since: .now, of: plan.id, keys: keys)
-                let storage = try source.open(target, by: plan)
+                let storage = try source.open(target, by: plan, fence: nil)
                 try storage.check(id: plan.id)
                 if let read = try keys.newestManifest(in: storage) {
                     seen.newest = read.manifest

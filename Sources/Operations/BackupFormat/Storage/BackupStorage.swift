@@ -9,8 +9,6 @@ import Primitives
 package protocol BackupStorage: Sendable {
     /// Whether the store is accessed through rclone.
     var isRemote: Bool { get }
-    /// The fence that `put` and `remove` confirm, or nil if the caller does not act as a leader.
-    var fence: (any WriteFence)? { get set }
     /// Creates the directories, if the store requires them.
     func prepare(_ directories: [String]) throws
     /// Returns the contents of a small file, or nil if it does not exist.

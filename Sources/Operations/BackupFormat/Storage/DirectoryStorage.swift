@@ -8,13 +8,15 @@ package import Platform
 package struct DirectoryStorage: BackupStorage {
     package let isRemote = false
     package let path: String
-    package var fence: (any WriteFence)?
+    private let fence: (any WriteFence)?
     private let timeLimit: FileTimeLimit
 
     /// Creates the storage.
     ///
     /// - Parameter isPatient: Whether to wait for minutes if the file system does not respond.
-    package init(_ path: String, isPatient: Bool = false) {
+    /// - Parameter fence: The fence that `put` and `remove` confirm.
+    package init(_ path: String, isPatient: Bool = false, fence: (any WriteFence)? = nil) {
+        self.fence = fence
         self.path = path
         let limit = isPatient ? StorageTimes.patienceMilliseconds : StorageTimes.stallMilliseconds
         timeLimit = FileTimeLimit(path, milliseconds: limit)

@@ -8,10 +8,18 @@ extension BackupTarget {
     ///
     /// - Parameter section: The text form of the remote's `RemoteSettings`.
     /// - Parameter path: The path within the remote, such as a bucket and a directory in it.
-    package static func remote(section: String, path: String, spool: Spool) throws -> BackupTarget {
+    /// - Parameter fence: The fence that `put` and `remove` confirm.
+    package static func remote(
+        section: String,
+        path: String,
+        spool: Spool,
+        fence: (any WriteFence)?
+    ) throws -> BackupTarget {
         let settings = try RemoteSettings(section: section)
-        if settings.isLocal { return BackupTarget(DirectoryStorage(path.isEmpty ? "." : path)) }
-        return BackupTarget(RemoteStorage(Rclone(settings, path: path, spool: spool)))
+        if settings.isLocal {
+            return BackupTarget(DirectoryStorage(path.isEmpty ? "." : path, fence: fence))
+        }
+        return BackupTarget(RemoteStorage(Rclone(settings, path: path, spool: spool), fence: fence))
     }
 }
 
@@ -32,9 +40,10 @@ struct RemoteStorage: BackupStorage {
     var listing = Rclone.Work.listing
     /// Additional HTTP headers for `put` and `remove`. rclone fixes them when it first opens `root`.
     var headers: [JSONValue] = []
-    var fence: (any WriteFence)?
+    private let fence: (any WriteFence)?
 
-    init(_ rclone: Rclone) {
+    init(_ rclone: Rclone, fence: (any WriteFence)?) {
+        self.fence = fence
         self.rclone = rclone
         root = rclone.root
     }

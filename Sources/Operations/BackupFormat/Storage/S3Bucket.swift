@@ -145,7 +145,6 @@ struct S3Bucket: Sendable {
 
 /// A target in a versioned bucket, as it was at an earlier time.
 struct EarlierBucket: BackupStorage {
-    var fence: (any WriteFence)?
     private static let readOnly = StorageError(message: "an earlier state of a target is read-only")
 
     let isRemote = true

@@ -210,7 +210,7 @@ package final class BackupDrills: Sendable {
         let place: BackupTarget
         let manifest: BackupManifest
         do {
-            place = try source.open(target, by: plan)
+            place = try source.open(target, by: plan, fence: nil)
             try place.check(id: plan.id)
             guard let (newest, isTrusted) = try keys.newestManifest(in: place), isTrusted,
                 newest.state.clock > .zero, try source.lineage() == newest.lineage

@@ -68,7 +68,7 @@ extension ClusterRecovery {
         for (target, plan) in plans {
             DispatchQueue(label: "backup-check").async(group: reads) {
                 let manifest = try? source.backupKeys.newestManifest(
-                    in: source.open(target, by: plan)
+                    in: source.open(target, by: plan, fence: nil)
                 )?.manifest
                 if let manifest { found.withLock { $0.append((target, manifest)) } }
             }

@@ -127,7 +127,7 @@ package final class FileRestorer: Sendable {
     /// bucket must not make all files count as lost.
     private func open(_ entry: FetchFilesRequest.Source, asOf: WallTime?) throws -> BackupTarget {
         do {
-            var target = try source.open(entry.target, access: entry.access)
+            var target = try source.open(entry.target, access: entry.access, fence: nil)
             if let asOf { target = try target.asOf(asOf) }
             try target.requireBackup()
             return target

@@ -20,6 +20,8 @@ package final class BackupShipper: @unchecked Sendable {
     private static let pauseSeconds = 2
     /// The longest wait in `stop`, so that a hung target cannot block shutdown.
     private static let stopSeconds = 5
+    /// The time for which a stopping node waits for a quorum.
+    private static let stopQuorumMilliseconds: UInt64 = 1_000
     /// The shipping node sends a report on every pass. After this long without one, a node reports
     /// that no backup is running.
     private static let reportTimeoutMilliseconds: UInt64 = 15_000
@@ -39,6 +41,7 @@ package final class BackupShipper: @unchecked Sendable {
     private let broadcast: @Sendable (any PeerPayload) -> Void
     private let logger: Logger
     private let queue = DispatchQueue(label: "wbl-backup")
+    private let quorumDeadline = Shared(MonotonicTime.distantFuture)
     private var targets: [ByteString: TargetShipper] = [:]
     /// Shippers that were asked to stop and may still be writing.
     private var leaving: [ByteString: TargetShipper] = [:]
@@ -112,7 +115,9 @@ package final class BackupShipper: @unchecked Sendable {
     /// Ships the remaining entries and stops, because no other node may be left to ship them.
     package func stop() {
         let end = DispatchTime.now() + .seconds(Self.stopSeconds)
-        queue.sync { for target in targets.values { target.fence.beginShutdown() } }
+        quorumDeadline.withLock {
+            $0 = MonotonicTime.now.adding(milliseconds: Self.stopQuorumMilliseconds)
+        }
         // The second pass records the files that the first one has uploaded.
         for _ in 0..<2 where work.wait(timeout: end) == .success && DispatchTime.now() < end {
             do { try queue.sync { try pass(isLast: true) } } catch { logFailedPass(error) }
@@ -298,7 +303,11 @@ package final class BackupShipper: @unchecked Sendable {
                     to: location,
                     by: plan,
                     keys: keys,
-                    term: control.term.raw,
+                    fence: LeadershipFence(
+                        source.node,
+                        term: control.term.raw,
+                        quorumDeadline: quorumDeadline
+                    ),
                     settings: settings,
                     baseQueue: baseQueue,
                     erasures: { [self] in erasures.load(ordering: .relaxed) },
@@ -306,7 +315,6 @@ package final class BackupShipper: @unchecked Sendable {
                     reportDamage: { [self] in logDamage($0, in: name) }
                 )
             targets[name] = target
-            if isLast { target.fence.beginShutdown() }
             target.ship(seen, in: work)
             try confirm(target)
         }

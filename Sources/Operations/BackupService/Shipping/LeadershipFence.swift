@@ -15,31 +15,25 @@ final class LeadershipFence: WriteFence {
     /// The error that ends shipping when another shipper takes over.
     struct Revoked: Error {}
 
-    /// The time for which a stopping node waits for a quorum.
-    private static let shutdownWaitMilliseconds: UInt64 = 1_000
     private static let retryInterval = DispatchTimeInterval.milliseconds(100)
 
     private let node: RocksNode
     /// The Raft term of the control partition.
     let term: UInt64
     private let hasEnded = Atomic(false)
-    private let needsQuorumUntil = Mutex(MonotonicTime.distantFuture)
+    /// The time after which no quorum is required. While the whole cluster stops, no quorum responds,
+    /// and the last data must still be shipped.
+    private let quorumDeadline: Shared<MonotonicTime>
 
-    init(_ node: RocksNode, term: UInt64) {
+    init(_ node: RocksNode, term: UInt64, quorumDeadline: Shared<MonotonicTime>) {
         self.node = node
         self.term = term
+        self.quorumDeadline = quorumDeadline
     }
 
     var isRevoked: Bool { hasEnded.load(ordering: .relaxed) }
 
     func revoke() { hasEnded.store(true, ordering: .relaxed) }
-
-    /// Limits the wait for a quorum. While the whole cluster stops, no quorum responds, and the
-    /// last data must still be shipped.
-    func beginShutdown() {
-        let deadline = MonotonicTime.now.adding(milliseconds: Self.shutdownWaitMilliseconds)
-        needsQuorumUntil.withLock { $0 = min($0, deadline) }
-    }
 
     func confirm() throws {
         awaitQuorum()
@@ -51,9 +45,18 @@ final class LeadershipFence: WriteFence {
     /// Waits until this node knows the current term, or no longer needs to know it.
     private func awaitQuorum() {
         let confirmed = DispatchSemaphore(value: 0)
+        let needsBarrier = Shared(true)
         repeat {
-            node.readBarrier([.control]) { if $0 == nil { confirmed.signal() } }
+            if needsBarrier.withLock({ exchange(&$0, with: false) }) {
+                node.readBarrier([.control]) { error in
+                    if error == nil {
+                        confirmed.signal()
+                    } else {
+                        needsBarrier.withLock { $0 = true }
+                    }
+                }
+            }
             if confirmed.wait(timeout: .now() + Self.retryInterval) == .success { return }
-        } while !isRevoked && MonotonicTime.now < needsQuorumUntil.withLock({ $0 })
+        } while !isRevoked && MonotonicTime.now < quorumDeadline.withLock({ $0 })
     }
 }

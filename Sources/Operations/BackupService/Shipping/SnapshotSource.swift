@@ -39,8 +39,12 @@ package struct SnapshotSource: Sendable {
     /// The backup keys of the current server key generations.
     package var backupKeys: BackupKeys { get throws { try BackupKeys(node.serverKeyGenerations) } }
 
-    package func open(_ target: String, by plan: BackupPlan) throws -> BackupTarget {
-        try open(target, access: backupKeys.open(access: plan.access))
+    package func open(
+        _ target: String,
+        by plan: BackupPlan,
+        fence: (any WriteFence)?
+    ) throws -> BackupTarget {
+        try open(target, access: backupKeys.open(access: plan.access), fence: fence)
     }
 
     var spool: String { directory + "/spool" }
@@ -48,12 +52,24 @@ package struct SnapshotSource: Sendable {
     /// The uploaded files of this node.
     var media: BlobDirectory { BlobDirectory(of: directory + "/media") }
 
-    package func open(_ target: String, access: String) throws -> BackupTarget {
+    /// Opens a target.
+    ///
+    /// - Parameter fence: The leader's fence, or nil for work that any node may do.
+    package func open(
+        _ target: String,
+        access: String,
+        fence: (any WriteFence)?
+    ) throws -> BackupTarget {
         guard let remote = RecoveryFile.remote(of: target) else {
-            return BackupTarget(DirectoryStorage(target))
+            return BackupTarget(DirectoryStorage(target, fence: fence))
         }
         try ensureDirectory(spool)
-        return try .remote(section: access, path: remote.path, spool: Spool(in: spool))
+        return try .remote(
+            section: access,
+            path: remote.path,
+            spool: Spool(in: spool),
+            fence: fence
+        )
     }
 
     /// The last applied index of each partition that backups include.

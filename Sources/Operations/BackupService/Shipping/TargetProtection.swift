@@ -36,7 +36,7 @@ package final class TargetProtection: Sendable {
             let (name, access) = (ByteString(location), plan.access)
             let known = tests.withLock { $0[name]?.access == access ? $0[name] : nil }
             guard !access.isEmpty, (known?.repeatAt ?? .zero) <= .now,
-                let target = try? source.open(location, by: plan)
+                let target = try? source.open(location, by: plan, fence: nil)
             else { continue }
             tests.withLock {
                 $0[name] = known ?? Test(access: access)

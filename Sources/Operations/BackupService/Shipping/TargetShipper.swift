@@ -140,7 +140,7 @@ final class TargetShipper: @unchecked Sendable {
         to target: String,
         by plan: BackupPlan,
         keys: BackupKeys,
-        term: UInt64,
+        fence: LeadershipFence,
         settings: Configuration.Testing,
         baseQueue: DispatchQueue,
         erasures: @escaping @Sendable () -> Int,
@@ -155,8 +155,8 @@ final class TargetShipper: @unchecked Sendable {
         )
         self.plan = plan
         self.keys = keys
-        fence = LeadershipFence(source.node, term: term)
-        writer = BackupChain.Writer(term: BackupManifest.firstTerm(of: 1) | term)
+        self.fence = fence
+        writer = BackupChain.Writer(term: BackupManifest.firstTerm(of: 1) | fence.term)
         self.settings = settings
         self.erasures = erasures
         self.report = report
@@ -229,7 +229,7 @@ final class TargetShipper: @unchecked Sendable {
 
     private func ship(_ seen: [PartitionStatus]) throws {
         let recipient = try RecoveryRecipient(plan.recipient)
-        let destination = try opened ?? source.open(name, by: plan).fenced(by: fence)
+        let destination = try opened ?? source.open(name, by: plan, fence: fence)
         opened = destination
         try checkIdentity(of: destination, ifOlderThan: retryMilliseconds)
         if newest == nil {
