@@ -130,6 +130,23 @@ def test_clients_read_while_all_disks_are_slow(context, delay):
     traffic.finish(allow_failures=True)
 
 
+@pytest.mark.timeout(240)
+def test_follower_accepts_tokens_while_its_syncs_end_after_those_of_the_quorum(context):
+    # With one partition, the account's replica lags whenever a room's does.
+    cluster = BalancedCluster(context, {"partitions": {"count": 1}})
+    cluster.move_leaders("b")
+    traffic = Traffic(cluster.nodes["a"].port, RATE)
+    traffic.wait_for(RATE)
+    end = now() + REACTION_SECONDS + OBSERVATION_SECONDS
+
+    with ExitStack() as faults, traffic.clients[1].clone(cluster.nodes["c"].port) as reader:
+        for name, delay in {"a": 0.7, "b": 0.7, "c": 2}.items():
+            faults.enter_context(cluster.slow_disk(cluster.nodes[name], delay))
+        eventually(lambda: page_to_start(reader, traffic.rooms[0]) and now() > end, "the observation ends", 120)
+
+    traffic.finish(allow_failures=True)
+
+
 def test_bad_requests_do_not_make_a_node_unready(context):
     cluster = BalancedCluster(context, {**FEW, "rate_limits": None})
     node = cluster.nodes["b"]

@@ -82,6 +82,30 @@ struct AccountContactTests {
         #expect(isTrusted(lag: 1_000, isBehind: false, catchesUp: false) == true)
     }
 
+    @Test(
+        "A request waits beyond the leader check for a replica that is behind",
+        arguments: [true, false]
+    )
+    func slowReplica(catchesUp: Bool) {
+        let barriers = Mutex<[@Sendable (Bool) -> Void]>([])
+        let validator = CachedTokenValidator(
+            TokenFreshnessLimits(),
+            lag: { _ in 2_000 },
+            isBehind: { _ in true },
+            catchUp: { _, done in barriers.withLock { $0.append(done) } },
+            now: { .zero },
+            schedule: { _, expire in
+                expire()
+                return {}
+            }
+        )
+        let results = Mutex<[Bool]>([])
+        validator.confirm(PartitionID(1)) { holds in results.withLock { $0.append(holds) } }
+        #expect(results.withLock { $0 } == [])
+        for done in barriers.withLock({ $0 }) { done(catchesUp) }
+        #expect(results.withLock { $0 } == [catchesUp])
+    }
+
     @Test("A multi-region cluster accepts tokens until the replica is an hour stale")
     func multiRegion() {
         func isLost(lag: UInt64, isMultiRegion: Bool) -> Bool {

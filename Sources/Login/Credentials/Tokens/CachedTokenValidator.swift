@@ -90,7 +90,8 @@ package final class CachedTokenValidator: Sendable {
     }
 
     /// Calls `waiter` immediately if the replica is fresh. Otherwise calls it when the leader
-    /// responds or after `freshMilliseconds`, whichever is first.
+    /// responds or after `freshMilliseconds`, whichever is first. A replica that is behind by then
+    /// gets the time of one more `catchUp`.
     package func confirm(_ partition: PartitionID, _ waiter: @escaping Waiter) {
         let began = now()
         let lag = lag(partition)
@@ -114,6 +115,11 @@ package final class CachedTokenValidator: Sendable {
         let (waiters, isTrusted) = update(partition) { [now = now()] in
             $0.end(began, isConfirmed: isConfirmed, isBehind: isBehind, lag: lag, now: now)
         }
-        for waiter in waiters { waiter(isTrusted) }
+        guard !isTrusted, !waiters.isEmpty, !isLost(partition) else {
+            for waiter in waiters { waiter(isTrusted) }
+            return
+        }
+        // A follower applies an entry only after its own log sync, which can take several seconds.
+        catchUp(partition) { hasCaughtUp in for waiter in waiters { waiter(hasCaughtUp) } }
     }
 }
