@@ -48,6 +48,8 @@ def test_partly_uploaded_file_is_pending_and_not_corrupt(context):
     remote.proxy.bytes_per_second = 100_000
     media.upload(anna, media.content(9_000_000))
     eventually(lambda: list(remote.directory.glob("media/*")), "the upload has begun")
+    # New log entries must not wait for the upload.
+    anna.create_room()
     eventually(lambda: backup_status(node)["targets"][0]["pending_entries"] == 0, "the backup refers to the file")
     node.stop()
     remote.proxy.break_connections()

@@ -20,6 +20,7 @@ package final class Rclone: Sendable {
     private static let progressCheckMilliseconds: UInt64 = 5_000
     /// The lowest average rate of a large transfer.
     private static let bytesPerMillisecondMin = 2
+    private static let bulkBytesMin = 256 << 10
     private static let startSeconds = 20
     private static let probeMilliseconds = 2_000
     /// The amount of rclone's text that an error includes.
@@ -72,15 +73,21 @@ package final class Rclone: Sendable {
     let path: String
     /// A private directory for the files that rclone reads and writes.
     let spool: Spool
+    /// A second process for large uploads, or nil. rclone sends other SFTP requests on the connection
+    /// of a running upload, where each of them waits behind megabytes of data.
+    private let bulkUploader: Rclone?
     private let state = Mutex(State.stopped)
     /// The number of transferred bytes, and the time at which any command last made progress.
     private let progress = Shared<(bytes: Int64, time: MonotonicTime)>((0, .zero))
 
     /// Creates an instance. The process starts on first use.
-    init(_ settings: RemoteSettings, path: String, spool: Spool) {
+    init(_ settings: RemoteSettings, path: String, spool: Spool, isBulkUploader: Bool = false) {
         self.settings = settings
         self.path = path
         self.spool = spool
+        bulkUploader =
+            settings.usesSFTP && !isBulkUploader
+            ? Rclone(settings, path: path, spool: spool, isBulkUploader: true) : nil
     }
 
     deinit {
@@ -94,6 +101,9 @@ package final class Rclone: Sendable {
 
     /// Runs a command once. Returns nil if the file or directory does not exist.
     func call(_ command: String, _ arguments: JSONValue, _ work: Work) throws -> JSONView? {
+        if let bulkUploader, case .upload(Self.bulkBytesMin..., _) = work {
+            return try bulkUploader.call(command, arguments, work)
+        }
         let process = try connectedProcess()
         let response: EgressResponse
         do { response = try run(command, arguments, work, in: process) } catch let error
@@ -266,7 +276,7 @@ package final class Rclone: Sendable {
         // adds no padding.
         let password = hexadecimal(Entropy.bytes(17))
         let identity = try Self.identity.get()
-        let certificate = spool.path + "/certificate.pem"
+        let certificate = spool.path + "/certificate-\(port).pem"
         try replaceFile(identity.certificate, at: certificate)
         defer { try? removeFile(certificate) }
         // The key is much smaller than the buffer of a pipe.

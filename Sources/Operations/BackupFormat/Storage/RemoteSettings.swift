@@ -79,6 +79,8 @@ package struct RemoteSettings: Sendable {
         remotes.allSatisfy { types.contains($0["type"] ?? "") }
     }
 
+    var usesSFTP: Bool { remotes.contains { $0["type"] == "sftp" } }
+
     static func invalid(_ problem: String) -> StorageError {
         StorageError(message: "the rclone remote \(problem); correct it with `rclone config`")
     }
