@@ -27,6 +27,7 @@ extension Call {
             )
         }
         try await gateway.checkNotReserved(user)
+        guard try await gateway.spelling(of: user) == user else { throw .differsOnlyByCase }
         return user
     }
 }

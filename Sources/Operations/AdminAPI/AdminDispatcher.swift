@@ -10,6 +10,7 @@ package import Monitoring
 import NodeStorage
 package import Platform
 import Primitives
+import Queries
 
 /// The entry point for all local and remote admin commands. It authorizes, audits and dispatches
 /// each request.
@@ -145,7 +146,15 @@ package struct AdminDispatcher: Sendable {
     }
 
     private func auditEvent(of request: AdminRequest, as role: Role) -> AuditEvent {
-        AuditEvent(request, on: configuration.server.name, role: role.name)
+        var event = AuditEvent(request, on: configuration.server.name, role: role.name)
+        // The subject has a localpart in lower case, but a bridged user's ID can have capitals.
+        if let name = event.subject.flatMap({ UserID($0.raw) }),
+            let reading = commands.withLock({ $0 })?.gateway.reading,
+            let user = try? reading.localView().spelling(of: name)
+        {
+            event.subject = ByteString(user)
+        }
+        return event
     }
 
     var notReady: AdminFailure {

@@ -11,7 +11,7 @@ struct DeactivationTests {
     /// The tables whose keys may still contain the ID of a deactivated user.
     private static let retained: Set<Table> = [
         // The name stays reserved, and other users must learn that the keys are gone.
-        .account, .crossSigning, .keyUpdates, .deviceList, .deviceListLog,
+        .account, .userSpelling, .crossSigning, .keyUpdates, .deviceList, .deviceListLog,
         // These rows belong to rooms, to other users or to the audit log.
         .currentState, .stateHistory, .membership, .relationBy, .receipt, .receiptLog, .report,
         .keySignature, .auditMetadata, .linkedMember,

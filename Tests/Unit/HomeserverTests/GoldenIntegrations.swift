@@ -23,12 +23,14 @@ enum GoldenIntegrations {
         + "0103" + "010005ac02"
 
     static let facts = [
+        GoldenFact(fact: .spellingReserved(.init(userID: "@N:t")), hex: "ac01" + "04404e3a74"),
         GoldenFact(fact: .integrationSet(IntegrationSet(row)), hex: "a00101" + rowHex),
         GoldenFact(fact: .integrationSet(IntegrationSet(removing: row.id)), hex: "a001000169"),
         GoldenFact(fact: .agentsStopSet(AgentsStopSet(isStopped: true)), hex: "a10101"),
     ]
 
     static let commands = [
+        GoldenCommand(action: .reserveSpelling(.init(userID: "@N:t")), hex: "ac01" + "04404e3a74"),
         GoldenCommand(
             action: .setIntegration(SetIntegration(IntegrationSet(row))),
             hex: "a00101" + rowHex

@@ -97,6 +97,23 @@ struct IntegrationTests {
         #expect(try leader.run(.addAppServiceDevice(AddAppServiceDevice(login))).rejection == nil)
     }
 
+    @Test("A name has one spelling, whichever spelling comes first")
+    func spellings() throws {
+        var leader = try Leader(seed: 1)
+        func reserve(_ user: UserID) throws -> MatrixError? {
+            try leader.run(.reserveSpelling(.init(userID: user))).rejection
+        }
+        func create(_ user: UserID) throws -> MatrixError? {
+            try leader.run(.createBotAccount(.init(userID: user, displayName: nil))).rejection
+        }
+        #expect(try create("@anna:t") == nil)
+        #expect(try reserve("@Anna:t") == .differsOnlyByCase)
+        for _ in 1...2 { #expect(try reserve("@Bob:t") == nil) }
+        #expect(try reserve("@BOB:t") == .differsOnlyByCase)
+        #expect(try create("@bob:t") == .differsOnlyByCase)
+        #expect(try create("@Bob:t") == nil)
+    }
+
     @Test("Every fact and command of integrations needs feature level 2")
     func levels() {
         #expect(GoldenIntegrations.facts.allSatisfy { $0.fact.requiredLevel == .integrations })

@@ -24,10 +24,11 @@ struct AppServiceAuthenticationTests {
     }
 
     private func withBridge(
+        users: String = "@irc_",
         _ body: (TestServer, Integration, _ bridge: TestUser) async throws -> Void
     ) async throws {
         try await TestServer.run { server in
-            let registration = try AppServiceRegistration(file: file())
+            let registration = try AppServiceRegistration(file: file(users: users))
             let service = try await BotAccounts(server.gateway).addAppService(
                 registration,
                 name: "irc",
@@ -66,6 +67,32 @@ struct AppServiceAuthenticationTests {
             #expect(login.errorCode == "M_EXCLUSIVE")
             let guess = #"{"type":"m.login.password","user":"anna","password":"secret-anna"}"#
             #expect(try await bridge.ask("POST", "/login", guess).status == 403)
+        }
+    }
+
+    @Test("A service registers and logs in historical names, except those of the server")
+    func historicalNames() async throws {
+        try await withBridge(users: "@") { _, _, bridge in
+            for name in ["slack_U01ABC", "irc_[a]|^`{b}", "Token.Ring"] {
+                let id = JSONValue.string("@\(name):\(TestServer.name)")
+                let body = #"{\#(Self.type),"user":"\#(name)"}"#
+                #expect(try await bridge.post("/register", body)["user_id"] == id)
+                #expect(try await bridge.post("/login", body)["user_id"] == id)
+            }
+            let refusals = [
+                "M_USER_IN_USE": ["slack_U01ABC", "slack_u01abc", "SLACK_U01ABC", "Bridge"],
+                "M_EXCLUSIVE": ["Notices", "notices", "NOTICES", "Token.owner"],
+                "M_INVALID_USERNAME": [
+                    "a b", "a:b", "\u{212A}", String(repeating: "A", count: 255),
+                ],
+            ]
+            for (code, names) in refusals {
+                for name in names {
+                    let body = #"{\#(Self.type),"username":"\#(name)"}"#
+                    let response = try await bridge.ask("POST", "/register", body)
+                    #expect(response.errorCode == code, "\(name)")
+                }
+            }
         }
     }
 

@@ -14,18 +14,11 @@ extension AccountCall {
     /// Creates a bridged account in the namespace of the calling service.
     func registerForAppService(_ body: JSONView) async throws -> Reply {
         let service = try callingService()
-        let name = try body.requiredText("username")
-        guard let user = UserID(new: name, on: ServerName(trusted: settings.serverName)) else {
-            throw MatrixError(
-                .invalidUsername,
-                "A username may contain only the characters a-z, 0-9 and . _ = - / +"
-            )
-        }
+        // Synapse also accepts the field `user`, which older bridges send.
+        let user = try gateway.bridgedUserID(body.text("user") ?? body.requiredText("username"))
         try checkNamespace(of: service, contains: user)
-        try await gateway.checkNotReserved(user, by: service.id)
         let device = try body.flag("inhibit_login") == true ? nil : try body.newDevice()
-        let creation = CreateBridgedAccount(userID: user)
-        _ = try await gateway.perform(.createBridgedAccount(creation), in: partition(of: user))
+        try await gateway.createBridgedAccount(user, for: service.id)
         var reply: JSONValue = [
             "user_id": .string(user.raw), "home_server": .string(settings.serverName),
         ]
@@ -39,9 +32,10 @@ extension AccountCall {
     /// Logs a device in to an existing account in the namespace of the calling service.
     func logInForAppService(_ body: JSONView, _ device: NewDevice) async throws -> Reply {
         let service = try callingService()
-        guard let user = localUser(try body.loginName()) else {
+        guard let name = localUser(try body.loginName()) else {
             throw MatrixError.forbidden("This user does not exist on this server")
         }
+        let user = try await gateway.spelling(of: name)
         try checkNamespace(of: service, contains: user)
         let token = try await logIn(device, of: user, for: service)
         return Reply([

@@ -42,12 +42,10 @@ package struct BotAccounts: Sendable {
         let view = try await commands.reading.latestIntegrations()
         try store.requireIntegrations()
         if let error = SetIntegration.rejection(ofAdding: name, to: try view.rows()) { throw error }
-        let localpart = appService?.senderLocalpart ?? name
-        guard let bot = UserID(new: localpart, on: ServerName(trusted: gateway.settings.serverName))
-        else {
-            throw MatrixError.invalidParam(
-                "\(localpart) is not a valid user name. Choose another name."
-            )
+        let sender = try appService.map { try gateway.bridgedUserID($0.senderLocalpart) }
+        let server = ServerName(trusted: gateway.settings.serverName)
+        guard let bot = sender ?? UserID(new: name, on: server) else {
+            throw MatrixError.invalidParam("\(name) is not a valid user name. Choose another name.")
         }
         guard displayName?.utf8.count ?? 0 <= gateway.settings.limits.displayNameBytes else {
             throw MatrixError.invalidParam(
@@ -65,20 +63,7 @@ package struct BotAccounts: Sendable {
             encryptedSettings: try gateway.integrations.encrypt(integrationSettings, of: id),
             start: view.logEnds
         )
-        do {
-            try await gateway.checkNotReserved(bot)
-            let creation: Command.Action =
-                appService == nil
-                ? .createBotAccount(CreateBotAccount(userID: bot, displayName: displayName))
-                : .createBridgedAccount(CreateBridgedAccount(userID: bot))
-            try await performAsSeparateAction(creation, for: bot)
-        } catch let error as MatrixError where error.code == .userInUse {
-            throw MatrixError(
-                .userInUse,
-                "The account \(bot) exists or has existed, and an integration needs a new account. "
-                    + "Choose another name."
-            )
-        }
+        try await createAccount(bot, displayName: displayName, for: row)
         _ = try await commands.perform(
             .setIntegration(SetIntegration(IntegrationSet(row))),
             in: .control
@@ -175,6 +160,29 @@ package struct BotAccounts: Sendable {
         try await performAsSeparateAction(.deactivateAccount(deactivation), for: bot)
         let removal = SetIntegration(IntegrationSet(removing: id))
         _ = try await commands.perform(.setIntegration(removal), in: .control)
+    }
+
+    private func createAccount(
+        _ bot: UserID,
+        displayName: String? = nil,
+        for row: IntegrationRow
+    ) async throws {
+        do {
+            if row.kind == .applicationService {
+                return try await AuditScope.recording(nil) {
+                    try await gateway.createBridgedAccount(bot, for: row.id)
+                }
+            }
+            try await gateway.checkNotReserved(bot)
+            let creation = CreateBotAccount(userID: bot, displayName: displayName)
+            try await performAsSeparateAction(.createBotAccount(creation), for: bot)
+        } catch let error as MatrixError where error.code == .userInUse {
+            throw MatrixError(
+                .userInUse,
+                "The account \(bot) exists or has existed, in upper or lower case, and an "
+                    + "integration needs a new account. Choose another name."
+            )
+        }
     }
 
     /// Performs a command for a bot account under the command's own audit entry.

@@ -32,6 +32,11 @@ extension ReadView {
         }
     }
 
+    /// Returns the ID with capital letters for which a lower-case ID is reserved, or else `name`.
+    package func spelling(of name: UserID) throws(MatrixError) -> UserID {
+        try mappingErrors { try home(of: name).reservedSpelling(of: name) ?? name }
+    }
+
     /// Returns the account that is linked to an external identity, given the name that the gateways
     /// assign to the identity.
     package func externalAccount(_ name: String) throws(MatrixError) -> UserID? {

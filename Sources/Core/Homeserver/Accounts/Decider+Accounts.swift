@@ -49,6 +49,7 @@ extension Decider {
         guard try rows.account(userID) == nil else {
             return .rejected(MatrixError(.userInUse, "User ID already taken"))
         }
+        if try rows.reservedSpelling(of: userID) != nil { return .rejected(.differsOnlyByCase) }
         guard let key = try keyForNewAccount(userID) else { return .parked }
         let name = displayName ?? String(userID.localpart)
         let created = AccountCreated(

@@ -163,6 +163,7 @@ package struct Command: Hashable, Sendable {
         case setIntegration(SetIntegration)
         case setAgentsStopped(SetAgentsStopped)
         case createBridgedAccount(CreateBridgedAccount)
+        case reserveSpelling(ReserveSpelling)
         case addAppServiceDevice(AddAppServiceDevice)
         case createBotAccount(CreateBotAccount)
         // Retention
@@ -306,6 +307,7 @@ extension Command.Action {
         case .setIntegration(let command): command
         case .setAgentsStopped(let command): command
         case .createBridgedAccount(let command): command
+        case .reserveSpelling(let command): command
         case .addAppServiceDevice(let command): command
         case .createBotAccount(let command): command
         case .setRetentionPolicy(let command): command
@@ -464,6 +466,7 @@ extension Command.Action {
         case SetStopLease.kind: self = .setStopLease(try .read(version, from: &reader))
         case SetIntegration.kind: self = .setIntegration(try .read(version, from: &reader))
         case SetAgentsStopped.kind: self = .setAgentsStopped(try .read(version, from: &reader))
+        case ReserveSpelling.kind: self = .reserveSpelling(try .read(version, from: &reader))
         case CreateBridgedAccount.kind:
             self = .createBridgedAccount(try .read(version, from: &reader))
         case AddAppServiceDevice.kind:

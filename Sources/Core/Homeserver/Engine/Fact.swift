@@ -125,6 +125,7 @@ package enum Fact: Sendable, Hashable {
     // Integrations
     case integrationSet(IntegrationSet)
     case agentsStopSet(AgentsStopSet)
+    case spellingReserved(SpellingReserved)
     // Retention
     case retentionPolicySet(RetentionPolicySet)
     case expiryPauseSet(ExpiryPauseSet)
@@ -254,6 +255,7 @@ package enum Fact: Sendable, Hashable {
         case .featureLevelSet(let fact): fact
         case .integrationSet(let fact): fact
         case .agentsStopSet(let fact): fact
+        case .spellingReserved(let fact): fact
         case .retentionPolicySet(let fact): fact
         case .expiryPauseSet(let fact): fact
         case .eventsExpired(let fact): fact
@@ -406,6 +408,7 @@ package enum Fact: Sendable, Hashable {
         case StopLeaseSet.kind: self = .stopLeaseSet(try read(version, &reader))
         case FeatureLevelSet.kind: self = .featureLevelSet(try read(version, &reader))
         case IntegrationSet.kind: self = .integrationSet(try read(version, &reader))
+        case SpellingReserved.kind: self = .spellingReserved(try read(version, &reader))
         case AgentsStopSet.kind: self = .agentsStopSet(try read(version, &reader))
         case RetentionPolicySet.kind: self = .retentionPolicySet(try read(version, &reader))
         case ExpiryPauseSet.kind: self = .expiryPauseSet(try read(version, &reader))

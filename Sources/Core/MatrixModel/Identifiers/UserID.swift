@@ -27,6 +27,18 @@ package struct UserID: MatrixIdentifier {
         raw = text
     }
 
+    /// Creates an ID that an application service has chosen. Returns nil unless the localpart
+    /// follows the current or the historical grammar.
+    package init?(historical localpart: String, on server: ServerName) {
+        guard !localpart.utf8.contains(UInt8(ascii: ":")),
+            let user = UserID("@\(localpart):\(server.raw)"), user.isCompliant || user.isHistorical
+        else { return nil }
+        self = user
+    }
+
+    /// The ID with its localpart in lower case.
+    package var lowercased: UserID { UserID(trusted: "@\(localpart.lowercased()):\(serverName)") }
+
     package var localpart: Substring { splitIdentifier(raw)?.localpart ?? "" }
 
     package var serverName: Substring { splitIdentifier(raw)?.server ?? "" }

@@ -25,7 +25,7 @@ extension AccountAdministration {
         by creator: UserID? = nil,
         serviceToken: String? = nil
     ) async throws -> String {
-        let user = try userID(name)
+        let user = try newUserID(name)
         if let account = try await gateway.account(user) {
             let remedy =
                 if account.isDeactivated {

@@ -33,7 +33,7 @@ package struct AccountAdministration: Sendable {
         isAdministrator: Bool = false,
         kind: AccountKind? = nil
     ) async throws -> UserID {
-        _ = try userID(name)
+        _ = try newUserID(name)
         try gateway.settings.checkNewPassword(password)
         return try await create(
             name,
@@ -52,7 +52,7 @@ package struct AccountAdministration: Sendable {
         isAdministrator: Bool = false,
         kind: AccountKind? = nil
     ) async throws -> UserID {
-        let user = try userID(name)
+        let user = try newUserID(name)
         try gateway.settings.checkProfile(displayName: displayName)
         let initial = if let kind { kind } else { try await initialKind(nil, role: .user) }
         let partition = gateway.node.map.partition(of: user)
@@ -232,10 +232,10 @@ package struct AccountAdministration: Sendable {
 
     package func find(_ name: String) async throws -> AccountView {
         let user = try userID(name)
-        guard let account = try await gateway.account(user) else {
-            throw MatrixError.notFound("User \(user) does not exist.")
-        }
-        return account
+        if let account = try await gateway.account(user) { return account }
+        // The read barrier may have brought the spelling of a new bridged user to this node.
+        if try userID(name) != user { return try await find(name) }
+        throw MatrixError.notFound("User \(user) does not exist.")
     }
 
     /// Returns an account that may receive credentials. Throws if nobody could log in with them.
@@ -250,7 +250,7 @@ package struct AccountAdministration: Sendable {
         try await gateway.reading.latestOfShared().accounts()
     }
 
-    /// Parses a localpart, which is converted to lower case, or a full user ID on this server.
+    /// Parses a localpart, whose case does not matter, or an exact user ID on this server.
     package func userID(_ name: String) throws(MatrixError) -> UserID {
         let server = gateway.settings.serverName
         if name.hasPrefix("@") {
@@ -264,14 +264,17 @@ package struct AccountAdministration: Sendable {
             }
             return user
         }
-        guard let user = UserID(new: name.lowercased(), on: ServerName(trusted: server)) else {
-            throw MatrixError(
-                .invalidUsername,
-                """
-                \(name) is not a valid user name. Use only a-z, 0-9 and the characters . _ = - / \
-                +
-                """
-            )
+        guard let user = UserID(historical: name.lowercased(), on: ServerName(trusted: server))
+        else { throw .invalidUserName(name) }
+        return try gateway.reading.localView().spelling(of: user)
+    }
+
+    /// Like `userID`, but an unused name must follow the current grammar.
+    func newUserID(_ name: String) throws(MatrixError) -> UserID {
+        let user = try userID(name)
+        if user.isCompliant { return user }
+        guard try gateway.reading.localView().account(user) != nil else {
+            throw .invalidUserName(name)
         }
         return user
     }
@@ -291,6 +294,13 @@ extension AccountView {
 }
 
 extension MatrixError {
+    static func invalidUserName(_ name: String) -> MatrixError {
+        MatrixError(
+            .invalidUsername,
+            "\(name) is not a valid user name. Use only a-z, 0-9 and the characters . _ = - / +"
+        )
+    }
+
     static func needsFinalization(_ feature: String) -> MatrixError {
         invalidParam(
             "\(feature) needs a finalized upgrade. Upgrade all nodes, and then run "

@@ -62,18 +62,10 @@ package struct AccountProvisioning: Sendable {
 
     /// Validates the details and the actor's permission, and returns what `apply` would change.
     package func plan(_ details: AccountDetails) async throws -> AccountChange {
-        let user = try administration.userID(details.name)
+        let user = try administration.newUserID(details.name)
         let account = try await gateway.account(user)
         try account?.checkMayHaveCredentials()
-        if account == nil {
-            guard user.isCompliant else {
-                throw MatrixError(
-                    .invalidUsername,
-                    "A user name may contain only a-z, 0-9 and the characters . _ = - / +"
-                )
-            }
-            try await gateway.checkNotReserved(user)
-        }
+        if account == nil { try await gateway.checkNotReserved(user) }
         var change = AccountChange(userID: user, isNew: account == nil)
         if let name = details.displayName, try name != account?.profile().displayName {
             try gateway.settings.checkAssignedName(name)

@@ -89,6 +89,6 @@ extension AccountCall {
         if let resolvedName, resolvedName.name == name { return resolvedName.user }
         let text = name.hasPrefix("@") ? name : "@\(name):\(settings.serverName)"
         guard let id = UserID(text), id.serverName == settings.serverName else { return nil }
-        return UserID(trusted: "@\(id.localpart.lowercased()):\(id.serverName)")
+        return id.lowercased
     }
 }

@@ -14,7 +14,7 @@ extension AdminCommands {
         _ request: AppServicePreviewRequest
     ) throws(AdminFailure) -> AppServiceResponse {
         let registration = try AppServiceRegistration(text: request.registration)
-        return try review(registration, name: request.name ?? registration.id.lowercased())
+        return try review(registration, name: request.name ?? registration.defaultName)
     }
 
     func addAppService(

@@ -2,6 +2,7 @@ import AdminProtocol
 import Configuration
 import Egress
 import GatewayCore
+import Homeserver
 import MatrixModel
 
 /// Reads a registration file, and describes what the service will be able to do.
@@ -18,6 +19,14 @@ extension AppServiceRegistration {
             throw .badArgument("Line \(error.line) of the registration file: \(error.message)")
         }
         do { try self.init(file: root?.json ?? .null) } catch { throw .badArgument(error.message) }
+    }
+
+    /// The name of the integration unless the administrator chooses one, such as `blog-comments`
+    /// for the ID `Blog Comments`.
+    var defaultName: String {
+        let words = id.lowercased().split { !SetIntegration.nameAlphabet.contains($0) }
+        let name = words.joined(separator: "-").prefix(SetIntegration.nameBytesMax)
+        return name.isEmpty ? "appservice" : String(name)
     }
 
     /// Whether the service can act as ordinary users, or receives the events of rooms that did not

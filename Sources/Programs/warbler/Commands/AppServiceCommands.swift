@@ -31,7 +31,7 @@ struct AppServiceAdd: ParsableCommand {
     )
 
     @Argument(help: "The registration file that the service has generated.") var file: String
-    @Option(help: "The name of the integration. The default is the file's `id`, in lower case.")
+    @Option(help: "The name of the integration. The default is derived from the file's `id`.")
     var name: String?
     @Flag(help: "Do not ask for confirmation.") var yes = false
     @OptionGroup var node: NodeOptions

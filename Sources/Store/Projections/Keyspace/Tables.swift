@@ -39,6 +39,7 @@ package enum Table: UInt8, Sendable, CaseIterable {
     case pendingMember = 0xD6
     // Accounts
     case account = 0x20
+    case userSpelling = 0xE9
     case device = 0x21
     case accessToken = 0x22
     case profile = 0x23

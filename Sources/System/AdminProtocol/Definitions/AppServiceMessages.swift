@@ -4,7 +4,7 @@
 package struct AppServicePreviewRequest: Codable, Sendable {
     /// The text of the registration file, in YAML or JSON.
     package let registration: String
-    /// The name of the integration. The default is the `id` of the registration, in lower case.
+    /// The name of the integration. The default is derived from the `id` of the registration.
     package let name: String?
     package init(registration: String, name: String?) {
         (self.registration, self.name) = (registration, name)

@@ -48,6 +48,8 @@ package struct IntegrationSet: FactPayload {
 package struct SetIntegration: CommandPayload {
     package static let totalMax = 200
     package static let nameBytesMax = 64
+    /// The characters of which the name of an integration consists.
+    package static let nameAlphabet = "abcdefghijklmnopqrstuvwxyz0123456789._-"
 
     package var change: IntegrationSet
 
@@ -92,7 +94,7 @@ package struct SetIntegration: CommandPayload {
         to existing: [IntegrationRow]
     ) -> MatrixError? {
         guard (1...nameBytesMax).contains(name.utf8.count),
-            name.utf8.allSatisfy("abcdefghijklmnopqrstuvwxyz0123456789._-".utf8.contains)
+            name.utf8.allSatisfy(nameAlphabet.utf8.contains)
         else {
             return .invalidParam(
                 "The name of an integration must be 1 to \(nameBytesMax) characters long, and may "

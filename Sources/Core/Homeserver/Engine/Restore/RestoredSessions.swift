@@ -77,7 +77,7 @@ struct RestoredSessions {
             .deliveryCursor, .setAsideEvent, .alias, .aliasOfRoom, .externalAccount, .wrappedKey,
             .keyAllocation, .keyErasure, .serverKeyGeneration, .node, .joinToken, .backupPlan,
             .backupWindow, .backupDrill, .earlierDrills, .restoration, .placement, .featureLevel,
-            .stopLease, .queuedEmail, .inviteeKey, .emailCharges,
+            .stopLease, .queuedEmail, .inviteeKey, .emailCharges, .userSpelling,
             .retentionPolicy, .expiryPause, .alertSilences, .integration, .agentsStopped, .role,
             .approval, .invitation, .serviceToken, .ipRuleSet, .pendingRuleChange, .cliLoginCode,
             .record, .deviceCounts, .oneTimeKeyName, .toDevice, .keyUpdates, .crossSigning,

@@ -1,0 +1,47 @@
+package import Homeserver
+package import MatrixModel
+import Primitives
+import Projections
+import Queries
+
+/// Creates the accounts of application services, whose names follow the historical grammar.
+extension Gateway {
+    /// Returns the user ID for a name that a service has chosen.
+    ///
+    /// - Throws: `M_INVALID_USERNAME`, or `M_EXCLUSIVE` for a name that the server itself uses.
+    package func bridgedUserID(_ localpart: String) throws(MatrixError) -> UserID {
+        let server = ServerName(trusted: settings.serverName)
+        guard let user = UserID(historical: localpart, on: server) else {
+            throw MatrixError(
+                .invalidUsername,
+                "The user names of an application service, including sender_localpart, may contain "
+                    + "only ASCII characters other than spaces, colons and control characters. A "
+                    + "user ID has at most \(identifierBytesMax) bytes."
+            )
+        }
+        guard user.lowercased != UserID.serverNoticesUser(of: server).lowercased,
+            user.serviceTokenRole == nil
+        else { throw .exclusive("\(user) is reserved for the server. Choose another name.") }
+        return user
+    }
+
+    /// Creates an account for a service. An interrupted call can be repeated.
+    package func createBridgedAccount(_ user: UserID, for service: IntegrationID) async throws {
+        try await checkNotReserved(user, by: service)
+        if case let name = user.lowercased, name != user {
+            // The reservation would also take the lower-case name from another service.
+            try await checkNotReserved(name, by: service)
+            let reservation = ReserveSpelling(userID: user)
+            _ = try await perform(.reserveSpelling(reservation), in: node.map.partition(of: name))
+        }
+        let creation = CreateBridgedAccount(userID: user)
+        _ = try await perform(.createBridgedAccount(creation), in: node.map.partition(of: user))
+    }
+
+    /// Like `ReadView.spelling(of:)`, after a read barrier.
+    package func spelling(of name: UserID) async throws(MatrixError) -> UserID {
+        do { return try await reading.latest([name]).spelling(of: name) } catch {
+            throw matrixError(of: error, "accounts")
+        }
+    }
+}

@@ -1,0 +1,71 @@
+package import MatrixModel
+package import Primitives
+import Projections
+
+/// A command that reserves a user ID with capital letters, before its account is created.
+///
+/// IDs that differ only by case can be in different partitions. This command runs in the partition
+/// of the lower-case ID, so one leader decides between all spellings of a name.
+package struct ReserveSpelling: CommandPayload {
+    package static var kind: UInt8 { 172 }
+    package static var introduced: FeatureLevel { .integrations }
+    package var userID: UserID
+
+    package init(userID: UserID) { self.userID = userID }
+
+    package func encode(into writer: inout ByteWriter) { writer.string(userID) }
+
+    package init(from reader: inout ByteReader) throws(DecodeError) { userID = try reader.string() }
+
+    package var scopes: [ByteString] { [ByteString(userID.lowercased)] }
+
+    package func decide(in decider: inout Decider, _ context: DecisionContext) throws -> Decision {
+        let name = userID.lowercased
+        let reserved = try decider.rows.reservedSpelling(of: name)
+        if reserved == userID { return .repeated(.done, after: .zero) }
+        guard reserved == nil, try decider.rows.account(name) == nil else {
+            return .rejected(.differsOnlyByCase)
+        }
+        return .append([.spellingReserved(SpellingReserved(userID: userID))], .done)
+    }
+}
+
+/// A fact that makes a user ID the only spelling of its name. Like the name of an account, the
+/// reservation outlasts a deactivation and an erasure.
+package struct SpellingReserved: FactPayload {
+    package static var kind: UInt8 { 172 }
+    package static var introduced: FeatureLevel { .integrations }
+    package var restoreRule: RestoreRule { .undo }
+    package var userID: UserID
+
+    package init(userID: UserID) { self.userID = userID }
+
+    package func encode(into writer: inout ByteWriter) { writer.string(userID) }
+
+    package init(from reader: inout ByteReader) throws(DecodeError) { userID = try reader.string() }
+
+    package func apply(into rows: inout Projector, at position: FactPosition) throws {
+        rows.put(rows.keys.userSpelling(userID.lowercased), BareRow(userID.raw))
+    }
+}
+
+extension StateKeys {
+    func userSpelling(_ name: UserID) -> RowKey<BareRow> { RowKey(key(.userSpelling).last(name)) }
+}
+
+extension StateReader {
+    /// Returns the ID with capital letters for which a lower-case ID is reserved, or nil.
+    package func reservedSpelling(of name: UserID) throws -> UserID? {
+        try self[keys.userSpelling(name)].map {
+            UserID(trusted: String(decoding: $0.bytes, as: UTF8.self))
+        }
+    }
+}
+
+extension MatrixError {
+    /// The refusal of a user ID that is another spelling of an existing one.
+    package static let differsOnlyByCase = MatrixError(
+        .userInUse,
+        "This user ID differs from an existing one only by case. Choose another name."
+    )
+}
