@@ -96,6 +96,7 @@ package struct CommandHandlers: Sendable {
         add(\.webhookRotate) { .completed(try $0.server.rotateWebhook($1)) }
         add(\.appServicePreview) { try $0.server.previewAppService($1) }
         add(\.appServiceAdd) { .completed(try $0.server.addAppService($1, by: $0.caller)) }
+        add(\.appServiceUpdate) { .completed(try $0.server.updateAppService($1)) }
         add(\.appServiceRotate) { .completed(try $0.server.rotateAppService($1)) }
         add(\.appServicePing) { try $0.server.pingAppService($1) }
         add(\.agentStop) { try $0.server.stopAgents($1, true) }

@@ -37,7 +37,7 @@ PERMISSIONS = {
     "integrations.manage": ("✓ ✓ - - - -", "integration resume, integration remove, agent resume, "
                                            "integration skip, integration resend, integration discard, "
                                            "webhook add, webhook rotate, assistant add, assistant set, appservice preview, appservice add, "
-                                           "appservice rotate"),
+                                           "appservice update, appservice rotate"),
     "holds.read":       ("✓ ✓ - - ✓ -", "hold list"),
     "holds.manage":     ("✓ ✓ - - - -", "hold place, hold lift, hold read"),
     "holds.export":     ("2 2 - - - -", "hold export"),

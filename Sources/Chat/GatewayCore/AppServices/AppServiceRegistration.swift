@@ -103,10 +103,28 @@ extension MatrixError {
 }
 
 extension Integration {
+    /// The user as whom a service acts by default. It differs from `row.account`, which keeps the
+    /// delivery cursor, after an update of `sender_localpart`.
+    package var sender: UserID {
+        guard let appService else { return row.account }
+        return UserID(trusted: "@\(appService.senderLocalpart):\(row.account.serverName)")
+    }
+
+    /// Returns whether a local user is the first or the current sender of this service.
+    package func isSender(_ user: UserID) -> Bool {
+        user == row.account
+            || appService?.senderLocalpart.utf8.elementsEqual(user.localpart.utf8) == true
+    }
+
+    /// Returns whether a local user is a sender of this service, or in an exclusive namespace.
+    package func owns(_ user: UserID) -> Bool {
+        isSender(user) || appService?.users.isExclusive(user) == true
+    }
+
     /// Returns whether this is an application service that may act as a local user.
     package func covers(_ user: UserID) -> Bool {
         guard let appService, user.serverName == row.account.serverName else { return false }
-        return user == row.account || (!user.isServerNoticesUser && appService.users.matches(user))
+        return isSender(user) || (!user.isServerNoticesUser && appService.users.matches(user))
     }
 
     /// Returns whether this is an application service that may act as an existing account.
@@ -115,6 +133,6 @@ extension Integration {
     /// that was created while the service was being added.
     package func mayAct(as account: AccountView) -> Bool {
         guard covers(account.userID) else { return false }
-        return account.isBridged || appService?.users.isExclusive(account.userID) == false
+        return account.isBridged || !owns(account.userID)
     }
 }

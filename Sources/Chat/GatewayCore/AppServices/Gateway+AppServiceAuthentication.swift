@@ -41,11 +41,16 @@ extension Gateway {
 
     /// Returns a service as it was at most 500 ms ago. Throws unless the service is active and the
     /// credential is its current one.
-    @discardableResult
-    func activeAppService(_ credential: AppServiceCredential) async throws -> Integration {
+    ///
+    /// - Parameter suffices: Returns false for a registration that would refuse the request. The
+    ///   service is then read again after a read barrier.
+    func activeAppService(
+        _ credential: AppServiceCredential,
+        suffices: (Integration) -> Bool
+    ) async throws -> Integration {
         var found = try await IntegrationStore(self).confirmedIntegration(credential.id)
-        if let local = found, AppServiceCredential(of: local) != credential {
-            // Another node may have just rotated the token.
+        if let local = found, AppServiceCredential(of: local) != credential || !suffices(local) {
+            // Another node may have just rotated the token or added a namespace.
             found = try await IntegrationStore(self).latestIntegrations().first {
                 $0.id == credential.id
             }
@@ -79,7 +84,11 @@ extension Gateway {
             let known = try await integration(.applicationService, withTokenMAC: mac, from: network)
         else { return nil }
         let credential = AppServiceCredential(of: known)
-        let service = try await activeAppService(credential)
+        // The user of a login or a registration is in the body, and so is not known yet.
+        let service = try await activeAppService(credential) { local in
+            assertsIdentity
+                && request.query("user_id").flatMap { UserID($0) }.map(local.covers) != false
+        }
         let session =
             assertsIdentity
             ? try await assertedSession(in: request, of: service)
@@ -100,7 +109,7 @@ extension Gateway {
         in request: HTTPRequest,
         of service: Integration
     ) async throws -> Session {
-        guard let user = UserID(request.query("user_id") ?? service.row.account.raw),
+        guard let user = UserID(request.query("user_id") ?? service.sender.raw),
             service.covers(user)
         else { throw MatrixError.forbidden("This user is not in the service's namespace") }
         let device = request.query("device_id") ?? request.query("org.matrix.msc3202.device_id")
@@ -193,7 +202,7 @@ extension Call {
     /// Whether an application service acts as its sender, or is registered without rate limits.
     package var isExemptFromLimits: Bool {
         guard let service = appService else { return false }
-        return service.row.account == user || service.appService?.isRateLimited == false
+        return service.isSender(user) || service.appService?.isRateLimited == false
     }
 
     /// Takes `cost` from the caller's token bucket, unless the caller is exempt from rate limits.

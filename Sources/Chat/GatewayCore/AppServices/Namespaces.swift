@@ -25,6 +25,19 @@ package struct Namespaces: Sendable {
         entries.contains { $0.isExclusive && $0.expression.matchesStart(of: id.raw) }
     }
 
+    /// Returns whether this list can give access that `old` does not. Patterns are compared as text.
+    func exceeds(_ old: Namespaces) -> Bool {
+        func contains(_ entry: Entry, in list: [Entry]) -> Bool {
+            list.contains {
+                $0.isExclusive == entry.isExclusive && $0.regex.sameBytes(as: entry.regex)
+            }
+        }
+        // An exclusive pattern also limits the shared patterns that it overlaps.
+        return entries.contains { !contains($0, in: old.entries) }
+            || entries.contains { !$0.isExclusive }
+                && old.entries.contains { $0.isExclusive && !contains($0, in: entries) }
+    }
+
     /// Returns whether both lists contain the same exclusive pattern.
     package func sharesExclusivePattern(with other: Namespaces) -> Bool {
         entries.contains { own in

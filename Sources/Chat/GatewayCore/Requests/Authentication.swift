@@ -94,7 +94,15 @@ extension Gateway {
 
     /// Returns a token's session, after this node is current enough to know of any revocation.
     package func confirmedSession(_ mac: TokenMAC) async throws -> Session {
-        if let service = mac.service { try await activeAppService(service) }
+        let session = try await unrevokedSession(mac)
+        guard let credential = mac.service else { return session }
+        let service = try await activeAppService(credential) { $0.covers(session.userID) }
+        // An update of the registration may have removed the user from the namespaces.
+        guard service.covers(session.userID) else { throw MatrixError.unknownToken() }
+        return session
+    }
+
+    private func unrevokedSession(_ mac: TokenMAC) async throws -> Session {
         let isConfirmed = await withCheckedContinuation { continuation in
             tokenFreshness.confirm(mac.partition) { continuation.resume(returning: $0) }
         }

@@ -109,24 +109,64 @@ package struct BotAccounts: Sendable {
         guard withStoredToken == service.appService?.json else {
             throw MatrixError.invalidParam(
                 "The file differs from the registration of \(service.row.name) in more than "
-                    + "as_token and hs_token. Change only these two values."
+                    + "as_token and hs_token. Change only these two values, or run "
+                    + "`warbler appservice update`."
             )
         }
+        guard !hasCurrentTokens(registration, of: service) else { throw Self.currentToken }
+        try await updateAppService(service, to: registration)
+    }
+
+    /// Returns whether a registration file contains both current tokens of a service.
+    package func hasCurrentTokens(
+        _ registration: AppServiceRegistration,
+        of service: Integration
+    ) -> Bool {
+        AccessToken.mac(registration.asToken, key: gateway.node.tokenKey) == service.row.tokenMAC
+            && registration.hsToken == service.appService?.hsToken
+    }
+
+    /// Replaces the registration of a service, which keeps its accounts and its delivery cursor.
+    /// New tokens end the sessions that the service has created.
+    ///
+    /// - Parameter service: The state with which the caller has compared the registration. The
+    ///   update fails if the stored registration has changed since.
+    package func updateAppService(
+        _ service: Integration,
+        to registration: AppServiceRegistration
+    ) async throws {
         let tokenMAC = try await unusedTokenMAC(of: registration, replacing: service.id)
-        guard tokenMAC != service.row.tokenMAC, registration.hsToken != service.appService?.hsToken
-        else {
-            throw MatrixError.invalidParam(
-                "The file contains a current token. Replace both as_token and hs_token with new "
-                    + "random values."
-            )
+        var epoch = service.settings[AppServiceCredential.epochSetting]
+        if !hasCurrentTokens(registration, of: service) {
+            guard tokenMAC != service.row.tokenMAC,
+                registration.hsToken != service.appService?.hsToken
+            else { throw Self.currentToken }
+            epoch = .string(hexadecimal(gateway.node.random(AppServiceCredential.epochCount)))
         }
-        let epoch = hexadecimal(gateway.node.random(AppServiceCredential.epochCount))
+        // The review has checked that an existing account may become the sender.
+        let sender = try gateway.bridgedUserID(registration.senderLocalpart)
+        if sender != service.sender, try await gateway.account(sender)?.isBridged != true {
+            try await createAccount(sender, for: service.row)
+        }
+        let logEnds = try await commands.reading.latestIntegrations().logEnds
         try await store.updateIntegration(service.id) { row, settings in
+            guard settings == service.settings else {
+                throw MatrixError.invalidParam(
+                    "Another command has just changed the registration. Repeat this command."
+                )
+            }
+            // A service that gets its first URL must not receive all events since it was added.
+            if service.appService?.url == nil { row.start = logEnds }
             row.tokenMAC = tokenMAC
             settings = registration.json
-            settings[AppServiceCredential.epochSetting] = .string(epoch)
+            settings[AppServiceCredential.epochSetting] = epoch
         }
     }
+
+    private static let currentToken = MatrixError.invalidParam(
+        "The file contains a current token. Replace both as_token and hs_token with new random "
+            + "values."
+    )
 
     /// Returns the MAC of `as_token`. Throws if another service has the same token or `id`.
     private func unusedTokenMAC(
@@ -142,8 +182,8 @@ package struct BotAccounts: Sendable {
         for other in try await store.latestIntegrations().filter({ $0.id != replaced })
         where other.appService?.id == registration.id || other.row.tokenMAC == tokenMAC {
             throw MatrixError.invalidParam(
-                "The application service \(other.row.name) has the same id or as_token. Remove "
-                    + "that service, or change the registration file."
+                "The application service \(other.row.name) has the same id or as_token. Run "
+                    + "`warbler appservice update` to change that service, or change the file."
             )
         }
         return tokenMAC
@@ -152,12 +192,18 @@ package struct BotAccounts: Sendable {
     /// Removes an integration and deactivates its bot account. The deactivation makes the bot leave
     /// all rooms, and deletes the delivery cursor.
     package func removeIntegration(_ id: IntegrationID) async throws {
-        guard let bot = try await store.confirmedIntegration(id)?.row.account else {
+        guard let integration = try await store.confirmedIntegration(id) else {
             throw MatrixError.noSuchIntegration
         }
         // The row is deleted after the account, so that an interrupted removal can be repeated.
-        let deactivation = DeactivateAccount(userID: bot, erase: false)
-        try await performAsSeparateAction(.deactivateAccount(deactivation), for: bot)
+        for bot in Set([integration.row.account, integration.sender]) {
+            // After a restore, a later sender can be missing, or its name can belong to a user.
+            if bot != integration.row.account, try await gateway.account(bot)?.isBridged != true {
+                continue
+            }
+            let deactivation = DeactivateAccount(userID: bot, erase: false)
+            try await performAsSeparateAction(.deactivateAccount(deactivation), for: bot)
+        }
         let removal = SetIntegration(IntegrationSet(removing: id))
         _ = try await commands.perform(.setIntegration(removal), in: .control)
     }

@@ -78,7 +78,7 @@ extension Integration {
         }
         return DeliveryNamespaces(
             users: { covers($0) },
-            exclusiveUsers: { service.users.isExclusive($0) },
+            exclusiveUsers: { owns($0) },
             rooms: { service.rooms.matches($0) },
             aliases: service.aliases.entries.allSatisfy(\.isExclusive) ? nil : containsAlias,
             includesEphemeralEvents: service.receivesEphemeral

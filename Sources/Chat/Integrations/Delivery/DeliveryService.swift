@@ -23,6 +23,8 @@ package final class DeliveryService: Sendable {
     private static let stopSeconds = 2
 
     private struct Worker {
+        /// The registration from which the task has taken its namespaces and flags.
+        let registration: JSONValue?
         let signals: DeliveryWorker.Signals
         let task: Task<Void, Never>
     }
@@ -107,10 +109,11 @@ package final class DeliveryService: Sendable {
         let canDeliver = !active.isEmpty && gateway.node.lag(.control) < Self.contactMilliseconds
         let led = Set(canDeliver ? leads() : [])
         let own = active.filter { led.contains(gateway.node.map.partition(of: $0.row.account)) }
-        let ownIDs = Set(own.map(\.id))
         state.withLock { state in
             guard !state.isStopped else { return }
-            for id in state.workers.keys where !ownIDs.contains(id) {
+            for (id, worker) in state.workers
+            where !own.contains(where: { $0.id == id && $0.appService?.json == worker.registration }
+            ) {
                 state.workers.removeValue(forKey: id)?.task.cancel()
             }
             // A new task must receive every change that follows its first read. The flag is set
@@ -134,6 +137,6 @@ package final class DeliveryService: Sendable {
             await DeliveryWorker.run(integration, subscriber, signals, context)
             running.leave()
         }
-        return Worker(signals: signals, task: task)
+        return Worker(registration: integration.appService?.json, signals: signals, task: task)
     }
 }

@@ -8,28 +8,25 @@ import MatrixModel
 import Primitives
 import Queries
 
-/// The commands that add, test and change the tokens of application services.
+/// The commands that add, update and test application services.
 extension AdminCommands {
     func previewAppService(
         _ request: AppServicePreviewRequest
     ) throws(AdminFailure) -> AppServiceResponse {
         let registration = try AppServiceRegistration(text: request.registration)
-        return try review(registration, name: request.name ?? registration.defaultName)
+        let name = request.name ?? registration.defaultName
+        guard request.update == true else { return try review(registration, name: name) }
+        let service = try waiting { try await IntegrationStore(gateway).appService(named: name) }
+        return try review(registration, name: name, replacing: service)
     }
 
     func addAppService(
-        _ request: AppServiceAddRequest,
+        _ request: AppServiceRequest,
         by caller: AdminCaller
     ) throws(AdminFailure) -> AppServiceResponse {
         let registration = try AppServiceRegistration(text: request.registration)
         let response = try review(registration, name: request.name)
-        // The dispatcher has required approval according to `broad`, for the text of `reach`.
-        guard request.broad == response.broad, request.reach.sameBytes(as: response.reach) else {
-            throw .badArgument(
-                "The arguments `broad` and `reach` do not match the registration. Copy them from "
-                    + "the result of appservice.preview."
-            )
-        }
+        try request.check(matches: response)
         let owner = caller.integrationOwner
         try waiting { [gateway] in
             let added = try await BotAccounts(gateway).addAppService(
@@ -49,6 +46,17 @@ extension AdminCommands {
             }
             throw Self.conflict(with: latecomer.raw)
         }
+        return response
+    }
+
+    func updateAppService(_ request: AppServiceRequest) throws(AdminFailure) -> AppServiceResponse {
+        let (name, registration) = (
+            request.name, try AppServiceRegistration(text: request.registration)
+        )
+        let service = try waiting { try await IntegrationStore(gateway).appService(named: name) }
+        let response = try review(registration, name: name, replacing: service)
+        try request.check(matches: response)
+        try waiting { try await BotAccounts(gateway).updateAppService(service, to: registration) }
         return response
     }
 
@@ -74,44 +82,112 @@ extension AdminCommands {
     private static func conflict(with name: String) -> MatrixError {
         MatrixError(
             .exclusive,
-            "An exclusive namespace of the registration matches \(name), which already exists. "
-                + "Choose another prefix in the configuration of the service."
+            "The sender or an exclusive namespace of the registration matches \(name), which "
+                + "already exists. Choose another name or prefix in the service's configuration."
         )
     }
 
-    /// Describes a registration, and throws if the server cannot accept it.
+    /// Describes a new or updated registration, and throws if the server cannot accept it.
     private func review(
         _ registration: AppServiceRegistration,
-        name: String
+        name: String,
+        replacing service: Integration? = nil
     ) throws(AdminFailure) -> AppServiceResponse {
         try waiting { [gateway] in
-            let existing = try await IntegrationStore(gateway).latestIntegrations()
-            try IntegrationStore(gateway).requireIntegrations()
-            if let error = SetIntegration.rejection(ofAdding: name, to: existing.map(\.row)) {
-                throw error
-            }
-            for other in existing {
-                guard let service = other.appService,
-                    service.users.sharesExclusivePattern(with: registration.users)
-                        || service.aliases.sharesExclusivePattern(with: registration.aliases)
-                else { continue }
-                throw MatrixError.exclusive(
-                    "The service \(other.row.name) has already reserved an exclusive namespace of "
-                        + "the registration. Choose another prefix in the bridge's configuration."
+            let store = IntegrationStore(gateway)
+            let others = try await store.latestIntegrations().filter { $0.id != service?.id }
+            try store.requireIntegrations()
+            if let error = SetIntegration.rejection(ofAdding: name, to: others.map(\.row)) {
+                guard error.code == .userInUse else { throw error }
+                throw MatrixError(
+                    .userInUse,
+                    "An integration named \(name) already exists. Choose another name with --name, "
+                        + "or run `warbler appservice update`."
                 )
             }
-            let view = try await gateway.reading.latestOfShared()
-            let user = try view.anyUser { registration.users.isExclusive($0) }
-            let alias = try view.anyAlias { registration.aliases.isExclusive($0) }
-            if let taken = user?.raw ?? alias?.raw { throw Self.conflict(with: taken) }
+            let sender = try gateway.bridgedUserID(registration.senderLocalpart)
+            let adopts = try await checkNames(of: registration, sender, replacing: service, others)
+            var (broad, reach) = (registration.isBroad, registration.reach)
+            var changes: [String]?
+            if let service, let old = service.appService {
+                // A caller who chooses new tokens can act as the service.
+                let rotates = !BotAccounts(gateway).hasCurrentTokens(registration, of: service)
+                var listed = registration.changedKeys(from: old).map { key in
+                    registration.json[key]?.bool.map { "\(key)=\($0)" } ?? key
+                }
+                if rotates { listed.append("tokens") }
+                if adopts { listed.append("takes over existing bridged users or aliases") }
+                broad = rotates || registration.exceeds(old)
+                reach = "Changes: [\(listed.joined(separator: ", "))]. \(reach)"
+                changes = listed
+            }
+            return AppServiceResponse(
+                name: name,
+                account: sender.raw,
+                rights: registration.rights,
+                broad: broad,
+                reach: reach,
+                changes: changes
+            )
         }
-        return AppServiceResponse(
-            name: name,
-            account: "@\(registration.senderLocalpart):\(configuration.server.name)",
-            rights: registration.rights,
-            broad: registration.isBroad,
-            reach: registration.reach
-        )
+    }
+
+    /// Throws if a registration would reserve names that belong to users or to other services.
+    ///
+    /// - Returns: Whether an update takes over accounts or aliases that a service has left behind.
+    ///   Without that option, a namespace that was narrowed by mistake could not be corrected.
+    private func checkNames(
+        of registration: AppServiceRegistration,
+        _ sender: UserID,
+        replacing service: Integration?,
+        _ others: [Integration]
+    ) async throws -> Bool {
+        for other in others {
+            guard let known = other.appService,
+                known.users.sharesExclusivePattern(with: registration.users)
+                    || known.aliases.sharesExclusivePattern(with: registration.aliases)
+            else { continue }
+            throw MatrixError.exclusive(
+                "The service \(other.row.name) has already reserved an exclusive namespace of "
+                    + "the registration. Choose another prefix in the bridge's configuration."
+            )
+        }
+        let view = try await gateway.reading.latestOfShared()
+        var adopts = false
+        func adopt(from user: UserID?) -> Bool {
+            guard service != nil, let user, (try? view.account(user))?.isBridged == true,
+                !others.contains(where: { $0.owns(user) })
+            else { return false }
+            adopts = true
+            return true
+        }
+        if service != nil, sender != service?.sender, let account = try view.account(sender),
+            account.isDeactivated || !adopt(from: sender)
+        {
+            throw Self.conflict(with: sender.raw)
+        }
+        let user = try view.anyUser {
+            registration.users.isExclusive($0) && service?.owns($0) != true && !adopt(from: $0)
+        }
+        let alias = try view.anyAlias {
+            registration.aliases.isExclusive($0)
+                && service?.appService?.aliases.isExclusive($0) != true
+                && !adopt(from: (try? view.alias($0))?.creator)
+        }
+        if let taken = user?.raw ?? alias?.raw { throw Self.conflict(with: taken) }
+        return adopts
+    }
+}
+
+extension AppServiceRequest {
+    /// The dispatcher has required approval according to `broad`, for the text of `reach`.
+    fileprivate func check(matches review: AppServiceResponse) throws(AdminFailure) {
+        guard broad == review.broad, reach.sameBytes(as: review.reach) else {
+            throw .badArgument(
+                "The arguments `broad` and `reach` do not match the registration. Copy them from "
+                    + "the result of appservice.preview."
+            )
+        }
     }
 }
 

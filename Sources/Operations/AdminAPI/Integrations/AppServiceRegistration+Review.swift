@@ -29,13 +29,6 @@ extension AppServiceRegistration {
         return name.isEmpty ? "appservice" : String(name)
     }
 
-    /// Whether the service can act as ordinary users, or receives the events of rooms that did not
-    /// invite it. An exclusive namespace of users or aliases permits neither, because it matches
-    /// nothing when the service is added, and only the service can create names in it.
-    var isBroad: Bool {
-        !rooms.entries.isEmpty || (users.entries + aliases.entries).contains { !$0.isExclusive }
-    }
-
     /// The receiver without its path, which may be a secret.
     private var origin: String? { url.flatMap { EgressURL($0) }?.origin }
 

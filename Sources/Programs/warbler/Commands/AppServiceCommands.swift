@@ -6,11 +6,13 @@ import MatrixModel
 struct AppServiceCommands: ParsableCommand {
     static let configuration = CommandConfiguration(
         commandName: "appservice",
-        abstract: "Add and test application services, such as bridges, and rotate their tokens.",
+        abstract: "Add, update and test application services, such as bridges.",
         discussion: """
             Use `warbler integration` to list, pause and remove them. See `warbler guide AddBridge`.
             """,
-        subcommands: [AppServiceAdd.self, AppServiceRotate.self, AppServicePing.self]
+        subcommands: [
+            AppServiceAdd.self, AppServiceUpdate.self, AppServiceRotate.self, AppServicePing.self,
+        ]
     )
     static let fileBytesMax = 80_000
 }
@@ -47,8 +49,7 @@ struct AppServiceAdd: ParsableCommand {
     }
 
     private func confirm(_ preview: AppServiceResponse) throws {
-        let rights = preview.rights.map { "  \(Report.oneLine(.string($0)))\n" }.joined()
-        Terminal.note("The application service will have these rights:\n\(rights)")
+        preview.showRights()
         if preview.broad {
             Terminal.note(
                 "Warning: it can act as ordinary users without their second factor, or read "
@@ -56,6 +57,43 @@ struct AppServiceAdd: ParsableCommand {
             )
         }
         try Terminal.confirm("Add it?", cancelled: "Cancelled. The service was not added.")
+    }
+}
+
+struct AppServiceUpdate: ParsableCommand {
+    static let configuration = CommandConfiguration(
+        commandName: "update",
+        abstract: "Replace the registration of an application service, and keep its users.",
+        discussion: """
+            The command shows what changes, and asks for confirmation. The service keeps the \
+            events that it has not received yet.
+
+            After `warbler login`, a new pattern, a new sender, new tokens or an additional feature \
+            need two-person approval. A new URL needs approval if adding the service does.
+            """
+    )
+
+    @Argument(help: "The name of the integration.") var name: String
+    @Argument(help: "The changed or newly generated registration file.") var file: String
+    @Flag(help: "Do not ask for confirmation.") var yes = false
+    @OptionGroup var node: NodeOptions
+
+    func run() throws {
+        let text = try textOfFile(file, byteLimit: AppServiceCommands.fileBytesMax)
+        let preview = try node.call(
+            \.appServicePreview,
+            .init(registration: text, name: name, update: true)
+        )
+        if !yes {
+            let changes = (preview.changes ?? []).joined(separator: ", ")
+            Terminal.note("Changes: \(changes.isEmpty ? "none" : changes)\n")
+            preview.showRights()
+            try Terminal.confirm("Update it?", cancelled: "Cancelled. The service was not changed.")
+        }
+        switch try node.call(\.appServiceUpdate, .init(text, previewedAs: preview)) {
+        case .pending(let approval): node.show(approval)
+        case .completed(let response): node.show(response)
+        }
     }
 }
 
@@ -96,4 +134,11 @@ struct AppServicePing: ParsableCommand {
     @OptionGroup var node: NodeOptions
 
     func run() throws { node.show(try node.call(\.appServicePing, .init(name: name))) }
+}
+
+extension AppServiceResponse {
+    fileprivate func showRights() {
+        let lines = rights.map { "  \(Report.oneLine(.string($0)))\n" }.joined()
+        Terminal.note("The application service will have these rights:\n\(lines)")
+    }
 }

@@ -6,16 +6,19 @@ package struct AppServicePreviewRequest: Codable, Sendable {
     package let registration: String
     /// The name of the integration. The default is derived from the `id` of the registration.
     package let name: String?
-    package init(registration: String, name: String?) {
-        (self.registration, self.name) = (registration, name)
+    /// Whether to preview `appservice.update` instead of `appservice.add`.
+    package let update: Bool?
+    package init(registration: String, name: String?, update: Bool? = nil) {
+        (self.registration, self.name, self.update) = (registration, name, update)
     }
 }
 
-/// The arguments of `appservice.add`. Copy `name`, `broad` and `reach` from the preview.
+/// The arguments of `appservice.add` and `appservice.update`. Copy `name`, `broad` and `reach`
+/// from the preview.
 ///
 /// An approval request stores only the audited arguments. They must agree with the registration, so
 /// that an approval cannot be used for a different one.
-package struct AppServiceAddRequest: Codable, Sendable {
+package struct AppServiceRequest: Codable, Sendable {
     package let name: String
     package let registration: String
     package let broad: Bool
@@ -26,20 +29,29 @@ package struct AppServiceAddRequest: Codable, Sendable {
     }
 }
 
-/// The result of `appservice.preview` and `appservice.add`.
+/// The result of `appservice.preview`, `appservice.add` and `appservice.update`.
 package struct AppServiceResponse: Codable, Sendable {
     package let name: String
     /// The user ID of the service's sender.
     package let account: String
     package let rights: [String]
-    /// Whether the service can act as ordinary users or read rooms without an invitation. A remote
-    /// caller then needs two-person approval.
+    /// Whether the service can act as ordinary users or read rooms without an invitation. For an
+    /// update, whether the reach grows. A remote caller then needs two-person approval.
     package let broad: Bool
     /// The receiver and the namespaces on one line, for approvers and for the audit log.
     package let reach: String
-    package init(name: String, account: String, rights: [String], broad: Bool, reach: String) {
+    /// What an update changes.
+    package let changes: [String]?
+    package init(
+        name: String,
+        account: String,
+        rights: [String],
+        broad: Bool,
+        reach: String,
+        changes: [String]?
+    ) {
         (self.name, self.account, self.rights) = (name, account, rights)
-        (self.broad, self.reach) = (broad, reach)
+        (self.broad, self.reach, self.changes) = (broad, reach, changes)
     }
 }
 

@@ -197,8 +197,12 @@ package struct CommandCatalogue: Sendable {
         effect: .nonDestructive, about: [.argument("name")])
     package let appServicePreview = AdminCommand<AppServicePreviewRequest, AppServiceResponse>(
         "appservice.preview", .manageIntegrations, .unaudited, effect: .readOnly)
-    package let appServiceAdd = AdminCommand<AppServiceAddRequest, Approvable<AppServiceResponse>>(
+    package let appServiceAdd = AdminCommand<AppServiceRequest, Approvable<AppServiceResponse>>(
         "appservice.add", .manageIntegrations, .atomicWrite(Text("Add application service")),
+        effect: .disclosesContent { $0.flag("broad") }, about: [.argument("name")],
+        audited: ["broad", "reach"], concealed: ["registration"])
+    package let appServiceUpdate = AdminCommand<AppServiceRequest, Approvable<AppServiceResponse>>(
+        "appservice.update", .manageIntegrations, .atomicWrite(Text("Update application service")),
         effect: .disclosesContent { $0.flag("broad") }, about: [.argument("name")],
         audited: ["broad", "reach"], concealed: ["registration"])
     // The caller chooses the new tokens, and can therefore act as the service.

@@ -65,7 +65,7 @@ package struct IntegrationRow: Row {
     package var tokenMAC: [UInt8]
     package var encryptedSettings: [UInt8]
     /// For each data partition, the position at which delivery begins.
-    package let start: [DeliveryPosition]
+    package var start: [DeliveryPosition]
 
     package init(
         id: IntegrationID,
