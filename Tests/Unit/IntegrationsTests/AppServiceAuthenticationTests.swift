@@ -39,6 +39,19 @@ struct AppServiceAuthenticationTests {
         }
     }
 
+    /// Adds a service whose shared namespaces cover all users and aliases.
+    private func addObserver(to server: TestServer) async throws -> TestUser {
+        let token = "the-token-of-the-observer"
+        let all: JSONValue = [["regex": ".*", "exclusive": false]]
+        let registration = try AppServiceRegistration(file: [
+            "id": "observer", "as_token": .string(token), "hs_token": "other",
+            "sender_localpart": "Observer", "namespaces": ["users": all, "aliases": all],
+        ])
+        let service = try await BotAccounts(server.gateway)
+            .addAppService(registration, name: "observer", owner: "unix:root")
+        return TestUser(server: server, id: service.sender.raw, token: token)
+    }
+
     @Test("A namespace is anchored at the start only, and an invalid expression is rejected")
     func namespaces() throws {
         let registration = try AppServiceRegistration(file: file(users: "irc_|@x_"))
@@ -120,6 +133,39 @@ struct AppServiceAuthenticationTests {
             let room = #"{"room_alias_name":"irc_x"}"#
             #expect(try await anna.ask("POST", "/createRoom", room).errorCode == "M_EXCLUSIVE")
             try await bridge.post("/createRoom", room)
+        }
+    }
+
+    @Test("A service manages its exclusive aliases in other rooms, unless that exposes a room")
+    func aliasesOfOtherRooms() async throws {
+        try await withBridge { server, _, bridge in
+            let anna = try await server.user("anna")
+            let created = try await anna.post("/createRoom", "{}")
+            let room = String(decoding: created.serialized(), as: UTF8.self)
+            let path = "/directory/room/%23irc_x:\(TestServer.name)"
+            #expect(try await bridge.ask("PUT", path, room).status == 200)
+            #expect(try await anna.ask("GET", path).status == 200)
+            #expect(try await bridge.ask("DELETE", path).status == 200)
+            let observer = try await addObserver(to: server)
+            #expect(try await bridge.ask("PUT", path, room).status == 403)
+            let shared = "/directory/room/%23x:\(TestServer.name)"
+            #expect(try await observer.ask("PUT", shared, room).status == 403)
+        }
+    }
+
+    @Test("A service deactivates its exclusive users, but no user of a shared namespace")
+    func deactivation() async throws {
+        try await withBridge { server, _, bridge in
+            let (anna, ghost) = (try await server.user("anna"), "@irc_A:\(TestServer.name)")
+            try await bridge.post("/register", #"{\#(Self.type),"username":"irc_A"}"#)
+            let (observer, path) = (
+                try await addObserver(to: server), "/account/deactivate?user_id="
+            )
+            for user in [anna.id, ghost] {
+                #expect(try await observer.ask("POST", path + user, "{}").status == 403)
+            }
+            try await bridge.post(path + ghost, "{}")
+            #expect(try await bridge.ask("GET", "/account/whoami?user_id=\(ghost)").status == 403)
         }
     }
 

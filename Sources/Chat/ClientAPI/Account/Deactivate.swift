@@ -16,10 +16,18 @@ extension Endpoint {
     static let deactivate = Endpoint(
         .post,
         "/account/deactivate",
-        by: .userOnly,
+        by: .userOrService,
         counts: .request,
         options: .whileSuspended,
         work: .account { call in
+            if let service = call.base.appService,
+                !service.owns(call.user) || service.isSender(call.user)
+            {
+                throw MatrixError.forbidden(
+                    "An application service can deactivate only the users of its exclusive "
+                        + "namespaces, other than its sender."
+                )
+            }
             // The user should not enter a password for a request that must fail.
             try call.base.require(\.closeOwnAccount, to: "deactivate accounts")
             let body = try call.optionalBody()
@@ -27,7 +35,7 @@ extension Endpoint {
             if erase, try await !call.mayAskForErasure(call.user) {
                 throw MatrixError.forbidden(PageLanguage(call).eraseLater)
             }
-            let account = try await call.confirm(body)
+            let account = try await call.confirmUnlessBridged(body)
             try await call.deactivate(confirmedBy: account, erase: erase)
             return Reply(["id_server_unbind_result": "no-support"])
         }

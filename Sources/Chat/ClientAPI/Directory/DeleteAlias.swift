@@ -25,7 +25,7 @@ extension Endpoint {
         }
         let isCreator = try await call.mayDeleteAsCreator(known.creator, in: known.roomID)
         let mayManage = try await call.mayManageAliases(of: known.roomID)
-        guard isCreator || mayManage else {
+        if !isCreator, !mayManage, try await !call.owns(alias) {
             throw MatrixError.forbidden("You do not have permission to delete this room alias")
         }
         // Update the room first, so that a retry still finds the alias.

@@ -22,7 +22,9 @@ extension Endpoint {
         guard let roomID = RoomID(try call.body().requiredText("room_id")) else {
             throw MatrixError.invalidParam("room_id is not a valid room ID")
         }
-        guard try await call.room(roomID).membership(of: call.user) == .join else {
+        if try await call.room(roomID).membership(of: call.user) != .join,
+            try await !call.owns(alias)
+        {
             throw MatrixError.forbidden("You are not in this room")
         }
         // A room's aliases can be in any shared partition.

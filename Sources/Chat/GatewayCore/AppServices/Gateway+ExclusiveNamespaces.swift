@@ -31,7 +31,7 @@ extension Gateway {
         }
     }
 
-    private func services(
+    fileprivate func services(
         otherThan id: IntegrationID?
     ) async throws(MatrixError) -> [AppServiceRegistration] {
         do {
@@ -56,6 +56,17 @@ extension Command.Action {
 }
 
 extension Call {
+    /// Returns whether the caller is a service that may manage an alias without being in its room.
+    ///
+    /// The alias must be in no other service's namespace, because that service could read the room.
+    package func owns(_ alias: RoomAlias) async throws(MatrixError) -> Bool {
+        guard let service = appService, service.appService?.aliases.isExclusive(alias) == true
+        else { return false }
+        return try await !gateway.services(otherThan: service.id).contains {
+            $0.aliases.matches(alias)
+        }
+    }
+
     /// Throws `M_EXCLUSIVE` if another service has reserved an alias, or if the caller is a service
     /// and the alias is outside its namespaces.
     package func checkMayManage(_ alias: RoomAlias) async throws(MatrixError) {
