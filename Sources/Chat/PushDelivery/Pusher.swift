@@ -85,7 +85,7 @@ struct Pusher {
         isUnread: (PushNotification) -> Bool
     ) -> PushNotification? {
         while let first = pending.first {
-            let isTooOld = first.timestamp < time && pending.count > 1
+            let isTooOld = first.receivedAt < time && pending.count > 1
             if !isTooOld, isUnread(first) { return first }
             pending.removeFirst()
         }

@@ -12,7 +12,12 @@ package final class RenderedEvent: Sendable {
     package let type: ByteString
     package let stateKey: ByteString?
     package let sender: UserID
+    /// The event's `origin_server_ts`, which a bridge can choose.
     package let timestamp: WallTime
+    /// The time at which the server accepted the event.
+    package let receivedAt: WallTime
+    /// A time that never decreases along the room's timeline, and is not before the other two.
+    package let timelineTime: WallTime
     package let redacts: EventID?
     package let redactedBy: EventID?
     /// The root of the event's thread, taken from its own relation or from the event to which it
@@ -37,6 +42,8 @@ package final class RenderedEvent: Sendable {
         stateKey: ByteString?,
         sender: UserID,
         timestamp: WallTime,
+        receivedAt: WallTime? = nil,
+        timelineTime: WallTime? = nil,
         redacts: EventID?,
         redactedBy: EventID?,
         threadRoot: EventID?,
@@ -52,6 +59,8 @@ package final class RenderedEvent: Sendable {
         self.stateKey = stateKey
         self.sender = sender
         self.timestamp = timestamp
+        self.receivedAt = receivedAt ?? timestamp
+        self.timelineTime = timelineTime ?? timestamp
         self.redacts = redacts
         self.redactedBy = redactedBy
         self.threadRoot = threadRoot
@@ -92,6 +101,8 @@ package final class RenderedEvent: Sendable {
             stateKey: stateKey,
             sender: sender,
             timestamp: timestamp,
+            receivedAt: receivedAt,
+            timelineTime: timelineTime,
             redacts: nil,
             redactedBy: redactedBy,
             threadRoot: threadRoot,

@@ -78,6 +78,8 @@ package final class EventRenderer: Sendable {
             stateKey: row.stateKey,
             sender: row.sender,
             timestamp: row.timestamp,
+            receivedAt: row.arrival?.receivedAt,
+            timelineTime: row.arrival?.timelineTime,
             redacts: row.redacts,
             redactedBy: row.redactedBy,
             threadRoot: threadRoot,

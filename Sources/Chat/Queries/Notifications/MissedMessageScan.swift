@@ -22,7 +22,7 @@ package struct MissedMessages: Sendable {
 package struct MissedMessageScan {
     private struct Candidate {
         let position: StreamPosition
-        let timestamp: WallTime
+        let receivedAt: WallTime
         /// Whether the message can count for a user who has the default push rules.
         let countsByDefault: Bool
     }
@@ -36,8 +36,6 @@ package struct MissedMessageScan {
 
     /// The number of a room's newest events that are examined.
     private static let rowsMax = 10_000
-    /// The number of consecutive old events that are read, which is the cost of a quiet room.
-    private static let backdatedRunMax = 8
     /// The count of a room stops at this number.
     private static let countMax = 99
 
@@ -66,7 +64,7 @@ package struct MissedMessageScan {
                 found.append(try messages(in: roomID, room, to: reader, period, view))
             }
         }
-        return found.compactMap { $0 }.sorted { $0.newest.timestamp > $1.newest.timestamp }
+        return found.compactMap { $0 }.sorted { $0.newest.receivedAt > $1.newest.receivedAt }
     }
 
     private func invitation(
@@ -77,7 +75,7 @@ package struct MissedMessageScan {
         _ view: ReadView
     ) throws -> MissedMessages? {
         guard let rows = try view.rows(of: roomID), let event = try rows.event(at: position),
-            period.contains(event.timestamp),
+            period.contains(event.receivedAt),
             (try? JSONValue(parsing: Array(event.content)))?["is_direct"] == true,
             let notification = try view.notification(of: event, in: rows, to: reader)
         else { return nil }
@@ -92,7 +90,7 @@ package struct MissedMessageScan {
         _ view: ReadView
     ) throws -> MissedMessages? {
         let candidates = room.candidates.filter {
-            period.contains($0.timestamp) && ($0.countsByDefault || !reader.hasDefaultRules)
+            period.contains($0.receivedAt) && ($0.countsByDefault || !reader.hasDefaultRules)
         }
         guard !candidates.isEmpty, let access = try view.roomAccess(to: roomID, as: reader.userID),
             access.isJoined, let head = try access.rows.reader.head(access.rows.room)
@@ -151,14 +149,13 @@ package struct MissedMessageScan {
         guard let rows = try view.rows(of: roomID), let head = try rows.reader.head(rows.room)
         else { return room }
         room.isDirect = head.counts.joined <= 2
-        var (rowsLeft, oldCount) = (Self.rowsMax, 0)
+        var rowsLeft = Self.rowsMax
         let budget = UnreadBudget()
         try rows.timeline(from: head.expiredEnd, to: view.end(of: rows), reverse: true) { scanned in
             rowsLeft -= 1
-            guard rowsLeft >= 0, let time = scanned.header?.timestamp else { return false }
-            // A bridge can backdate events, so newer events may precede an old one.
-            oldCount = time < start ? oldCount + 1 : 0
-            guard oldCount == 0, time < end else { return oldCount <= Self.backdatedRunMax }
+            guard rowsLeft >= 0, let header = scanned.header, header.timelineTime ?? .zero >= start
+            else { return false }
+            guard let time = header.receivedAt, start <= time, time < end else { return true }
             if let candidate = Self.candidate(try scanned.renderUncached(), isDirect: room.isDirect)
             {
                 room.candidates.append(candidate)
@@ -178,7 +175,7 @@ package struct MissedMessageScan {
         let mentions = content["m.mentions"]
         return Candidate(
             position: StreamPosition(event.position),
-            timestamp: event.timestamp,
+            receivedAt: event.receivedAt,
             countsByDefault: isDirect || mentions?["user_ids"] != nil || mentions?["room"] != nil
         )
     }

@@ -26,7 +26,7 @@ package struct PushNotification: Sendable {
     package let eventID: EventID
     package let type: ByteString
     package let sender: UserID
-    package let timestamp: WallTime
+    package let receivedAt: WallTime
     package let tweaks: [JSONValue.Member]
     package let highlights: Bool
     /// Whether the event invites the user.
@@ -41,7 +41,7 @@ package struct PushNotification: Sendable {
         eventID = event.eventID
         type = event.type
         sender = event.sender
-        timestamp = event.timestamp
+        receivedAt = event.receivedAt
         tweaks = outcome.tweaks
         highlights = outcome.highlights
         isInvitation = event.type == "m.room.member" && event.stateKey == ByteString(userID)
@@ -176,16 +176,12 @@ extension ReadView {
                 let counts = try unread(of: reader, in: roomID), counts.total.notifications > 0,
                 let rows = try rows(of: roomID)
             else { continue }
-            var (left, oldCount) = (min(settings.pageRowsMax, 1_000), 0)
+            var left = min(settings.pageRowsMax, 1_000)
             try rows.timeline(from: floor, to: end(of: rows), reverse: true) { scanned in
                 left -= 1
-                guard left > 0 else { return false }
-                let timestamp = try scanned.header?.timestamp ?? scanned.render().timestamp
-                // A bridge can backdate events, so newer events may precede an old one.
-                oldCount = timestamp < time ? oldCount + 1 : 0
-                if oldCount > 0 { return oldCount <= RoomRows.backdatedRunMax }
+                guard left > 0, scanned.header?.timelineTime ?? time >= time else { return false }
                 if let notification = try notification(of: scanned.render(), in: rows, to: reader),
-                    try isUnread(notification, by: reader)
+                    notification.receivedAt >= time, try isUnread(notification, by: reader)
                 {
                     found.append(notification)
                 }
@@ -196,7 +192,7 @@ extension ReadView {
             let floor = pushed[row.roomPartition] ?? .zero
             guard row.position > floor else { continue }
             let result = try notices(of: row.position, in: roomID, to: [reader])
-            found += result?.notices.filter { $0.timestamp >= time } ?? []
+            found += result?.notices.filter { $0.receivedAt >= time } ?? []
         }
         return found.sorted { ($0.partition, $0.position) < ($1.partition, $1.position) }
     }

@@ -39,11 +39,11 @@ extension ReadView {
             writer.beginArray()
             // The next page starts before the oldest event that was examined.
             var next: WallTime?
-            var queue = SourceQueue(sources.map(\.timestamp))
+            var queue = SourceQueue(sources.map(\.time))
             while let (time, latest) = queue.newest {
                 let isFull = found >= limit || writer.bytes.count >= settings.pageBytesMax
                 let isSpent = rowsLeft <= 0 || workLeft <= 0
-                // Events with the same timestamp stay on the same page.
+                // Events with the same time stay on the same page.
                 if isFull || isSpent, time != next { break }
                 next = time
                 rowsLeft -= 1
@@ -53,7 +53,7 @@ extension ReadView {
                     found += 1
                     try sources[latest].write(event, outcome, to: requester, into: &writer)
                 }
-                queue.advanceNewest(to: sources[latest].timestamp)
+                queue.advanceNewest(to: sources[latest].time)
             }
             let isOver = queue.newest == nil
             writer.endArray()
@@ -73,7 +73,7 @@ extension ReadView {
     }
 }
 
-/// The indexes of the rooms that have events left, ordered by the timestamp of their next event.
+/// The indexes of the rooms that have events left, ordered by the time of their next event.
 private struct SourceQueue {
     typealias Entry = (time: WallTime, index: Int)
 
@@ -120,8 +120,8 @@ private struct RoomNotificationCursor {
     /// Loaded for the room's first notification and reused for the others.
     private var read: ReadPositions?
 
-    /// The timestamp of the next event, or nil if there is none.
-    var timestamp: WallTime? { event?.timestamp }
+    /// The timeline time of the next event, or nil if there is none.
+    var time: WallTime? { event?.timelineTime }
 
     init?(
         _ roomID: RoomID,
@@ -141,7 +141,7 @@ private struct RoomNotificationCursor {
         let before = access.memberships.last { $0.value != .join } ?? access.memberships.first
         start = StreamPosition(before?.position ?? 0)
         let end = view.end(of: rows)
-        try advance(below: try time.map { try firstPosition(of: $0, before: end) } ?? end)
+        try advance(below: try time.map { try rows.boundary(of: $0, before: end) } ?? end)
     }
 
     private var rows: RoomRows { access.rows }
@@ -154,34 +154,6 @@ private struct RoomNotificationCursor {
             return false
         }
         event = next
-    }
-
-    /// Finds the first position at or after `time` by binary search. Events are in timestamp order,
-    /// except for clock skew between successive leaders.
-    private func firstPosition(
-        of time: WallTime,
-        before end: StreamPosition
-    ) throws -> StreamPosition {
-        var (low, high) = (start.raw, end.raw)
-        while low < high {
-            let middle = low + (high - low) / 2
-            // If the upper half contains no events, the position is in the lower half.
-            if try firstTime(from: middle, to: high) ?? .distantFuture >= time {
-                high = middle
-            } else {
-                low = middle + 1
-            }
-        }
-        return StreamPosition(high)
-    }
-
-    private func firstTime(from lower: UInt64, to upper: UInt64) throws -> WallTime? {
-        var found: WallTime?
-        try rows.timeline(from: StreamPosition(lower), to: StreamPosition(upper), reverse: false) {
-            found = $0.header?.timestamp
-            return false
-        }
-        return found
     }
 
     /// Returns the next event if it notified the user, and subtracts its cost from `workLeft`.
@@ -220,7 +192,7 @@ private struct RoomNotificationCursor {
         self.read = read
         writer.member("read", read.hasRead(event.position, thread: event.threadRoot))
         writer.member("room_id", rows.roomID)
-        writer.member("ts", Int64(clamping: event.timestamp.milliseconds))
+        writer.member("ts", Int64(clamping: event.receivedAt.milliseconds))
         writer.endObject()
     }
 }

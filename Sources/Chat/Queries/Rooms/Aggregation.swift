@@ -33,8 +33,8 @@ final class Aggregation {
     /// The scan limit for a thread. For a reader who may not see all of a longer thread, the count
     /// stops at about this number.
     private static let threadRowsMax = 20_000
-    /// The maximum clock skew between successive leaders. It bounds the search for the latest edit,
-    /// which is chosen by timestamp and not by position.
+    /// The maximum clock skew between successive leaders. The timeline time of events from feature
+    /// level 1 can decrease by this much.
     static let clockSkewMaxMilliseconds: UInt64 = 1_000
 
     init(
@@ -147,7 +147,7 @@ final class Aggregation {
                 return mayContinue
             }
             if (edit.timestamp, edit.eventID) > (best.timestamp, best.eventID) { latest = edit }
-            return edit.timestamp.adding(milliseconds: Self.clockSkewMaxMilliseconds)
+            return edit.timelineTime.adding(milliseconds: Self.clockSkewMaxMilliseconds)
                 >= best.timestamp && mayContinue
         }
         return latest

@@ -69,7 +69,7 @@ package struct LegalHoldView: Sendable {
             var found: [ByteString: RoomID] = [:]
             for (roomID, hold) in holds {
                 try view.heldEvents(in: roomID, from: .zero, to: .end) { event, _ in
-                    if postedBeforeHold, event.timestamp >= hold.placedAt { return false }
+                    if postedBeforeHold, event.receivedAt >= hold.placedAt { return true }
                     // An invitation or a ban can contain a copy of the user's avatar URI.
                     if event.type == "m.room.member", event.stateKey == ByteString(user) {
                         return true
@@ -165,6 +165,8 @@ extension ReadView {
                 var writer = JSONWriter()
                 writer.object {
                     $0.member("room_id", roomID.raw)
+                    $0.member("received_ts", Int64(clamping: event.receivedAt.milliseconds))
+                    if event.timestamp < event.receivedAt { $0.member("backdated", true) }
                     if let redactedBy { $0.member("redacted_by", redactedBy.raw) }
                     if event.isErased { $0.member("erased", true) }
                 }

@@ -7,8 +7,8 @@ import Sync
 
 /// Finds the event of a room that is closest to a timestamp, in a given direction.
 extension ReadView {
-    /// Serves `GET /rooms/{roomId}/timestamp_to_event`: the first visible event at or after `time`,
-    /// or the last one at or before it.
+    /// Serves `GET /rooms/{roomId}/timestamp_to_event`: the visible event with the lowest timestamp
+    /// at or after `time`, or with the highest at or before it. The timeline decides a tie.
     package func event(
         nearest time: WallTime,
         isForward: Bool,
@@ -17,22 +17,15 @@ extension ReadView {
     ) throws(MatrixError) -> [UInt8] {
         try mappingErrors {
             let access = try access(roomID, requester)
-            let end = end(of: access.rows)
-            var found: RenderedEvent?
-            func take(_ scanned: RoomRows.ScannedEvent) throws -> Bool {
-                found = try scanned.render()
-                return false
-            }
-            if isForward {
-                let boundary = try access.rows.boundary(of: time, before: end)
-                try access.timeline(from: boundary, to: end, reverse: false, take)
-            } else {
-                let next = time.adding(milliseconds: 1)
-                let boundary =
-                    time == .distantFuture ? end : try access.rows.boundary(of: next, before: end)
-                try access.timeline(from: StreamPosition(0), to: boundary, reverse: true, take)
-            }
-            guard let found else {
+            var search = TimestampSearch(
+                access,
+                end: end(of: access.rows),
+                time,
+                isForward: isForward
+            )
+            guard let position = try search.run(rowsMax: settings.pageRowsMax),
+                let found = try access.rows.event(at: position)
+            else {
                 throw MatrixError.notFound(
                     "No event found \(isForward ? "after" : "before") the given timestamp"
                 )
@@ -47,39 +40,88 @@ extension ReadView {
     }
 }
 
-extension RoomRows {
-    /// The number of consecutive backdated events that do not mislead a search by time.
-    static var backdatedRunMax: Int { 64 }
+/// A search for the visible event whose timestamp is closest to a time. It combines the sorted and
+/// the indexed part of the timeline (see `TimelineClock`).
+private struct TimestampSearch {
+    private let access: RoomAccess
+    private let end: StreamPosition
+    private let isForward: Bool
+    /// The acceptable timestamps are those from this time onwards, or those before it.
+    private let limit: WallTime
+    private var best: (time: WallTime, position: StreamPosition)?
 
-    /// Finds the first position from which events have a timestamp of `time` or later, by binary
-    /// search. Events are in timestamp order unless a clock was set back or a bridge backdated
-    /// them, in which case the result is one of several such positions.
-    func boundary(
-        of time: WallTime,
-        before end: StreamPosition
+    init(_ access: RoomAccess, end: StreamPosition, _ time: WallTime, isForward: Bool) {
+        (self.access, self.end, self.isForward) = (access, end, isForward)
+        limit = isForward ? time : time.adding(milliseconds: 1)
+    }
+
+    /// Returns the position of the event. No scan reads more than `rowsMax` rows.
+    mutating func run(rowsMax: Int) throws -> StreamPosition? {
+        let rows = access.rows
+        let sorted = try rows.boundary(before: end) { [limit] in
+            $0.hasArrival || $0.timestamp ?? .zero >= limit
+        }
+        try scan(from: sorted, reverse: !isForward, rowsMax: 1)
+        var rowsLeft = rowsMax
+        let period = isForward ? limit..<WallTime.distantFuture : WallTime.zero..<limit
+        for part in TimestampIndex.allCases {
+            try rows.reader.events(of: rows.room, in: part, during: period, reverse: !isForward) {
+                if $1 < end, access.visible.permits($1.raw) {
+                    consider($0, at: $1)
+                    return false
+                }
+                rowsLeft -= 1
+                return rowsLeft > 0
+            }
+        }
+        if rowsLeft <= 0 {
+            // The time lies in a long hidden history, which only a scan of the timeline can skip.
+            let start = try rows.boundary(of: limit, before: end)
+            for reverse in [false, true] {
+                try scan(from: start, reverse: reverse, rowsMax: rowsMax)
+            }
+        }
+        return best?.position
+    }
+
+    private mutating func scan(from start: StreamPosition, reverse: Bool, rowsMax: Int) throws {
+        var rowsLeft = rowsMax
+        let (lower, upper) = reverse ? (.zero, start) : (start, end)
+        try access.timeline(from: lower, to: upper, reverse: reverse) {
+            if let time = $0.header?.timestamp { consider(time, at: $0.position) }
+            rowsLeft -= 1
+            return rowsLeft > 0
+        }
+    }
+
+    private mutating func consider(_ time: WallTime, at position: StreamPosition) {
+        guard (time >= limit) == isForward else { return }
+        if let best, ((time, position) < best) != isForward { return }
+        best = (time, position)
+    }
+}
+
+extension RoomRows {
+    /// Returns the first position from which events have a timeline time of `time` or later.
+    func boundary(of time: WallTime, before end: StreamPosition) throws -> StreamPosition {
+        try boundary(before: end) { $0.timelineTime ?? .zero >= time }
+    }
+
+    /// Finds the first position from which all events satisfy `isLater`, by binary search.
+    fileprivate func boundary(
+        before end: StreamPosition,
+        _ isLater: (EventHeaderView) -> Bool
     ) throws -> StreamPosition {
-        var lower: UInt64 = 0
-        var upper = end.raw
+        var (lower, upper) = (StreamPosition.zero, end)
         while lower < upper {
-            let middle = lower + (upper - lower) / 2
-            var next: (position: UInt64, timestamp: WallTime)?
-            try timeline(from: StreamPosition(middle), to: end, reverse: false) { scanned in
-                next = (scanned.position.raw, scanned.header?.timestamp ?? .zero)
+            let middle = StreamPosition(lower.raw + (upper.raw - lower.raw) / 2)
+            var earlier: StreamPosition?
+            try timeline(from: middle, to: upper, reverse: false) {
+                if $0.header.map(isLater) != true { earlier = $0.position }
                 return false
             }
-            guard let next, next.timestamp < time else {
-                upper = middle
-                continue
-            }
-            // A backdated event does not show that the events before it are too old as well.
-            var (later, remaining): (UInt64?, Int) = (nil, Self.backdatedRunMax)
-            try timeline(from: StreamPosition(lower), to: StreamPosition(middle), reverse: true) {
-                if $0.header?.timestamp ?? .zero >= time { later = $0.position.raw }
-                remaining -= 1
-                return later == nil && remaining > 0
-            }
-            if let later { upper = later } else { lower = next.position + 1 }
+            if let earlier { lower = earlier.next } else { upper = middle }
         }
-        return StreamPosition(lower)
+        return lower
     }
 }

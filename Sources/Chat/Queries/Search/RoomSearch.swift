@@ -198,7 +198,7 @@ final class RoomSearch {
     ) throws -> Int {
         reached.position = scanned.position
         guard let header = scanned.header else { return 0 }
-        reached.time = min(reached.time, header.timestamp ?? reached.time)
+        reached.time = min(reached.time, header.timelineTime ?? reached.time)
         guard senders?.contains(header.senderText) ?? true, let key = SearchedKey(of: header),
             request.keys.contains(key), !header.isHidden(ignoring: ignored),
             request.filter.matchesAllEvents
@@ -241,7 +241,7 @@ extension RoomAccess {
             var time = timeMax
             var found: SearchPoint?
             try timeline(from: .zero, to: upper, reverse: true) { scanned in
-                time = min(time, scanned.header?.timestamp ?? time)
+                time = min(time, scanned.header?.timelineTime ?? time)
                 var point = SearchPoint(
                     time: time,
                     partition: partition,
@@ -262,8 +262,8 @@ extension RoomAccess {
             )
         }
         if let newest = try first(below: end) { return newest }
-        // Timestamps are ordered only up to the clock skew between leaders, so the binary search
-        // aims above the watermark and a scan finds the exact event.
+        // Events from feature level 1 are ordered only up to the clock skew between leaders, so the
+        // binary search aims above the watermark and a scan finds the exact event.
         let time = watermark.point.time.adding(milliseconds: Aggregation.clockSkewMaxMilliseconds)
         return try first(below: rows.boundary(of: time, before: end), mayScan: true)
     }

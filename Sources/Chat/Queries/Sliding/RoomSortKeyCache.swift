@@ -33,7 +33,7 @@ final class RoomSortKeyCache: Sendable {
     func activeAt(_ rows: RoomRows, before end: StreamPosition = .end) throws -> WallTime {
         var time: WallTime?
         try rows.timeline(from: .zero, to: end, reverse: true) {
-            time = $0.header?.timestamp
+            time = $0.header?.receivedAt
             return time == nil
         }
         return time ?? .zero
@@ -83,7 +83,7 @@ final class RoomSortKeyCache: Sendable {
             case .join: return try sortKey(number)?.activeAt ?? .zero
             case .invite, .knock:
                 let row = try view.home(of: user).membership(user, entry.roomID)
-                return row?.strippedState.map(\.originServerTimestamp).max() ?? .zero
+                return row?.strippedState.map(\.receivedAt).max() ?? .zero
             case .leave, .ban:
                 guard let rows = try rows(number) else { return .zero }
                 let end = StreamPosition(entry.position).next

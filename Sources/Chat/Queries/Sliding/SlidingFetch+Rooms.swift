@@ -224,7 +224,7 @@ extension SlidingFetch {
         guard let since = known?.stream else { return 0 }
         guard let index = since[partition] else {
             let time = since.issuedAt ?? .distantFuture
-            return section.timeline.filter { $0.event.timestamp >= time }.count
+            return section.timeline.filter { $0.event.receivedAt >= time }.count
         }
         return section.timeline.filter { StreamPosition($0.event.position).index > index }.count
     }
@@ -320,7 +320,7 @@ extension SlidingFetch {
         var rowsLeft = Self.bumpRowsMax
         var bumpedAt = WallTime.zero
         try rows.timeline(from: .zero, to: .end, reverse: true) { scanned in
-            guard let header = scanned.header, let time = header.timestamp else { return true }
+            guard let header = scanned.header, let time = header.receivedAt else { return true }
             rowsLeft -= 1
             bumpedAt = time
             return rowsLeft > 0 && !BumpingEvents.has(header.typeText)
@@ -384,7 +384,7 @@ extension SlidingFetch {
             }
             var room = SlidingRoom(section)
             room.isInitial = since == nil
-            room.bumpedAt = event?.timestamp
+            room.bumpedAt = event?.receivedAt
             if room.isInitial { room.liveCount = liveCount(section, in: entry.partition) }
             draft.body.add(room)
         }

@@ -28,6 +28,8 @@ package struct DecisionContext: Sendable {
     package var nextIndex: LogIndex
     /// The index of the last entry whose rows are readable.
     package var visible: LogIndex
+    /// The timestamp that a bridge chose for the new events.
+    var backdatedTo: WallTime?
     package init(
         now: WallTime,
         logTime: WallTime,

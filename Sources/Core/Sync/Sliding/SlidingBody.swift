@@ -66,7 +66,7 @@ extension RoomSection {
     }
 
     private var bumpedAt: WallTime? {
-        timeline.lazy.filter { BumpingEvents.has($0.event.type) }.map(\.event.timestamp).max()
+        timeline.lazy.filter { BumpingEvents.has($0.event.type) }.map(\.event.receivedAt).max()
     }
 
     fileprivate var includesBumpStamp: Bool { bumpedAt != nil }
@@ -159,7 +159,7 @@ package struct SlidingBody: Sendable {
             writer.array { writer in
                 for event in room.events { event.writeStripped(into: &writer) }
             }
-            if let last = room.events.map(\.timestamp).max() {
+            if let last = room.events.map(\.receivedAt).max() {
                 writer.member("bump_stamp", Int64(clamping: last.milliseconds))
             }
         }

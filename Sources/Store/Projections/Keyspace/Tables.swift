@@ -37,6 +37,8 @@ package enum Table: UInt8, Sendable, CaseIterable {
     case linkedRoom = 0x5C
     case relationTargets = 0xD5
     case pendingMember = 0xD6
+    case eventByTimestamp = 0x3A
+    case earlyExpiry = 0x3B
     // Accounts
     case account = 0x20
     case userSpelling = 0xE9

@@ -8,7 +8,7 @@ import Synchronization
 /// The answer of one block of the search index to a query.
 struct SearchCandidates {
     let range: Range<StreamPosition>
-    /// The earliest timestamp of all events in the range.
+    /// The earliest timeline time of all events in the range.
     let oldest: WallTime
     /// The senders whose messages in the range may match. No other sender's messages do.
     ///

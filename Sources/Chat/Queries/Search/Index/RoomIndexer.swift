@@ -171,7 +171,7 @@ struct RoomIndexer {
                 return false
             }
             weight += SearchBlock.weight(ofBytes: event.byteCount)
-            guard let header = event.header, let time = header.timestamp else {
+            guard let header = event.header, let time = header.timelineTime else {
                 throw ReadFailure.decryptionFailed(rows.roomID.raw)
             }
             builder.add(time: time)

@@ -392,7 +392,13 @@ package struct RestoredChanges {
         of server: ServerName,
         with append: (PartitionID, [Fact]) throws -> LogIndex
     ) throws {
-        try rooms.appendEntries(in: map, of: server, destroyedKeys: destroyedKeys, with: append)
+        try rooms.appendEntries(
+            in: map,
+            of: server,
+            at: level,
+            destroyedKeys: destroyedKeys,
+            with: append
+        )
         for leave in rooms.leaves(of: erasedAccounts(in: sessions.values)) {
             let queued = leave.queued(for: map.partition(of: leave.roomID))
             _ = try append(map.partition(of: leave.userID), [queued])

@@ -16,6 +16,7 @@ struct RestoredRooms {
 
     private struct Room {
         var version: RoomVersion?
+        var clock = TimelineClock()
         /// The memberships at the restore point.
         var members: [UserID: (membership: String, eventID: EventID)] = [:]
         /// The events that define the room's rules at the restore point, by type.
@@ -58,6 +59,7 @@ struct RestoredRooms {
     }
 
     mutating func recordRestored(_ event: StoredEvent, in room: RoomID) {
+        rooms[room]?.clock.observe(event)
         if event.redacts != nil { restoredEvents.insert(event.eventID) }
         if let slot = event.slot {
             rooms[room]?.sharedKeys[slot] = event.isSharedState ? event.senderKeyID : nil
@@ -151,6 +153,7 @@ struct RestoredRooms {
     func appendEntries(
         in map: PartitionMap,
         of server: ServerName,
+        at level: FeatureLevel,
         destroyedKeys: Set<UInt64>,
         with append: (PartitionID, [Fact]) throws -> LogIndex
     ) throws {
@@ -167,8 +170,17 @@ struct RestoredRooms {
                 else { return }
                 _ = try append(partition, [payload.queued(for: home)])
             }
-            func appendEvent(_ event: StoredEvent) throws -> LogIndex {
-                try append(partition, [.eventAppended(EventAppended(roomID: id, event: event))])
+            var clock = room.clock
+            func appendEvent(_ original: StoredEvent) throws -> LogIndex {
+                // The events are not appended in their original order.
+                var event = original
+                let arrival = clock.arrival(of: event, receivedAt: event.receivedAt)
+                event.arrival = level >= .integrations ? arrival : nil
+                clock.observe(event)
+                return try append(
+                    partition,
+                    [.eventAppended(EventAppended(roomID: id, event: event))]
+                )
             }
             // An erasure stays in effect, so the events that replaced the erased ones must stay too.
             for (slot, event) in room.successors.sorted(by: { $0.key < $1.key }) {

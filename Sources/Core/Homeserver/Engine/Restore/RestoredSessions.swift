@@ -69,6 +69,8 @@ struct RestoredSessions {
         case .generations, .applied, .outboxRow, .outboxNext, .inboxSequence, .keyBlock,
             .linkedMember, .linkedRoom, .removal,
             .commandResult, .outboxFloor, .group, .snapshot, .roomHead, .eventByID,
+            .eventByTimestamp,
+            .earlyExpiry,
             .currentState, .stateHistory, .stateLog, .receiptLog, .receipt, .publicRoom, .relation,
             .report, .relationBy, .relationSummary, .threadOrder, .relationTargets, .pendingMember,
             .accessToken, .profile, .scimUser, .emailDigest, .accountData, .filter, .loginToken,

@@ -6,6 +6,7 @@ import Projections
 package struct MembershipChanged: PartitionMessage {
     package static var kind: UInt8 { 39 }
     package static var introduced: FeatureLevel { .first }
+    package var requiredLevel: FeatureLevel { strippedState.map(\.requiredLevel).max() ?? .first }
     package var restoreRule: RestoreRule { .followRoom(self) }
     package var userID: UserID
     package var roomID: RoomID

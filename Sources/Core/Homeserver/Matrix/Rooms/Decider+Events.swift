@@ -103,7 +103,7 @@ extension Decider {
                     type: draft.type.raw,
                     stateKey: draft.stateKey?.raw,
                     sender: author.sender,
-                    originServerTimestamp: Int64(context.now.milliseconds),
+                    originServerTimestamp: Int64((context.backdatedTo ?? context.now).milliseconds),
                     depth: Int64(head.depth) + 1,
                     prevEvents: head.lastEventID.map { [$0] } ?? [],
                     authEvents: authEvents,
@@ -116,10 +116,13 @@ extension Decider {
         } catch {
             return .failure(.rejected(MatrixError(error)))
         }
-        let event: StoredEvent
+        var event: StoredEvent
         switch seal(pdu, draft, author, head) {
         case .failure(let refusal): return .failure(refusal)
         case .success(let sealed): event = sealed
+        }
+        if featureLevel >= .integrations {
+            event.arrival = head.clock.arrival(of: event, receivedAt: context.now)
         }
         head.advance(event, at: context.nextIndex)
         var inFlight = InFlightEvent(event, in: head.roomID, at: context.nextIndex)

@@ -11,6 +11,10 @@ extension StateReader {
             let version = RoomVersion(rawValue: room.version)
         else { return nil }
         var head = RoomHead(roomID: roomID, version: version, room: room, head: row)
+        try timeline(of: room, from: .zero, to: row.lastPosition.next, reverse: true) {
+            head.clock.observe($0.event)
+            return false
+        }
         try loadState(RoomHead.pinnedSlots + slots, in: &head)
         return head
     }

@@ -6,6 +6,7 @@ import Projections
 package struct EventAppended: FactPayload {
     package static var kind: UInt8 { 2 }
     package static var introduced: FeatureLevel { .first }
+    package var requiredLevel: FeatureLevel { event.requiredLevel }
     package var restoreRule: RestoreRule { .keepModeration(self) }
     package var roomID: RoomID
     package var event: StoredEvent
@@ -41,6 +42,9 @@ package struct EventAppended: FactPayload {
             rows.keys.event(event.eventID),
             EventLocationRow(room: room.number, position: position)
         )
+        if let key = rows.keys.timestamp(of: event, room.number, position) {
+            rows.putBlind(key, .empty)
+        }
         if let stateKey = event.stateKey {
             try setState(stateKey, at: position, in: room, &head, &rows)
         }

@@ -11,6 +11,7 @@ package struct EventRow {
     package let stateKey: ByteString?
     package let sender: UserID
     package let timestamp: WallTime
+    package let arrival: Arrival?
     package let clear: ArraySlice<UInt8>
     package let senderSealed: ArraySlice<UInt8>
     package let subjectSealed: ArraySlice<UInt8>
@@ -26,12 +27,13 @@ package struct EventRow {
     package init(_ bytes: ArraySlice<UInt8>) throws(DecodeError) {
         var reader = ByteReader(bytes)
         let version = try reader.u8()
-        guard version == StoredEvent.version else { throw .unknownVersion(UInt64(version)) }
+        guard StoredEvent.versions.contains(version) else { throw .unknownVersion(UInt64(version)) }
         eventID = EventID(packed: try reader.blob())
         type = try reader.string()
         stateKey = try reader.optionalString()
         sender = try reader.string()
         timestamp = try reader.wallTime()
+        arrival = try Arrival(version: version, from: &reader)
         _ = try reader.varint()  // depth
         for _ in 0..<2 {  // previous and auth events
             for _ in 0..<(try reader.count(limit: 20)) { _ = try reader.blob() }
@@ -59,6 +61,7 @@ package struct EventRow {
         stateKey = event.stateKey
         sender = event.sender
         timestamp = event.originServerTimestamp
+        arrival = event.arrival
         clear = event.clear[...]
         senderSealed = event.senderSealed[...]
         subjectSealed = event.subjectSealed[...]
@@ -107,9 +110,18 @@ package struct EventHeaderView {
     package var typeText: ByteString { ByteString(String(decoding: type, as: UTF8.self)) }
     package var senderText: UserID { UserID(trusted: String(decoding: sender, as: UTF8.self)) }
 
+    /// Whether the event has an `Arrival`, and is therefore in the timestamp index.
+    package var hasArrival: Bool { rest.bytes[0] == StoredEvent.versions.upperBound }
     /// The event's `origin_server_ts`, or nil if the bytes are truncated.
-    package var timestamp: WallTime? {
+    package var timestamp: WallTime? { time(skipping: 0) }
+    /// See `Arrival.receivedAt`.
+    package var receivedAt: WallTime? { time(skipping: hasArrival ? 1 : 0) }
+    /// See `Arrival.timelineTime`.
+    package var timelineTime: WallTime? { time(skipping: hasArrival ? 2 : 0) }
+
+    private func time(skipping count: Int) -> WallTime? {
         var cursor = rest
+        cursor.skipNumbers(count)
         return cursor.number().map { WallTime(milliseconds: UInt64(clamping: $0)) }
     }
 
@@ -117,7 +129,7 @@ package struct EventHeaderView {
     /// are malformed.
     package var relationStatus: RelationStatus? {
         var cursor = rest
-        cursor.skipNumbers(2)  // timestamp, depth
+        cursor.skipNumbers(hasArrival ? 4 : 2)  // times, depth
         for _ in 0..<2 {  // previous and auth events
             guard let count = cursor.number(), count <= 20 else { return nil }
             cursor.skipTexts(count)

@@ -35,6 +35,7 @@ package struct RoomHead: AuthorizationState, Sendable {
     package private(set) var lastEventID: EventID?
     package private(set) var depth: UInt64 = 0
     package private(set) var eventCount = 0
+    var clock = TimelineClock()
     package var isPublic = false
     /// The index of the last entry that changed the room. The state store is behind until that
     /// entry is applied.
@@ -145,6 +146,7 @@ package struct RoomHead: AuthorizationState, Sendable {
         if let target = event.redacts { redact(target, by: event.eventID, at: index) }
         lastEventID = event.eventID
         depth = event.depth
+        clock.observe(event)
         eventCount += 1
     }
 

@@ -33,9 +33,9 @@ package struct SendBackdatedEvent: CommandPayload {
 
     package func decide(in decider: inout Decider, _ context: DecisionContext) throws -> Decision {
         var context = context
-        // Messages expire in timeline order, so one from the future would suspend retention.
+        // A message from the future would outlive the retention period.
         // The delay of a shorter lifetime counts from the timestamp of its event.
-        if !send.draft.setsRetention { context.now = min(context.now, timestamp) }
+        if !send.draft.setsRetention { context.backdatedTo = min(context.now, timestamp) }
         return try send.decide(in: &decider, context)
     }
 }

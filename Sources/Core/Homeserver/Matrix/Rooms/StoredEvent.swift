@@ -22,8 +22,10 @@ package struct StoredEvent: Hashable, Sendable {
     package var type: ByteString
     package var stateKey: ByteString?
     package var sender: UserID
-    /// The time at which the sender's server created the event.
+    /// The time that clients show. A bridge can choose it, so it does not follow the timeline.
     package var originServerTimestamp: WallTime
+    /// The server's times, or nil if they equal the timestamp (see `TimelineClock`).
+    package var arrival: Arrival?
     package var depth: UInt64
     package var previousEvents: [EventID]
     package var authEvents: [EventID]
@@ -97,15 +99,24 @@ package struct StoredEvent: Hashable, Sendable {
 
     package var isState: Bool { stateKey != nil }
 
-    package static let version: UInt8 = 2
+    /// The time on the leader's clock when it accepted the event.
+    package var receivedAt: WallTime { arrival?.receivedAt ?? originServerTimestamp }
+
+    /// The versions of the encoding without and with an arrival.
+    static var versions: ClosedRange<UInt8> { 2...3 }
+    var requiredLevel: FeatureLevel { arrival == nil ? .first : .integrations }
 
     package func encode(into writer: inout ByteWriter) {
-        writer.u8(Self.version)
+        writer.u8(arrival == nil ? Self.versions.lowerBound : Self.versions.upperBound)
         writer.blob(eventID.packed)
         writer.string(type)
         writer.optional(stateKey)
         writer.string(sender)
         writer.varint(originServerTimestamp)
+        if let arrival {
+            writer.varint(arrival.receivedAt)
+            writer.varint(arrival.timelineTime)
+        }
         writer.varint(depth)
         for ids in [previousEvents, authEvents] {
             writer.varint(ids.count)
@@ -137,12 +148,13 @@ package struct StoredEvent: Hashable, Sendable {
 
     package init(from reader: inout ByteReader) throws(DecodeError) {
         let version = try reader.u8()
-        guard version == Self.version else { throw .unknownVersion(UInt64(version)) }
+        guard Self.versions.contains(version) else { throw .unknownVersion(UInt64(version)) }
         eventID = EventID(packed: try reader.blob())
         type = try reader.string()
         stateKey = try reader.optionalString()
         sender = try reader.string()
         originServerTimestamp = try reader.wallTime()
+        arrival = try Arrival(version: version, from: &reader)
         depth = try reader.varint()
         func id(_ reader: inout ByteReader) throws(DecodeError) -> EventID {
             EventID(packed: try reader.blob())
