@@ -1,4 +1,5 @@
 import AdminProtocol
+import Configuration
 import GatewayCore
 import Homeserver
 import MatrixModel
@@ -18,7 +19,7 @@ extension AdminCommands {
         _ progress: (JSONValue) -> Void
     ) throws(AdminFailure) -> RetentionResponse {
         let (policy, isPaused) = try retention()
-        var response = RetentionResponse(policy, isPaused: isPaused)
+        var response = RetentionResponse(policy, isPaused: isPaused, configuration)
         guard isPaused else { return response }
         response.deletes = try deletion(under: policy, progress)
         let auditDays: UInt64? = try waiting { [node] in
@@ -42,7 +43,7 @@ extension AdminCommands {
     ) throws(AdminFailure) -> RetentionResponse {
         let (old, isPaused) = try retention()
         let policy = try request.applied(to: old)
-        var response = RetentionResponse(policy, isPaused: isPaused)
+        var response = RetentionResponse(policy, isPaused: isPaused, configuration)
         response.shortens = policy.shortens(old)
         if policy.shortens(old) { response.deletes = try deletion(under: policy, progress) }
         return response
@@ -61,12 +62,12 @@ extension AdminCommands {
             .setRetentionPolicy(SetRetentionPolicy(policy, replacing: old)),
             to: .control
         )
-        return RetentionResponse(policy, isPaused: isPaused)
+        return RetentionResponse(policy, isPaused: isPaused, configuration)
     }
 
     func resumeExpiry() throws(AdminFailure) -> RetentionResponse {
         _ = try submit(.resumeExpiry(ResumeExpiry()), to: .control)
-        return RetentionResponse(try retention().policy, isPaused: false)
+        return RetentionResponse(try retention().policy, isPaused: false, configuration)
     }
 
     /// Counts the messages that are older than `policy` allows, except those under a legal hold.
@@ -160,10 +161,17 @@ extension RetentionRequest {
 }
 
 extension RetentionResponse {
-    fileprivate init(_ policy: RetentionPolicy, isPaused: Bool) {
+    fileprivate init(_ policy: RetentionPolicy, isPaused: Bool, _ configuration: Configuration) {
         self.init(defaultLifetime: Lifetime.text(policy.defaultLifetime), paused: isPaused)
         roomMin = policy.bounds.map { Lifetime.text($0.min) }
         roomMax = policy.bounds.map { Lifetime.text($0.max) }
+        if policy != RetentionPolicy() {
+            let days = configuration.media.keepDays
+            files =
+                days == 0
+                ? "Attachments are kept for ever. Set media.retention_days to delete them."
+                : "Attachments are deleted after \(days)d (media.retention_days)."
+        }
         guard isPaused else { return }
         nextStep =
             "A restore paused expiry. Check the policy, the legal holds and the retention in "

@@ -34,6 +34,8 @@ package struct RetentionResponse: Codable, Sendable {
     package var shortens: Bool?
     /// The messages that are already older than the policy allows.
     package var deletes: RetentionDeletion?
+    /// What happens to uploaded files, which the policy does not cover. Nil if no message expires.
+    package var files: String?
     package var nextStep: String?
 
     package init(defaultLifetime: String, paused: Bool) {
