@@ -7,7 +7,7 @@ struct StoredTypeTests {
     /// The rows that no test in `HomeserverTests` names. Do not add to this list.
     private static let untestedRows: Set = [
         "BackupDrillRow", "BackupPlanRow", "HoldGraceRow", "RelationTargetsRow", "RestorationRow",
-        "TestMarkerRow", "TimelineRow",
+        "TestMarkerRow",
     ]
 
     /// The facts whose ciphertext the simulator does not check. Do not add to this list.

@@ -138,7 +138,12 @@ extension Simulation {
                 draft: draft,
                 returnsRoomID: false
             )
-            submit(.sendEvent(event), to: map.partition(of: room))
+            let backdated = SendBackdatedEvent(event, at: .zero)
+            let isBackdated = now % 7 == 0 && node.featureLevel >= SendBackdatedEvent.introduced
+            submit(
+                isBackdated ? .sendBackdatedEvent(backdated) : .sendEvent(event),
+                to: map.partition(of: room)
+            )
         }
         let owner = try view.account(Conversation.users[0])?.member()
         guard let owner, let member = try view.account(user)?.member() else {

@@ -112,11 +112,16 @@ extension Simulation {
             stored[$0.event.eventID] = $0.event
             return true
         }
+        let replies = stored.values.compactMap(\.relation).filter { $0.kind == Relation.thread }
+        let roots = Set(replies.map(\.eventID))
         for (position, event) in room.events {
             let name = "\(event.eventID) of \(id)"
             let found = stored[event.eventID]
             if retention.expired.contains(event.eventID) {
-                guard found == nil else { throw Violation("no expired event reappears", name) }
+                let isEmptyRoot = roots.contains(event.eventID) && found?.senderSealed == []
+                guard found == nil || isEmptyRoot else {
+                    throw Violation("no expired event reappears", name)
+                }
             } else {
                 guard let found else { throw Violation("only expiry deletes events", name) }
                 guard

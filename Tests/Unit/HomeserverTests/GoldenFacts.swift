@@ -726,6 +726,15 @@ struct GoldenFact: Sendable, CustomStringConvertible {
             hex: "e8010421723a740205ac02ad02"
         ),
         GoldenFact(
+            fact: .messagesExpired(
+                MessagesExpired(
+                    EventsExpired(roomID: "!r:t", positions: [StreamPosition(5)], end: .zero),
+                    obsolete: [LogIndex(300)]
+                )
+            ),
+            hex: "eb010421723a7401050001ac02"
+        ),
+        GoldenFact(
             fact: .rowsSwept(
                 RowsSwept(
                     SweepRows(commands: [CommandID(high: 1, low: 2)], loginTokenMACs: [[9, 8]]),

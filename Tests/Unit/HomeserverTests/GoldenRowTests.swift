@@ -63,6 +63,16 @@ struct GoldenRowTests {
         #expect(try EventRow(event.encoded[...]).eventID == event.eventID)
     }
 
+    @Test("An event with an arrival and an early expiry have their golden bytes")
+    func arrival() throws {
+        var event = GoldenFact.bare
+        event.arrival = Arrival(receivedAt: 5, timelineTime: 300)
+        let start = "010302246d0e6d2e726f6f6d2e6d657373616765000440613a74"
+        try check(TimelineRow(event), start + "0105ac02" + "02000000027b7d00000000000000000000")
+        #expect(EventAppended(roomID: "!r:t", event: event).requiredLevel == .integrations)
+        try check(EarlyExpiryRow(positions: [StreamPosition(300)], reached: 5), "0101ac0205")
+    }
+
     @Test("An email address and a digest subscription have their golden bytes")
     func emailAddress() throws {
         try check(EmailRow([1, 2], setAt: 5, isChosenByUser: true), "0102010205010000")

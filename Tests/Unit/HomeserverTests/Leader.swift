@@ -89,6 +89,7 @@ struct Leader {
     }
 
     mutating func advanceClock(byMilliseconds span: UInt64) { milliseconds += span }
+    mutating func setClockBack(byMilliseconds span: UInt64) { milliseconds -= span }
 
     var reader: StateReader {
         StateReader(.first(of: partition), store)

@@ -150,9 +150,8 @@ struct RandomFacts {
             )
         default:
             let positions = Set((0..<8).map { _ in position() }).sorted()
-            return .eventsExpired(
-                EventsExpired(roomID: room, positions: positions, end: position())
-            )
+            let fact = EventsExpired(roomID: room, positions: positions, end: position())
+            return below(2) == 0 ? .eventsExpired(fact) : .messagesExpired(MessagesExpired(fact))
         }
     }
 

@@ -115,6 +115,76 @@ struct RetentionTests {
         #expect(try leader.reader.retentionPolicy() == Self.short)
     }
 
+    private func backdated(_ action: Command.Action, to time: WallTime) -> Command.Action {
+        guard case .sendEvent(let send) = action else { return action }
+        return .sendBackdatedEvent(SendBackdatedEvent(send, at: time))
+    }
+
+    /// Expires the messages whose timestamps are before `cutoff`.
+    private func expire(before cutoff: WallTime, _ leader: inout Leader) throws {
+        while let command = try plan(Self.short, at: cutoff.adding(milliseconds: 1), leader).first {
+            try #require(try leader.run(.expireEvents(command)).facts != nil)
+        }
+    }
+
+    @Test("Each message expires by its own timestamp, among backdated and future events")
+    func unorderedTimestamps() throws {
+        var leader = try leader()
+        leader.featureLevel = .integrations
+        var sent = [try send(event(), &leader)]
+        leader.advanceClock(byMilliseconds: 1_000_000_000)
+        sent.append(try send(event(), &leader))
+        leader.setClockBack(byMilliseconds: 1_000_000_000)
+        for number in 0..<UInt64(700) {
+            let old = backdated(event(), to: WallTime(milliseconds: number * 37 % 700))
+            let outcome = try leader.run(number % 20 == 0 ? event() : old)
+            #expect(outcome.facts == outcome.factsFromRows)
+            sent.append(try eventID(outcome.decision))
+        }
+        let events = try sent.compactMap { try stored($0, leader) }
+        for cutoff in [50, 650, 1_700_000_300_000] as [WallTime] {
+            // This message is older than those that have expired already.
+            let late = try send(backdated(event(), to: 1), &leader)
+            try expire(before: cutoff, &leader)
+            let expected = events.filter { $0.originServerTimestamp >= cutoff }
+            #expect(try (sent + [late]).compactMap { try stored($0, leader) } == expected)
+        }
+        leader.advanceClock(byMilliseconds: 2_000_000_000)
+        try send(event(), &leader)
+        try expire(before: .distantFuture, &leader)
+        #expect(try rowCount(.eventByTimestamp, leader) + rowCount(.earlyExpiry, leader) == 0)
+    }
+
+    @Test("Before finalization, a clock that was set back produces only facts of level 1")
+    func clockSetBackAtFirstLevel() throws {
+        var leader = try leader()
+        leader.featureLevel = .first
+        leader.setClockBack(byMilliseconds: 60_000)
+        #expect(try leader.run(event()).facts?.allSatisfy { $0.requiredLevel == .first } == true)
+    }
+
+    @Test(
+        "An expired thread root has no content, and goes with its last reply",
+        arguments: [false, true]
+    )
+    func threadRoot(redactsReply: Bool) throws {
+        var leader = try leader()
+        leader.featureLevel = .integrations
+        let root = try send(event("m.room.message", #"{"body":"root"}"#), &leader)
+        let reply = try send(event(relation: Relation(kind: "m.thread", eventID: root)), &leader)
+        try expire(before: try #require(try stored(reply, leader)).receivedAt, &leader)
+        #expect(try stored(root, leader)?.senderSealed == [])
+        if redactsReply {
+            try send(
+                event("m.room.redaction", #"{"redacts":"\#(reply)"}"#, redacts: reply),
+                &leader
+            )
+        } else {
+            try expire(before: .distantFuture, &leader)
+        }
+        #expect(try leader.reader.location(of: root) == nil)
+    }
+
     @Test("Expiry deletes old messages and keeps state events and newer messages")
     func expiry() throws {
         var leader = try leader()

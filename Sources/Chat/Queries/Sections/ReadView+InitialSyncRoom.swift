@@ -34,7 +34,7 @@ extension ReadView {
         let initialRoom: InitialSyncRoom
         switch known {
         case .initialRoom(let made)
-        where made.last == head.lastPosition && made.pushContext.expiredEnd == head.expiredEnd:
+        where made.last == head.lastPosition && made.pushContext.expiry == .init(head):
             initialRoom = made
             rows.stateHistory = made.stateHistory
         case .requested(head.lastPosition):

@@ -66,6 +66,7 @@ extension SectionBuilder {
     /// which case the reader needs new unread counts.
     func hasExpiredUnread(_ head: RoomHeadRow) throws -> Bool {
         guard let since = request.window.since, head.lastExpiry > since else { return false }
+        if head.lastEarlyExpiry > since { return true }
         let receipts = try rows.reader.receipts(of: user, in: rows.room)
         return !receipts.contains {
             $0.thread.isEmpty && StreamPosition($0.position).next >= head.expiredEnd

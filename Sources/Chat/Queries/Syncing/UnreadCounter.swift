@@ -51,12 +51,13 @@ final class UnreadCounter: Sendable {
         /// Events below this position are counted.
         var end: StreamPosition
         var counted: UnreadChunks
-        /// The room's `expiredEnd` at the last full count.
-        let expiredEnd: StreamPosition
+        /// The room's expiry at the last full count.
+        let expiry: Expiry
 
         /// Returns whether the count may include messages that have expired since.
-        func includesExpired(before end: StreamPosition) -> Bool {
-            end != expiredEnd && end > StreamPosition(read.floor).next
+        func includesExpired(by current: Expiry) -> Bool {
+            current.lastEarly != expiry.lastEarly
+                || current.end != expiry.end && current.end > StreamPosition(read.floor).next
         }
 
         /// Applies new receipts by recounting their threads from the new read positions. Returns
@@ -92,17 +93,25 @@ final class UnreadCounter: Sendable {
         }
     }
 
+    /// The progress of expiry in a room.
+    struct Expiry: Hashable {
+        let end: StreamPosition
+        let lastEarly: LogIndex
+
+        init(_ head: RoomHeadRow) { (end, lastEarly) = (head.expiredEnd, head.lastEarlyExpiry) }
+    }
+
     private struct RoomKey: Hashable {
         let partition: UInt16
         let room: UInt64
         let last: UInt64
-        let expiredEnd: UInt64
+        let expiry: Expiry
 
         init(_ rows: RoomRows, _ head: RoomHeadRow) {
             partition = rows.reader.partition.raw
             room = rows.room.number
             last = head.lastPosition.raw
-            expiredEnd = head.expiredEnd.raw
+            expiry = Expiry(head)
         }
     }
 
@@ -111,8 +120,7 @@ final class UnreadCounter: Sendable {
         var push: PushRoom
         /// The position of the power levels event, or zero if there is none.
         let power: UInt64
-        /// The position before which all messages have expired.
-        let expiredEnd: StreamPosition
+        let expiry: Expiry
         /// The approximate memory size in bytes.
         let cost: Int
     }
@@ -288,7 +296,7 @@ final class UnreadCounter: Sendable {
         }
         if var entry = known, entry.preferences == preferences.version, entry.power == room.power,
             entry.member.lastJoin == member.lastJoin, entry.end <= end,
-            !entry.includesExpired(before: room.expiredEnd),
+            !entry.includesExpired(by: room.expiry),
             try entry.take(receipts, { try scan($0, in: $1).count(from: $2, to: $3, tail) })
         {
             entry.member = member
@@ -343,7 +351,7 @@ final class UnreadCounter: Sendable {
             read: read,
             end: end,
             counted: chunks,
-            expiredEnd: room.expiredEnd
+            expiry: room.expiry
         )
         if !budget.wasCutShort { keep(entry, key) }
         return chunks.counts
@@ -417,7 +425,7 @@ final class UnreadCounter: Sendable {
         let made = Room(
             push: PushRoom(memberCount: Int(head.counts.joined), power: power),
             power: levels?.position ?? 0,
-            expiredEnd: head.expiredEnd,
+            expiry: Expiry(head),
             cost: 512 + 4 * bytes
         )
         rooms.withLock { $0.keep(made, key, cost: parsedCost(bytes)) }

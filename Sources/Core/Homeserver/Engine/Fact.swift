@@ -130,6 +130,7 @@ package enum Fact: Sendable, Hashable {
     case retentionPolicySet(RetentionPolicySet)
     case expiryPauseSet(ExpiryPauseSet)
     case eventsExpired(EventsExpired)
+    case messagesExpired(MessagesExpired)
     case rowsSwept(RowsSwept)
     case strippedStateRedacted(StrippedStateRedacted)
     // Raft snapshots
@@ -259,6 +260,7 @@ package enum Fact: Sendable, Hashable {
         case .retentionPolicySet(let fact): fact
         case .expiryPauseSet(let fact): fact
         case .eventsExpired(let fact): fact
+        case .messagesExpired(let fact): fact
         case .rowsSwept(let fact): fact
         case .strippedStateRedacted(let fact): fact
         case .snapshotDue(let fact): fact
@@ -412,6 +414,7 @@ package enum Fact: Sendable, Hashable {
         case AgentsStopSet.kind: self = .agentsStopSet(try read(version, &reader))
         case RetentionPolicySet.kind: self = .retentionPolicySet(try read(version, &reader))
         case ExpiryPauseSet.kind: self = .expiryPauseSet(try read(version, &reader))
+        case MessagesExpired.kind: self = .messagesExpired(try read(version, &reader))
         case EventsExpired.kind: self = .eventsExpired(try read(version, &reader))
         case RowsSwept.kind: self = .rowsSwept(try read(version, &reader))
         case StrippedStateRedacted.kind: self = .strippedStateRedacted(try read(version, &reader))

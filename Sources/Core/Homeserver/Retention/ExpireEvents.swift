@@ -58,14 +58,26 @@ package struct ExpireEvents: CommandPayload {
         var fact = EventsExpired(roomID: roomID, positions: [], end: .zero)
         var (eventsLeft, bytesLeft) = (Self.eventsMax, Self.bytesMax)
         let cutoff = min(self.cutoff, context.now.subtracting(milliseconds: lifetime))
-        try decider.rows.events(of: room, before: cutoff) { position, isState, byteCount in
+        fact.end = try decider.rows.events(of: room, before: cutoff) {
+            position,
+            isState,
+            byteCount in
             if !isState { fact.positions.append(position) }
-            fact.end = position.next
             eventsLeft -= 1
             bytesLeft -= byteCount
             return eventsLeft > 0 && bytesLeft > 0
         }
-        return fact.end == .zero ? unchanged : .append([.eventsExpired(fact)], .done)
+        guard eventsLeft < Self.eventsMax else { return unchanged }
+        guard decider.featureLevel >= MessagesExpired.introduced else {
+            return .append([.eventsExpired(fact)], .done)
+        }
+        var obsolete: [LogIndex] = []
+        try decider.rows.earlyExpiries(of: room, after: .zero) { index, positions in
+            guard positions.allSatisfy({ $0 < fact.end }) else { return false }
+            obsolete.append(index)
+            return obsolete.count < Self.eventsMax
+        }
+        return .append([.messagesExpired(MessagesExpired(fact, obsolete: obsolete))], .done)
     }
 }
 
@@ -77,9 +89,9 @@ package struct EventsExpired: FactPayload {
     package static var introduced: FeatureLevel { .first }
     package var restoreRule: RestoreRule { .undo }
     package var roomID: RoomID
-    /// The positions of the messages, in ascending order.
+    /// The positions of the messages.
     package var positions: [StreamPosition]
-    /// The position before which only state events remain.
+    /// The position before which all messages have expired.
     package var end: StreamPosition
 
     package init(roomID: RoomID, positions: [StreamPosition], end: StreamPosition) {
@@ -104,19 +116,39 @@ package struct EventsExpired: FactPayload {
     }
 
     package func apply(into rows: inout Projector, at place: FactPosition) throws {
+        try apply(into: &rows, at: place, keepingThreads: false)
+    }
+
+    func apply(into rows: inout Projector, at place: FactPosition, keepingThreads: Bool) throws {
         guard let room = try rows.room(roomID), var head = try rows.head(room.number) else {
             return
         }
         var byteCount = 0
+        var early = EarlyExpiryRow(positions: [], reached: .zero)
         for position in positions {
             let key = rows.keys.timeline(room.number, position)
             guard let event = try rows[key]?.event, !event.isState else { continue }
-            rows.delete(key)
-            rows.delete(rows.keys.event(event.eventID))
+            if keepingThreads,
+                try rows[rows.keys.summary(room.number, position)]?.threaded ?? 0 > 0,
+                let version = RoomVersion(rawValue: room.version)
+            {
+                rows.put(key, TimelineRow(event.redacted(by: event.eventID, in: version)))
+            } else {
+                rows.delete(event, at: position, in: room)
+            }
+            if let indexed = rows.keys.timestamp(of: event, room.number, position) {
+                rows.delete(indexed)
+                if position >= end { early.positions.append(position) }
+                early.reached = event.originServerTimestamp
+            }
             if event.relation != nil { try rows.unrelate(at: position, in: room) }
             byteCount += event.sizeHint
         }
         head.expiredEnd = max(head.expiredEnd, end)
+        if !early.positions.isEmpty {
+            rows.putBlind(rows.keys.earlyExpiry(room.number, place.index), early)
+            head.lastEarlyExpiry = place.index
+        }
         if byteCount > 0 {
             // Unread counts change without a new event, as they do after a receipt.
             head.lastReceipt = place.index

@@ -86,20 +86,38 @@ package struct ExpiryPlanner: Sendable {
 }
 
 extension StateReader {
-    /// Visits the events that expiry has not passed yet, oldest first, until `body` returns false
-    /// or an event was sent at or after `cutoff`.
+    /// Visits the events with a timestamp before `cutoff` that expiry has not passed yet, until
+    /// `body` returns false: first those that start the timeline, then the messages that follow a
+    /// newer event.
+    ///
+    /// - Returns: The position before which all events have been visited or passed.
+    @discardableResult
     func events(
         of room: RoomRow,
         before cutoff: WallTime,
         _ body: (_ position: StreamPosition, _ isState: Bool, _ byteCount: Int) -> Bool
-    ) throws {
-        guard let start = try head(room)?.expiredEnd else { return }
-        let first = keys.timeline(room.number, start)
-        try scan(keys.timeline(room.number), from: first) { key, value in
+    ) throws -> StreamPosition {
+        guard let head = try head(room) else { return .zero }
+        var (end, continues) = (head.expiredEnd, true)
+        try scan(keys.timeline(room.number), from: keys.timeline(room.number, end)) { key, value in
             guard let position = key.u64(), let event = TimelineRow.event(in: value),
                 let header = EventHeaderView(event), let time = header.timestamp, time < cutoff
             else { return false }
-            return body(StreamPosition(position), header.isState, value.count)
+            end = StreamPosition(position).next
+            continues = body(StreamPosition(position), header.isState, value.count)
+            return continues
         }
+        // A scan is slow where rows were just deleted, so that period comes last.
+        let previous = try self[keys.earlyExpiry(room.number, head.lastEarlyExpiry)]
+        let start = min(cutoff, previous?.reached ?? .zero)
+        for period in [start..<cutoff, .zero..<start] where continues {
+            try events(of: room, in: .messages, during: period) { _, position in
+                if position >= end, let message = try event(at: position, in: room) {
+                    continues = body(position, false, message.event.sizeHint)
+                }
+                return continues
+            }
+        }
+        return end
     }
 }

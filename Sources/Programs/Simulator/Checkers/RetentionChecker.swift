@@ -33,6 +33,7 @@ struct RetentionChecker {
                 rooms[fact.roomID]?.isHeld = fact.hold != nil
                 if fact.hold == nil { rooms[fact.roomID]?.preserved = [] }
             case .eventsExpired(let fact): try expire(fact, at: entry.index)
+            case .messagesExpired(let fact): try expire(fact.expired, at: entry.index)
             default: break
             }
         }

@@ -91,7 +91,18 @@ extension ReadView {
         if progress.expiredEnd < head.expiredEnd {
             changes.removed.append(progress.expiredEnd..<head.expiredEnd)
         }
+        func removeText(at position: StreamPosition) throws {
+            let target = try stored.editTarget(of: position, keys) ?? position
+            changes.removed.append(target..<target.next)
+        }
         var eventsLeft = Self.unindexedEventsMax
+        if progress.lastEarlyExpiry < head.lastEarlyExpiry {
+            try rows.reader.earlyExpiries(of: rows.room, after: progress.lastEarlyExpiry) {
+                for position in $1 { try removeText(at: position) }
+                eventsLeft -= $1.count
+                return eventsLeft >= 0
+            }
+        }
         try rows.timeline(from: progress.end, to: head.lastPosition.next, reverse: false) { event in
             if let header = event.header {
                 if let target = try rows.editedPosition(by: header) {
@@ -99,8 +110,7 @@ extension ReadView {
                 } else if header.hasType("m.room.redaction"), let id = try event.row().redacts,
                     let redacted = try rows.position(of: id)
                 {
-                    let target = try stored.editTarget(of: redacted, keys) ?? redacted
-                    changes.removed.append(target..<target.next)
+                    try removeText(at: redacted)
                 }
             }
             eventsLeft -= 1

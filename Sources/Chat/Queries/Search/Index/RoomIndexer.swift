@@ -62,13 +62,14 @@ struct RoomIndexer {
                 head.expiredEnd <= max(old.end, old.expiredEnd)
             else { return try removeRoom() }
         }
-        let progress =
-            old ?? SearchProgress(origin: view.searchOrigin(of: rows), expiredEnd: head.expiredEnd)
+        let progress = old ?? SearchProgress(origin: view.searchOrigin(of: rows), head: head)
         var indexer = RoomIndexer(rows: rows, stored: stored, keys: keys, progress: progress)
         if let gap = indexer.progress.gaps.popLast() {
             try indexer.buildBlock(in: gap)
         } else if progress.expiredEnd < head.expiredEnd {
             try indexer.removeExpired(before: head.expiredEnd)
+        } else if progress.lastEarlyExpiry < head.lastEarlyExpiry {
+            try indexer.removeNextEarlyExpiry(upTo: head.lastEarlyExpiry)
         } else if progress.end > head.lastPosition {
             return .complete
         } else if try !indexer.advance(writesPartial: writesPartial) {
@@ -129,13 +130,28 @@ struct RoomIndexer {
             put(keys.edit(position), value.bytes)
             try invalidate(target..<target.next)
         }
-        for position in Set(redacted) where position < next.end {
-            // A redacted edit has lost its relation, so only the index knows where its text is.
+        try removeText(at: redacted)
+        return true
+    }
+
+    /// Invalidates the blocks that contain the text of redacted or expired events.
+    private mutating func removeText(at positions: [StreamPosition]) throws {
+        for position in Set(positions) where position < progress.end {
+            // Such an edit has lost its relation, so only the index knows where its text is.
             let target = try stored.editTarget(of: position, keys)
             if target != nil { try remove(keys.edit(position), keys.edit(position.next)) }
             try invalidate((target ?? position)..<(target ?? position).next)
         }
-        return true
+    }
+
+    private mutating func removeNextEarlyExpiry(upTo last: LogIndex) throws {
+        var next: (index: LogIndex, positions: [StreamPosition]) = (last, [])
+        try rows.reader.earlyExpiries(of: rows.room, after: progress.lastEarlyExpiry) {
+            next = ($0, $1)
+            return false
+        }
+        try removeText(at: next.positions)
+        progress.lastEarlyExpiry = next.index
     }
 
     private mutating func removeExpired(before end: StreamPosition) throws {

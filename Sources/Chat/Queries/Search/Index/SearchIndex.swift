@@ -159,8 +159,6 @@ struct SearchProgress: Equatable {
         var generation: UInt8
     }
 
-    private static let version: UInt8 = 1
-
     var origin: Origin
     /// The position after the last indexed event. Blocks reflect the edits and redactions before it.
     var end = StreamPosition.zero
@@ -171,19 +169,21 @@ struct SearchProgress: Equatable {
     var openWeight = 0
     /// The position before which the blocks contain no expired messages.
     var expiredEnd: StreamPosition
+    /// The log index up to which the blocks reflect early expiries. Only version 2 stores it.
+    var lastEarlyExpiry: LogIndex
     /// The size of the room's blocks and edit rows.
     var bytes = 0
     /// The ranges whose blocks were deleted and have not been rebuilt yet.
     var gaps: [Range<StreamPosition>] = []
 
-    init(origin: Origin, expiredEnd: StreamPosition) {
+    init(origin: Origin, head: RoomHeadRow) {
         self.origin = origin
-        self.expiredEnd = expiredEnd
+        (expiredEnd, lastEarlyExpiry) = (head.expiredEnd, head.lastEarlyExpiry)
     }
 
     var encoded: [UInt8] {
         var writer = ByteWriter(reserving: 128)
-        writer.u8(Self.version)
+        writer.u8(lastEarlyExpiry == .zero ? 1 : 2)
         writer.varint(origin.tokenizer)
         writer.varint(origin.timeline)
         writer.u8(origin.generation)
@@ -192,6 +192,7 @@ struct SearchProgress: Equatable {
         writer.varint(openStart.raw)
         writer.varint(openWeight)
         writer.varint(expiredEnd.raw)
+        if lastEarlyExpiry > .zero { writer.varint(lastEarlyExpiry.raw) }
         writer.varint(bytes)
         for gap in gaps {
             writer.varint(gap.lowerBound.raw)
@@ -203,7 +204,7 @@ struct SearchProgress: Equatable {
     init(_ value: UnsafeRawBufferPointer) throws(DecodeError) {
         var reader = ByteReader(Array(value))
         let version = try reader.u8()
-        guard version == Self.version else { throw .unknownVersion(UInt64(version)) }
+        guard version == 1 || version == 2 else { throw .unknownVersion(UInt64(version)) }
         origin = Origin(
             tokenizer: try reader.varint(),
             timeline: try reader.varint(),
@@ -214,6 +215,7 @@ struct SearchProgress: Equatable {
         openStart = StreamPosition(try reader.varint())
         openWeight = try reader.count(limit: SearchBlock.capacity)
         expiredEnd = StreamPosition(try reader.varint())
+        lastEarlyExpiry = version == 1 ? .zero : LogIndex(try reader.varint())
         bytes = try reader.count(limit: 1 << 48)
         while !reader.isAtEnd {
             let (lower, upper) = (try reader.varint(), try reader.varint())

@@ -150,6 +150,11 @@ extension Projector {
         case Relation.reference: summary.references -= 1
         default:
             summary.threaded -= 1
+            if summary.threaded == 0, let root = try self[keys.timeline(room.number, row.parent)],
+                root.event.isExpiredRoot
+            {
+                delete(root.event, at: row.parent, in: room)
+            }
             if row.previous > .zero {
                 try change(keys.relation(room.number, row.parent, row.previous)) {
                     $0.next = row.next

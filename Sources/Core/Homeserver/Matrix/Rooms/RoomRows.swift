@@ -42,10 +42,12 @@ package struct RoomHeadRow: Row {
     package var isPublic: Bool
     /// The position of the latest event that has bundled aggregations, or zero if there is none.
     package var lastRelated = StreamPosition.zero
-    /// The position before which all messages have expired, so that only state events remain.
+    /// The position before which all messages have expired.
     package var expiredEnd = StreamPosition.zero
     /// Log index of the entry that last deleted expired messages; zero for none.
     package var lastExpiry = LogIndex.zero
+    /// Log index of the entry that last deleted messages beyond `expiredEnd`; zero for none.
+    package var lastEarlyExpiry = LogIndex.zero
 
     package static let version: UInt8 = 4
 
@@ -66,6 +68,7 @@ package struct RoomHeadRow: Row {
         writer.varint(lastRelated.raw)
         writer.varint(expiredEnd.raw)
         writer.varint(lastExpiry.raw)
+        if lastEarlyExpiry > .zero { writer.varint(lastEarlyExpiry.raw) }
     }
     package init(from reader: inout ByteReader) throws(DecodeError) {
         lastEventID = try reader.stringOrNil()
@@ -77,6 +80,10 @@ package struct RoomHeadRow: Row {
         lastRelated = StreamPosition(try reader.varint())
         expiredEnd = StreamPosition(try reader.varint())
         lastExpiry = LogIndex(try reader.varint())
+        if reader.isAtEnd { return }
+        lastEarlyExpiry = LogIndex(try reader.varint())
+        // Zero is never written, so such a byte is not part of the row.
+        guard lastEarlyExpiry > .zero else { throw .trailingBytes(1) }
     }
 }
 
