@@ -10,6 +10,7 @@ from urllib.parse import quote
 import pytest
 
 from harness import search, search_corpus
+from harness.appservices import add_service, as_user, registration
 from harness.cluster import Cluster
 from harness.matrix import Client
 from harness.search_oracle import Query, Room
@@ -20,6 +21,7 @@ NAMES = ("anna", "ben", "chen", "dara", "emil", "fumi", "gone")
 QUERIES = 1_000
 #: Each room has two rounds of this many actions, which fill three blocks of the index.
 ACTIONS = 480
+BRIDGE = registration("bridge")
 REASONS = (
     "visibility shared", "visibility invited", "visibility joined", "departure", "never joined", "ignored sender",
     "edit", "redaction", "expiry", "erasure",
@@ -35,6 +37,8 @@ class Chat:
         self.creator = self.clients[users[0].user]
         visibility = VISIBILITIES[number % 4]
         self.room = Room(search.create_room(self.creator, visibility), self.creator.user, visibility)
+        self.bridge = as_user(node, BRIDGE).register_user(f"bridge_{number}")
+        self.bridge.join(self.room.id)
         # In the first four rooms, the visibility is constant, and one user is at most invited.
         self.changes_visibility = number >= 4
         self.outsider = users[1 + number].user if number < 4 else None
@@ -44,7 +48,7 @@ class Chat:
 
     def run(self):
         actions = {
-            self.send_text: 800, self.send_file: 30, self.edit: 90, self.edit_as_other_user: 5, self.redact: 40,
+            self.send_text: 700, self.send_bridged: 100, self.send_file: 30, self.edit: 90, self.edit_as_other_user: 5, self.redact: 40,
             self.set_name_or_topic: 15, self.change_membership: 14, self.change_visibility: 6 * self.changes_visibility,
         }  # fmt: skip
         for action in self.random.choices(list(actions), actions.values(), k=ACTIONS):
@@ -59,6 +63,11 @@ class Chat:
     def send_text(self):
         user, body = self.random.choice(self.members()), self.text()
         self.room.add(search.send(self.clients[user], self.room.id, body), user, "content.body", [body])
+
+    def send_bridged(self):
+        """Sends a message whose `ts` is seconds or years in the past or in the future."""
+        body, ts = self.text(), int(1_000 * (time.time() + self.random.choice((5, 10**8)) * self.random.uniform(-1, 0.3)))
+        self.room.add(search.send(self.bridge, self.room.id, body, ts), self.bridge.user, "content.body", [body])
 
     def send_file(self):
         user, body, name = self.random.choice(self.members()), self.text(), self.text().replace(" ", "_") + ".tar.gz"
@@ -148,7 +157,7 @@ class Case:
         #: The reasons for which matching texts must not be found.
         self.hidden = {text.hidden_by for text in matches}
         # Most queries with several results take several pages.
-        self.criteria["filter"] = selection | {"limit": min(500, max(random.choice((2, 10)), len(self.expected) // 3))}
+        self.criteria["filter"] = selection | {"limit": min(500, max(random.randint(1, 10), len(self.expected) // 3))}
 
     def selects(self, selection, event):
         return event.key in self.criteria.get("keys", [event.key]) and all(
@@ -173,7 +182,11 @@ class Case:
             assert len(page["results"]) <= page["count"] <= len(found), where
         assert pages[-1]["count"] == len(found), where
         if self.criteria["order_by"] == "recent":
-            order = [result["result"]["origin_server_ts"] for result in results]
+            order = [result["result"]["origin_server_ts"] for result in results if "@bridge_" not in result["result"]["sender"]]
+            events = [self.expected[event_id].event for event_id in found]
+            for room in {event.room for event in events}:
+                positions = [event.position for event in events if event.room is room]
+                assert positions == sorted(positions, reverse=True), f"{where}: not in timeline order"
         else:
             ranks = [result["rank"] for result in results]
             assert ranks == pytest.approx([self.query.rank(self.expected[event_id]) for event_id in found]), where
@@ -215,6 +228,7 @@ def test_results_on_three_nodes_equal_the_oracle_with_a_stale_complete_deleted_a
     cluster = Cluster(context, 3, settings)
     nodes = list(cluster.nodes.values())
     users = [Client.register(nodes[0].port, name) for name in NAMES]
+    add_service(context, nodes[0], BRIDGE)
     chats = [Chat(number, nodes[number % 3], users, corpus) for number in range(7)]
     rooms = [chat.room for chat in chats]
     _run_all(chats)

@@ -42,8 +42,9 @@ def event_ids(client, term, **criteria):
     return [result["result"]["event_id"] for result in results(client, term, **criteria)]
 
 
-def send(client, room, body, **content):
-    path = client.room_path(room, f"send/m.room.message/search{next(_transactions)}")
+def send(client, room, body, ts=None, **content):
+    """Sends a message. An application service can choose its timestamp with `ts`."""
+    path = client.room_path(room, f"send/m.room.message/search{next(_transactions)}") + (f"?ts={ts}" if ts else "")
     return client.put(path, {"msgtype": "m.text", "body": body, **content})["event_id"]
 
 

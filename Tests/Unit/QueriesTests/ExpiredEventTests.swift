@@ -6,6 +6,15 @@ import Queries
 import TestLiterals
 import Testing
 
+extension SyncWorld {
+    /// Expires one message, but not the events before it.
+    func expireEarly(_ event: EventID, in room: RoomID) throws {
+        let position = try #require(try makeView().home(of: room).location(of: event)).position
+        let expired = EventsExpired(roomID: room, positions: [position], end: .zero)
+        apply([.messagesExpired(MessagesExpired(expired))], in: map.partition(of: room))
+    }
+}
+
 /// Tests that reads, and the caches behind them, omit expired messages.
 @Suite("Expired events")
 struct ExpiredEventTests {
@@ -38,13 +47,19 @@ struct ExpiredEventTests {
         response.joined(Self.room)?.at("unread_notifications", "notification_count")?.integer
     }
 
-    @Test("Syncs and pages that were cached do not return expired messages")
-    func caches() async throws {
+    @Test(
+        "Syncs and pages that were cached do not return expired messages",
+        arguments: [false, true]
+    )
+    func caches(isEarly: Bool) async throws {
         let token = try world.sync(reader).nextBatch
+        if isEarly { (world.recordsArrivals, world.backdatedTo) = (true, 5) }
         let old = world.send(Self.room, Self.anna, "old")
         world.send(Self.room, Self.anna, "new")
         for expected in [["old", "new"], ["new"]] {
-            if expected.count == 1 { try expire(old) }
+            if expected.count == 1 {
+                try isEarly ? world.expireEarly(old, in: Self.room) : expire(old)
+            }
             for since in [token, token, token, nil, nil, nil] {
                 let response = try world.sync(reader, since: since)
                 #expect(bodies(response) == expected)

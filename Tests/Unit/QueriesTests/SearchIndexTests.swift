@@ -277,6 +277,26 @@ final class SearchIndexTests {
         #expect(absent.reads > 200 && absent.reads < 500)
     }
 
+    @Test("A message and an edit that expire before earlier events are removed from their blocks")
+    func earlyExpiry() async throws {
+        let edited = world.send(room, alice, "kept")
+        fill(300)
+        (world.recordsArrivals, world.backdatedTo) = (true, 5)
+        let events = [world.send(room, alice, "expiring"), edit(edited, "withdrawn")]
+        fill(300)
+        try settle()
+        for event in events { try world.expireEarly(event, in: room) }
+        for isSettled in [false, true] {
+            if isSettled { try settle() }
+            #expect(try await search("kept").hits == [edited])
+            let absent = try await search("nowhere").reads
+            #expect((absent < 50) == isSettled)
+            for term in ["expiring", "withdrawn"] {
+                #expect(try await search(term).reads == absent)
+            }
+        }
+    }
+
     @Test("The index becomes complete when the last message expires before it is indexed")
     func expiredBeforeIndexing() throws {
         try settle()

@@ -48,6 +48,7 @@ final class SyncWorld: @unchecked Sendable {
         let keyID: UInt64
         var version: String
         var depth: UInt64 = 0
+        var clock = TimelineClock()
     }
 
     init(settings: ReadSettings? = nil, hasPresence: Bool = false) {
@@ -103,6 +104,11 @@ final class SyncWorld: @unchecked Sendable {
 
     /// The epoch of the room key with which new events are encrypted.
     var keyEpoch: UInt32 = 1
+
+    /// Whether new events get an `Arrival` where they need one, as they do from feature level 2.
+    var recordsArrivals = false
+    /// The timestamp that a bridge chooses for new events.
+    var backdatedTo: WallTime?
 
     /// The partitions that are out of service.
     var withheld: Set<PartitionID> = []
@@ -318,12 +324,13 @@ final class SyncWorld: @unchecked Sendable {
             )
         }
         let salt = [UInt8](repeating: 5, count: 16)
-        return StoredEvent(
+        let now = clock.withLock { $0 }.subtracting(milliseconds: 1_000)
+        var event = StoredEvent(
             eventID: id,
             type: type,
             stateKey: key,
             sender: sender,
-            originServerTimestamp: clock.withLock { $0 }.subtracting(milliseconds: 1_000),
+            originServerTimestamp: backdatedTo ?? now,
             depth: rooms[room]!.depth,
             previousEvents: ["$p"],
             authEvents: ["$a", "$b"],
@@ -340,6 +347,11 @@ final class SyncWorld: @unchecked Sendable {
             transactionID: transaction,
             contentSize: UInt32(content.utf8.count)
         )
+        if recordsArrivals {
+            event.arrival = rooms[room]!.clock.arrival(of: event, receivedAt: now)
+        }
+        rooms[room]!.clock.observe(event)
+        return event
     }
 
     @discardableResult
