@@ -16,9 +16,9 @@ extension Call {
     /// Returns the caller's account if the caller is an application service that acts as one of its
     /// own users.
     func bridgedAccount() async throws -> AccountView? {
-        guard appService != nil else { return nil }
+        guard let appService else { return nil }
         let account = try await ownAccount()
-        return account.isBridged ? account : nil
+        return gateway.ownsDevices(of: account, appService) ? account : nil
     }
 
     /// Creates a device without an access token. The service names it in the parameter `device_id`.

@@ -77,8 +77,9 @@ extension AccountCall {
             throw MatrixError.forbidden("The application service has not registered this user")
         }
         guard account.locks.isEmpty else { throw MatrixError.locked }
-        guard try account.isBridged || account.device(device.id) == nil else {
-            throw MatrixError.deviceOfOrdinaryUser
+        guard try gateway.ownsDevices(of: account, service) || account.device(device.id) == nil
+        else {
+            throw MatrixError.deviceNotOwned
         }
         let (token, mac) = gateway.mintToken(for: service, as: user)
         let command = AddAppServiceDevice(

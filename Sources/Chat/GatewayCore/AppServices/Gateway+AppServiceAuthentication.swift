@@ -6,7 +6,7 @@ import Homeserver
 package import MatrixModel
 import Primitives
 import Projections
-import Queries
+package import Queries
 
 /// Authenticates application services
 /// (<https://spec.matrix.org/v1.19/application-service-api/#client-server-api-extensions>).
@@ -105,6 +105,14 @@ extension Gateway {
         )
     }
 
+    /// Returns whether a service that may act as an account may also use and manage its devices.
+    /// A shared namespace does not give it the devices of ordinary users or of another service.
+    package func ownsDevices(of account: AccountView, _ service: Integration) -> Bool {
+        guard account.isBridged else { return false }
+        return service.owns(account.userID)
+            || integrations.readable?.contains { $0.owns(account.userID) } == false
+    }
+
     private func assertedSession(
         in request: HTTPRequest,
         of service: Integration
@@ -131,7 +139,7 @@ extension Gateway {
                 throw MatrixError.forbidden("The application service has not registered this user")
             }
             if let device {
-                guard account.isBridged else { throw MatrixError.deviceOfOrdinaryUser }
+                guard ownsDevices(of: account, service) else { throw MatrixError.deviceNotOwned }
                 guard try account.device(device) != nil else {
                     throw MatrixError.unknownAssertedDevice
                 }
@@ -165,8 +173,9 @@ extension DeviceID {
 
 extension MatrixError {
     /// A service could otherwise take over or delete a device without authentication.
-    package static let deviceOfOrdinaryUser = MatrixError.forbidden(
-        "An application service cannot use an existing device of an ordinary user. Omit device_id."
+    package static let deviceNotOwned = MatrixError.forbidden(
+        "An application service cannot use an existing device of a user that it does not own. "
+            + "Omit device_id."
     )
 
     fileprivate static let unknownAssertedDevice = MatrixError(
@@ -192,9 +201,15 @@ extension Call {
         case .userOnly: throw .forbidden("An application service cannot use this endpoint")
         case .userOrBridgedUser:
             // Authentication has just read the account, and the kind of an account never changes.
-            guard try gateway.reading.localView().account(user)?.isBridged != true else { return }
+            let id = authenticated?.mac.service?.id
+            if let account = try gateway.reading.localView().account(user),
+                let service = appService ?? gateway.integrations.all.first(where: { $0.id == id }),
+                gateway.ownsDevices(of: account, service)
+            {
+                return
+            }
             throw .forbidden(
-                "An application service cannot change the encryption keys of an ordinary user."
+                "An application service can change the encryption keys of only its own users."
             )
         }
     }
