@@ -410,7 +410,7 @@ extension ChangeFeed {
             case .policy, .policiesReplaced: break
             case .messagesDropped(let count): messagesDropped += count
             case .outbox, .keyBlock, .keysDestroyed, .media, .role, .initialOwner, .profile: break
-            case .groups, .linkedRoom: break
+            case .groups, .linkedRoom, .toDevice, .keysClaimed: break
             }
         }
 

@@ -19,6 +19,8 @@ package struct AppServiceRegistration: Sendable {
     package let senderLocalpart: String
     package let protocols: [String]
     package let receivesEphemeral: Bool
+    /// Whether transactions contain to-device messages, device lists and key counts.
+    package let receivesDevices: Bool
     /// Whether rate limits apply to the users as which the service acts, other than its sender.
     package let isRateLimited: Bool
     package let users: Namespaces
@@ -49,6 +51,8 @@ package struct AppServiceRegistration: Sendable {
         }
         receivesEphemeral = ["receive_ephemeral", "de.sorunome.msc2409.push_ephemeral"]
             .contains { file[$0]?.bool == true }
+        // mautrix-python needs the fields of MSC3202, but its generator never writes that flag.
+        receivesDevices = receivesEphemeral || file["org.matrix.msc3202"]?.bool == true
         isRateLimited = file["rate_limited"]?.bool ?? true
         users = try Namespaces("users", in: file)
         aliases = try Namespaces("aliases", in: file)
@@ -62,6 +66,7 @@ package struct AppServiceRegistration: Sendable {
             "hs_token": .string(hsToken), "sender_localpart": .string(senderLocalpart),
             "protocols": .array(protocols.map { .string($0) }),
             "receive_ephemeral": .bool(receivesEphemeral), "rate_limited": .bool(isRateLimited),
+            "org.matrix.msc3202": .bool(receivesDevices),
             "namespaces": ["users": users.json, "aliases": aliases.json, "rooms": rooms.json],
         ]
     }

@@ -26,7 +26,7 @@ package struct AppServiceSubscriber: Subscriber {
         _ transaction: Transaction,
         for integration: Integration
     ) async throws -> Bool {
-        guard let service = integration.appService else {
+        guard let service = integration.appService, let namespaces = integration.namespaces else {
             throw DeliveryFailure(.deferred, reason: "the stored registration is invalid")
         }
         var writer = JSONWriter()
@@ -35,7 +35,16 @@ package struct AppServiceSubscriber: Subscriber {
             writer.array { for event in events { $0.raw(event) } }
         }
         writer.beginObject()
-        write("events", transaction.events.map(\.json))
+        write("events", transaction.events.filter { $0.kind == .room }.map(\.json))
+        let messages = transaction.events.filter { $0.kind == .toDevice }
+        if !messages.isEmpty { write("de.sorunome.msc2409.to_device", messages.map(\.json)) }
+        try gateway.reading.localView().writeDeviceUpdates(
+            for: transaction.events,
+            keyCountsOf: transaction.staleKeyCounts,
+            to: integration.sender,
+            namespaces,
+            into: &writer
+        )
         if !transaction.ephemeral.isEmpty {
             write("ephemeral", transaction.ephemeral)
             write("de.sorunome.msc2409.ephemeral", transaction.ephemeral)
@@ -76,12 +85,14 @@ extension Integration {
         let containsAlias: @Sendable (RoomAlias) -> Bool = {
             service.aliases.matches($0) && !service.aliases.isExclusive($0)
         }
+        let isOwn: @Sendable (UserID) -> Bool = { owns($0) }
         return DeliveryNamespaces(
             users: { covers($0) },
-            exclusiveUsers: { owns($0) },
+            exclusiveUsers: isOwn,
             rooms: { service.rooms.matches($0) },
             aliases: service.aliases.entries.allSatisfy(\.isExclusive) ? nil : containsAlias,
-            includesEphemeralEvents: service.receivesEphemeral
+            includesEphemeralEvents: service.receivesEphemeral,
+            devices: service.receivesDevices ? isOwn : nil
         )
     }
 }

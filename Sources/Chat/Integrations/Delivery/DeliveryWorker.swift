@@ -54,6 +54,7 @@ struct DeliveryWorker {
     private static let checkpointMilliseconds: UInt64 = 10_000
     /// The minimum interval between two reports of a gap.
     private static let reportMilliseconds: UInt64 = 600_000
+    private static let keyCountUsersMax = 100
 
     private var integration: Integration
     private let subscriber: any Subscriber
@@ -65,6 +66,8 @@ struct DeliveryWorker {
     private var checkpointAt: MonotonicTime?
     /// The failed attempts to read the next event of a transaction's backlog, or of the scan (nil).
     private var readRetries: [ByteString?: Int] = [:]
+    /// The failed attempts to send key counts, and the time of the next attempt.
+    private var keyCountRetry = (count: 0, dueAt: MonotonicTime.zero)
     private let inbox = Inbox()
 
     private var gateway: Gateway { context.accounts.gateway }
@@ -178,7 +181,10 @@ struct DeliveryWorker {
         let polls =
             progress.scan.awaitsTypingTimeout || queue.cursor.pending.contains { $0.events.isEmpty }
         let poll = polls ? now.adding(milliseconds: 1_000) : nil
-        let time = [poll, checkpointAt, queue.nextDeadline(after: now)].compactMap { $0 }.min()
+        let hasCounts = !progress.scan.staleKeyCounts.isEmpty && queue.isIdle(at: now)
+        let countsAt = hasCounts ? max(now, keyCountRetry.dueAt) : nil
+        let time = [poll, countsAt, checkpointAt, queue.nextDeadline(after: now)].compactMap { $0 }
+            .min()
         let cancelTimer = time.map {
             gateway.timers.schedule(at: $0) { [signals] in signals.wake() }
         }
@@ -213,11 +219,13 @@ struct DeliveryWorker {
                 return nil
             }
         }
+        await progress.scan.awaitRoomKeys(from: signals.watch, gateway.reading)
         var passed: [DeliveredEvent] = []
         let batch = try progress.scan.step(
             in: gateway.reading.localView(),
             limit: demand.limit,
-            skipsUnreadable: readRetries[nil, default: 0] >= DeliveryAttempt.readRetriesMax
+            skipsUnreadable: readRetries[nil, default: 0] >= DeliveryAttempt.readRetriesMax,
+            pending: queue.cursor.pending.flatMap(\.events)
         ) { [subscriber, integration] event in
             guard subscriber.wants(event, for: integration) else { return false }
             guard demand.backlogSenders[event.roomID] == event.sender else { return true }
@@ -300,6 +308,13 @@ struct DeliveryWorker {
         for outcome in outcomes {
             if outcome.hasGap { try await reportGap() }
             let (known, wasFailing) = (queue.cursor.failure, queue.isFailing)
+            if case .accepted = outcome.result {
+                // After an error, the next accepted message trims the inbox.
+                try? gateway.reading.localView().trimInboxes(
+                    after: outcome.id.raw,
+                    of: queue.cursor
+                )
+            }
             queue.finish(outcome.id, outcome.result, at: .now, time: gateway.time)
             if case .accepted = outcome.result, wasFailing, !queue.isFailing {
                 context.logger.log(.notice, "delivery to an integration recovered", [.name: name])
@@ -326,17 +341,26 @@ struct DeliveryWorker {
         return true
     }
 
-    /// Sends typing notifications and receipts in a transaction that is not stored or repeated.
+    /// Sends typing notifications, receipts and key counts in a transaction that is not stored.
+    /// Only the key counts are sent again after a failure.
     ///
     /// - Returns: False if the integration is no longer active.
     private mutating func deliverEphemeralEvents() async throws -> Bool {
         let ephemeral = try progress.scan.takeEphemeralEvents(in: gateway.reading.localView())
-        guard !ephemeral.isEmpty else { return true }
+        let limit = keyCountRetry.dueAt <= .now ? Self.keyCountUsersMax : 0
+        let users = Set(progress.scan.staleKeyCounts.prefix(limit))
+        guard !ephemeral.isEmpty || !users.isEmpty else { return true }
         guard try await confirmIntegration() else { return false }
         let id = "ephemeral-" + hexadecimal(gateway.node.random(12))
-        if case .failed = await attempt.send(Transaction(id: id, events: [], ephemeral: ephemeral))
-        {
+        var transaction = Transaction(id: id, events: [], ephemeral: ephemeral)
+        transaction.staleKeyCounts = users
+        if case .failed = await attempt.send(transaction) {
+            let pause = DeliveryQueue.pause(after: keyCountRetry.count)
+            keyCountRetry = (keyCountRetry.count + 1, MonotonicTime.now.adding(milliseconds: pause))
             try await Task.sleep(for: .milliseconds(DeliveryQueue.pause(after: 0)))
+        } else {
+            progress.scan.staleKeyCounts.subtract(users)
+            keyCountRetry = (0, .zero)
         }
         return true
     }

@@ -1,4 +1,5 @@
 package import GatewayCore
+package import MatrixModel
 package import Queries
 
 /// The receiver of room events for one kind of integration.
@@ -40,6 +41,8 @@ package struct Transaction: Sendable {
     /// Typing notifications and receipts for an application service, as JSON objects. They are not
     /// repeated after a failure.
     package let ephemeral: [[UInt8]]
+    /// The users of an application service whose key counts are sent even without an event for them.
+    package var staleKeyCounts: Set<UserID> = []
     /// Whether a concurrent subscriber must decline slow work, because its queue is full.
     package var isOverflow = false
 

@@ -4,8 +4,21 @@ package import Primitives
 import Projections
 import Sync
 
-/// A decrypted room event for an integration.
+/// A decrypted event for an integration.
 package struct DeliveredEvent: Sendable {
+    /// The kinds of events. Only application services receive other kinds than room events.
+    package enum Kind: String, Sendable {
+        case room
+        /// A to-device message. `json` has one object for each device, separated by commas.
+        case toDevice = "to-device"
+        /// A change of the sender's devices or keys. `json` is empty.
+        case deviceList = "device-list"
+
+        /// The text that a status shows in place of an event ID.
+        var label: EventID { EventID(trusted: rawValue) }
+    }
+
+    package let kind: Kind
     package let roomID: RoomID
     package let position: StreamPosition
     package let eventID: EventID
@@ -24,12 +37,18 @@ package struct DeliveredEvent: Sendable {
     package var location: DeliveryCursor.PendingEvent { .init(roomID: roomID, position: position) }
 }
 
+extension DeliveredEvent {
+    /// Creates an event that is not a room event.
+    init(_ kind: Kind, at location: DeliveryCursor.PendingEvent, sender: UserID, json: [UInt8]) {
+        (self.kind, self.sender, self.json) = (kind, sender, json)
+        (roomID, position, eventID) = (location.roomID, location.position, kind.label)
+        (type, stateKey, timestamp, content) = ("", nil, .zero, .null)
+        (isRedacted, redacts) = (false, nil)
+    }
+}
+
 /// Reads a room on behalf of an integration's bot account.
-extension RoomRows {
-    /// Returns the position of the first event at or after `start` that `bot` may receive.
-    ///
-    /// - Parameter isJoined: Whether `bot` is joined at `start`. Otherwise, the next such event is
-    ///   its own member event.
+extension RoomRows: DeliveryTimeline {
     func nextDeliverable(
         to bot: UserID,
         from start: StreamPosition,
@@ -53,7 +72,14 @@ extension RoomRows {
     }
 
     func sender(at position: StreamPosition) throws -> UserID? {
-        try reader.event(at: position, in: room)?.event.sender
+        try reader.event(at: position, in: room)?.event.sender ?? deviceList(at: position)
+    }
+
+    /// Returns the member whose devices changed at a position, unless they have changed again since.
+    private func deviceList(at position: StreamPosition) throws -> UserID? {
+        guard position.canBeDeviceList else { return nil }
+        let index = position.index
+        return try reader.deviceLists(in: room, since: LogIndex(index.raw - 1), until: index).first
     }
 
     func isJoined(_ bot: UserID, at position: StreamPosition) throws -> Bool {
@@ -61,13 +87,21 @@ extension RoomRows {
             == "join"
     }
 
-    /// Renders an event for `bot`. Returns nil if the event has expired.
     func deliveredEvent(
         at position: StreamPosition,
         to bot: UserID,
         now: WallTime
     ) throws -> DeliveredEvent? {
-        guard let event = try event(at: position) else { return nil }
+        guard let event = try event(at: position) else {
+            return try deviceList(at: position).map {
+                DeliveredEvent(
+                    .deviceList,
+                    at: .init(roomID: roomID, position: position),
+                    sender: $0,
+                    json: []
+                )
+            }
+        }
         var extras = EventExtras(event)
         if let redaction = try event.redactedBy.flatMap({ try self.event($0) }),
             try isJoined(bot, at: StreamPosition(redaction.position))
@@ -81,6 +115,7 @@ extension RoomRows {
         var writer = JSONWriter()
         extras.writeState(into: &writer, roomID: roomID, now: now)
         return DeliveredEvent(
+            kind: .room,
             roomID: roomID,
             position: position,
             eventID: event.eventID,

@@ -10,17 +10,22 @@ package struct DeliveryNamespaces: Sendable {
     let containsRoom: @Sendable (RoomID) -> Bool
     let containsAlias: (@Sendable (RoomAlias) -> Bool)?
     let includesEphemeralEvents: Bool
+    let ownsDevices: (@Sendable (UserID) -> Bool)?
 
     /// - Parameter users: Must also accept the service's own account.
     /// - Parameter exclusiveUsers: Accepts those of the users that are in an exclusive namespace.
     /// - Parameter aliases: Nil if the service has no alias namespace.
+    /// - Parameter devices: Accepts the users whose to-device messages and key counts the service
+    ///   receives if their accounts are bridged. If nil, it receives no device lists either.
     package init(
         users: @escaping @Sendable (UserID) -> Bool,
         exclusiveUsers: @escaping @Sendable (UserID) -> Bool,
         rooms: @escaping @Sendable (RoomID) -> Bool,
         aliases: (@Sendable (RoomAlias) -> Bool)?,
-        includesEphemeralEvents: Bool
+        includesEphemeralEvents: Bool,
+        devices: (@Sendable (UserID) -> Bool)? = nil
     ) {
+        ownsDevices = devices
         (matchesUser, reservesUser) = (users, exclusiveUsers)
         (containsRoom, containsAlias) = (rooms, aliases)
         self.includesEphemeralEvents = includesEphemeralEvents

@@ -17,14 +17,15 @@ package struct DeliveryBatch: Sendable {
     /// Renders an event, or records why that is impossible.
     mutating func read(
         _ position: StreamPosition,
-        in rows: RoomRows,
+        in rows: any DeliveryTimeline,
         for bot: UserID,
         now: WallTime,
         skipsUnreadable: Bool
     ) -> DeliveredEvent? {
         do {
             let event = try rows.deliveredEvent(at: position, to: bot, now: now)
-            if event == nil { hasGap = true }
+            // A sync can remove a to-device message, and a later device list replaces an earlier one.
+            if event == nil, rows is RoomRows, !position.canBeDeviceList { hasGap = true }
             return event
         } catch {
             if skipsUnreadable { hasGap = true } else { isBlocked = true }
@@ -39,6 +40,7 @@ package struct DeliveryBatch: Sendable {
 /// rooms with a min-heap. One position per partition then describes its progress, except for
 /// the rooms that were postponed and have not caught up. If too many rooms are postponed, the
 /// partition's position waits for them, and the rooms that are ahead have their own positions.
+/// The to-device inbox of an application service's user counts as a room.
 package struct DeliveryScan: Sendable {
     /// The maximum number of heap operations in one step. An event takes two.
     private static let stepWork = 512
@@ -90,6 +92,9 @@ package struct DeliveryScan: Sendable {
     /// The filter of an application service. Other integrations receive the rooms of their bot.
     private var filter: NamespaceFilter?
     private var ephemeral = EphemeralQueue()
+    private var keyOrder = KeyOrder()
+    /// The users whose key counts an application service has not received yet.
+    package var staleKeyCounts: Set<UserID> = []
     /// The number of events that the filter has rejected.
     private var rejectedCount = 0
 
@@ -98,6 +103,7 @@ package struct DeliveryScan: Sendable {
         _ cursor: DeliveryCursor,
         namespaces: DeliveryNamespaces?,
         rooms: some Sequence<RoomID>,
+        devices: DeviceActivity = DeviceActivity(),
         upTo view: ReadView
     ) {
         bot = integration.account
@@ -110,6 +116,7 @@ package struct DeliveryScan: Sendable {
         }
         for room in cursor.roomPositions { ownPositions[room.roomID] = room.position }
         for room in Set(rooms).union(ownPositions.keys) { enqueue(room, at: .zero) }
+        record(devices)
     }
 
     /// The positions of single rooms to store in the cursor.
@@ -130,7 +137,9 @@ package struct DeliveryScan: Sendable {
         postponed = (rooms, senders, blocked)
         for (partition, queue) in queues {
             for (room, parked) in queue.parked
-            where !rooms.contains(room) && parked.sender.map(unchanged.contains) != true {
+            where !rooms.contains(room) && !keyOrder.holdsBack(room)
+                && parked.sender.map(unchanged.contains) != true
+            {
                 queues[partition]?.unpark(room)
             }
         }
@@ -143,6 +152,7 @@ package struct DeliveryScan: Sendable {
         scan.queues = [partition: PartitionQueue(position: backlog.start.position)]
         (scan.ownPositions, scan.postponed, scan.ends) = ([:], ([], [], []), [:])
         scan.onlySender = backlog.sender
+        scan.keyOrder = KeyOrder()
         if view.served.contains(partition) {
             scan.ends[partition] = min(backlog.end, .after(view.applied(partition)))
         }
@@ -174,7 +184,37 @@ package struct DeliveryScan: Sendable {
         for (room, position) in updates.rooms { enqueue(room, at: position) }
         ephemeral.typingRooms.formUnion(updates.typingRooms)
         ephemeral.receipts.merge(updates.receipts, uniquingKeysWith: min)
+        record(watch.takeDeviceActivity())
         return !updates.isIncomplete
+    }
+
+    /// Waits until this node has the to-device messages that were sent before the known events, if
+    /// the previous step has stopped at an encrypted event.
+    package mutating func awaitRoomKeys(from watch: DeliveryWatch, _ reading: ReadService) async {
+        guard keyOrder.needsBarrier else { return }
+        // A partition without a leader must not stop the rooms of other partitions.
+        _ = try? await reading.latest(in: keyOrder.partitions, .confirmedIfReachable)
+        (keyOrder.confirmedEnds, keyOrder.needsBarrier) = (ends, false)
+        record(watch.takeDeviceActivity())
+    }
+
+    private mutating func record(_ devices: DeviceActivity) {
+        keyOrder.record(devices)
+        staleKeyCounts.formUnion(devices.staleKeyCounts)
+        for inbox in devices.inboxes { enqueue(inbox, at: .zero) }
+    }
+
+    /// Resumes the rooms whose keys are neither unread nor `pending`.
+    private mutating func releaseRooms(pending: [DeliveryCursor.PendingEvent]) {
+        let pending = Set(pending.filter { $0.roomID.inboxOwner != nil })
+        let released = keyOrder.release { [queues, ends, ownPositions, map] message in
+            let (inbox, partition) = (message.roomID, map.partition(of: message.roomID))
+            guard let queue = queues[partition], ends[partition] != nil else { return false }
+            return pending.contains(message)
+                || queue.queued.contains(inbox)
+                    && message.position >= ownPositions[inbox] ?? queue.position
+        }
+        for room in released { queues[map.partition(of: room)]?.unpark(room) }
     }
 
     /// Whether `takeEphemeralEvents` has further rooms to read.
@@ -212,15 +252,18 @@ package struct DeliveryScan: Sendable {
     ///
     /// - Parameter skipsUnreadable: Whether to skip events that cannot be rendered, instead of
     ///   stopping before the first one.
+    /// - Parameter pending: The events that were read earlier and have not been accepted.
     package mutating func step(
         in view: ReadView,
         limit: Int,
         skipsUnreadable: Bool,
+        pending: [DeliveryCursor.PendingEvent] = [],
         wants: (DeliveredEvent) -> Bool
     ) throws -> DeliveryBatch {
         var batch = DeliveryBatch()
         var bytesLeft = Self.stepBytes
         rejectedCount = 0
+        releaseRooms(pending: pending)
         let hasExpired = try advance(in: view, work: Self.stepWork) { [bot] rows, position in
             guard batch.events.count < limit, bytesLeft > 0 else { return false }
             let event = batch.read(
@@ -238,6 +281,7 @@ package struct DeliveryScan: Sendable {
         }
         if hasExpired { batch.hasGap = true }
         batch.examinedCount += rejectedCount
+        releaseRooms(pending: pending + batch.events.map(\.location))
         return batch
     }
 
@@ -248,7 +292,7 @@ package struct DeliveryScan: Sendable {
     mutating func advance(
         in view: ReadView,
         work: Int,
-        _ consume: (RoomRows, StreamPosition) throws -> Bool
+        _ consume: (any DeliveryTimeline, StreamPosition) throws -> Bool
     ) throws -> Bool {
         var (workLeft, hasExpired, isStopped) = (work, false, false)
         for partition in view.store.withheld { ends[partition] = nil }
@@ -270,14 +314,19 @@ package struct DeliveryScan: Sendable {
                     limit = end
                     continue
                 }
-                let rows = try view.rows(of: room)
+                let rows = try view.deliveryTimeline(room)
                 var next = try rows.flatMap { try find(position, in: $0, view, &hasExpired) }
                 if let rows, next == position {
-                    if try filter?.selects(position, in: rows, view) == false
+                    let roomRows = rows as? RoomRows
+                    if try roomRows.flatMap({ try filter?.selects(position, in: $0, view) })
+                        == false
                         || onlySender != nil && rows.sender(at: position) != onlySender
                     {
                         rejectedCount += 1
                         if position > limit { ownPositions[room]? = position.next }
+                    } else if let roomRows, try !keyOrder.examine(position, in: roomRows) {
+                        isStopped = true
+                        break
                     } else if try postpones(bound, in: rows, queue: &queue, limit: &limit) {
                         continue
                     } else {
@@ -285,6 +334,7 @@ package struct DeliveryScan: Sendable {
                         if isStopped { break }
                         if position > limit { ownPositions[room] = position.next }
                     }
+                    keyOrder.forget(room)
                     next = position.next
                     queue.position = max(queue.position, min(position.next, limit))
                     turns += 1
@@ -327,14 +377,14 @@ package struct DeliveryScan: Sendable {
     ///   the decision needs another call, because each call looks ahead by only one event.
     private mutating func postpones(
         _ bound: RoomBound,
-        in rows: RoomRows,
+        in rows: any DeliveryTimeline,
         queue: inout PartitionQueue,
         limit: inout StreamPosition
     ) throws -> Bool {
         let room = bound.roomID
         guard canStorePosition(of: room) else { return false }
         var cause: UserID?
-        if !postponed.rooms.contains(room) {
+        if !postponed.rooms.contains(room), !keyOrder.holdsBack(room) {
             guard !postponed.senders.isEmpty, let first = try rows.sender(at: bound.position),
                 postponed.senders.contains(first)
             else { return false }
@@ -364,10 +414,13 @@ package struct DeliveryScan: Sendable {
     /// Returns the position of a room's first candidate event at or after `start`.
     private func find(
         _ start: StreamPosition,
-        in rows: RoomRows,
+        in timeline: any DeliveryTimeline,
         _ view: ReadView,
         _ hasExpired: inout Bool
     ) throws -> StreamPosition? {
+        guard let rows = timeline as? RoomRows else {
+            return try timeline.nextDeliverable(to: bot, from: start, isJoined: true)
+        }
         // An application service examines every event, as a member would.
         let isJoined = try filter != nil || rows.isJoined(bot, at: start)
         let next = try rows.nextDeliverable(to: bot, from: start, isJoined: isJoined)
@@ -377,7 +430,10 @@ package struct DeliveryScan: Sendable {
         {
             hasExpired = true
         }
-        return next
+        guard next != start, filter?.namespaces.ownsDevices != nil,
+            let index = try rows.reader.firstDeviceList(in: rows.room, from: start.index)
+        else { return next }
+        return min(next ?? .end, StreamPosition(deviceListAt: index))
     }
 }
 

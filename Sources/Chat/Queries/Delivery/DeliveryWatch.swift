@@ -26,6 +26,7 @@ package final class DeliveryWatch: Sendable {
         /// Whether `rooms` is complete.
         var isLoaded = false
         var updates = Updates()
+        var devices = DeviceActivity()
     }
 
     private let bot: UserID
@@ -56,6 +57,21 @@ package final class DeliveryWatch: Sendable {
                     if isWatched, state.updates.rooms[room] == nil {
                         state.updates.rooms[room] = position
                     }
+                    hasWork = true
+                case .deviceLists(let room, let index) where namespaces?.ownsDevices != nil:
+                    let position = StreamPosition(deviceListAt: index)
+                    state.updates.ends[map.partition(of: room)] = position.next
+                    state.updates.rooms[room] = state.updates.rooms[room] ?? position
+                    hasWork = true
+                case .toDevice(let user, let sender, let position) where ownsDevices(of: user):
+                    state.updates.ends[map.partition(of: user)] = position.next
+                    state.devices.recordMessage(from: sender, to: user, at: position)
+                    state.devices.partitions.insert(map.partition(of: user))
+                    hasWork = true
+                case .user(let user, .devices) where ownsDevices(of: user):
+                    state.devices.partitions.insert(map.partition(of: user))
+                case .keysClaimed(let user) where ownsDevices(of: user):
+                    state.devices.staleKeyCounts.insert(user)
                     hasWork = true
                 case .receipts(let room, let index, let readers)
                 where namespaces?.includesEphemeralEvents == true && !readers.isEmpty:
@@ -88,6 +104,12 @@ package final class DeliveryWatch: Sendable {
             state.isLoaded = true
             return state.rooms
         }
+    }
+
+    private func ownsDevices(of user: UserID) -> Bool { namespaces?.ownsDevices?(user) == true }
+
+    func takeDeviceActivity() -> DeviceActivity {
+        state.withLock { exchange(&$0.devices, with: DeviceActivity()) }
     }
 
     func take() -> Updates {

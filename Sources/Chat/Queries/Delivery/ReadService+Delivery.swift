@@ -68,6 +68,7 @@ extension ReadService {
                 cursor,
                 namespaces: watch.namespaces,
                 rooms: watch.finishLoading(rooms),
+                devices: try await view.deviceActivity(of: integration, cursor, watch.namespaces),
                 upTo: before
             ),
             historyID: restores.last?.historyID ?? 0
@@ -90,7 +91,9 @@ extension ReadService {
         let cursor = try view.deliveryCursor(of: integration, after: restores)
         var status = try view.status(of: bot, cursor)
         if isActive, cursor.pending.isEmpty, cursor.setAside.isEmpty { return status }
-        let rooms = try await view.candidateRooms(of: integration, cursor, namespaces)
+        let devices = try await view.deviceActivity(of: integration, cursor, namespaces)
+        let rooms =
+            try await view.candidateRooms(of: integration, cursor, namespaces) + devices.inboxes
         let partitions = Set(rooms.map { map.partition(of: $0) }).intersection(view.served)
         let current = try await latest(in: partitions, .confirmedIfReachable)
         var scan = DeliveryScan(
@@ -101,8 +104,12 @@ extension ReadService {
             upTo: current
         )
         _ = try scan.advance(in: current, work: 8 * DeliveryStatus.backlogMax) { rows, position in
-            let event = try rows.reader.event(at: position, in: rows.room)?.event
-            if let event, event.stateKey == nil, event.sender != bot { status.backlog += 1 }
+            if let rows = rows as? RoomRows {
+                let event = try rows.reader.event(at: position, in: rows.room)?.event
+                if let event, event.stateKey == nil, event.sender != bot { status.backlog += 1 }
+            } else {
+                status.backlog += 1
+            }
             return status.backlog < DeliveryStatus.backlogMax
         }
         return status
@@ -130,10 +137,14 @@ extension ReadView {
         of location: DeliveryCursor.PendingEvent
     ) throws -> (eventID: EventID, sender: UserID)? {
         guard !store.withheld.contains(store.map.partition(of: location.roomID)),
-            let rows = try rows(of: location.roomID),
-            let event = try rows.reader.event(at: location.position, in: rows.room)?.event
+            let rows = try deliveryTimeline(location.roomID),
+            let sender = try rows.sender(at: location.position)
         else { return nil }
-        return (event.eventID, event.sender)
+        guard let rows = rows as? RoomRows else {
+            return (DeliveredEvent.Kind.toDevice.label, sender)
+        }
+        let event = try rows.reader.event(at: location.position, in: rows.room)?.event
+        return (event?.eventID ?? DeliveredEvent.Kind.deviceList.label, sender)
     }
 
     /// Returns whether the delivery to a bot is failing or has events that are set aside.
@@ -187,7 +198,7 @@ extension ReadView {
     ) throws -> DeliveryBatch {
         var batch = DeliveryBatch()
         for location in pending {
-            guard let rows = try rows(of: location.roomID) else {
+            guard let rows = try deliveryTimeline(location.roomID) else {
                 batch.hasGap = true
                 continue
             }
@@ -204,7 +215,7 @@ extension ReadView {
     }
 
     /// Returns the rooms of the bot account or, for an application service, all rooms with events
-    /// after the cursor.
+    /// or device list changes after the cursor.
     fileprivate func candidateRooms(
         of integration: IntegrationRow,
         _ cursor: DeliveryCursor,
@@ -218,7 +229,10 @@ extension ReadView {
         for partition in served {
             let (rows, start) = (reader(partition), positions[partition] ?? .zero)
             for (id, room) in try rows.named(rows.keys.rooms, as: RoomID.self)
-            where try rows.head(room)?.lastPosition ?? .zero >= start {
+            where try rows.head(room)?.lastPosition ?? .zero >= start
+                || namespaces?.ownsDevices != nil
+                    && rows.firstDeviceList(in: room, from: start.index) != nil
+            {
                 rooms.append(id)
             }
             await Task.yield()

@@ -73,7 +73,7 @@ struct DeviceLists {
         departed[user, default: []].insert(roomID)
     }
 
-    private mutating func addAllMembers(in room: RoomRows) throws {
+    mutating func addAllMembers(in room: RoomRows) throws {
         try room.reader.states(of: room.room, type: "m.room.member") { member in
             let membership = Membership(ofContent: member.event.clear[...])
             if membership == .join || membership == .invite {

@@ -10,7 +10,7 @@ package struct DeliveryCursor: Row {
     package static let pendingEventsMax = 256
     package static let roomPositionsMax = 1_024
 
-    /// The location of an event.
+    /// The location of an event. For a to-device message, `roomID` holds the recipient's user ID.
     package struct PendingEvent: Hashable, Sendable {
         package var roomID: RoomID
         package var position: StreamPosition

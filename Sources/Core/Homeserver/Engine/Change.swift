@@ -19,6 +19,10 @@ package enum Change: Sendable, Hashable {
     case recipients(roomID: RoomID, index: LogIndex)
     case membership(userID: UserID, roomID: RoomID, membership: String)
     case user(userID: UserID, AccountPart)
+    /// A log entry stored to-device messages for a user, of which the last has this position.
+    case toDevice(userID: UserID, sender: UserID, position: StreamPosition)
+    /// One-time keys or fallback keys of the user's devices were claimed.
+    case keysClaimed(userID: UserID)
     /// The given number of to-device messages were dropped to make room for newer ones.
     case messagesDropped(Int)
     /// The existing tokens of these devices are invalid, because the devices logged out or logged
@@ -72,7 +76,7 @@ extension Change {
             .accessReplaced, .policy, .policiesReplaced:
             true
         case .room, .redaction, .receipts, .deviceLists, .recipients, .membership, .user,
-            .messagesDropped,
+            .messagesDropped, .toDevice, .keysClaimed,
             .groups, .linkedRoom,
             .tokensRevoked, .profile, .deactivated, .locked, .outbox, .delayedEvent, .integrations,
             .deliveryCursor, .keyBlock, .keysDestroyed, .media, .partitionReplaced:

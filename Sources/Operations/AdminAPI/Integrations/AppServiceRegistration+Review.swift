@@ -70,6 +70,11 @@ extension AppServiceRegistration {
             let more =
                 receivesEphemeral ? ", with typing notifications and receipts," : ""
             rights.append("Receives the events of its rooms\(more) at \(origin)")
+            if receivesDevices {
+                rights.append(
+                    "Receives the to-device messages of its sender and its exclusive users"
+                )
+            }
         }
         if !isRateLimited { rights.append("Has no rate limits when it acts as one of its users") }
         return rights

@@ -107,6 +107,7 @@ extension StateKeys {
     func deviceCounts(_ user: UserID, _ device: DeviceID) -> RowKey<DeviceCountsRow> {
         RowKey(key(.deviceCounts).text(user).last(device))
     }
+    var deviceCounts: RowPrefix<DeviceCountsRow> { RowPrefix(key(.deviceCounts)) }
     /// One-time keys are sorted by algorithm and then by upload order.
     func oneTimeKey(
         _ user: UserID,
@@ -166,6 +167,22 @@ extension StateReader {
 
     package func deviceCounts(_ user: UserID, _ device: DeviceID) throws -> DeviceCountsRow {
         try self[keys.deviceCounts(user, device)] ?? DeviceCountsRow()
+    }
+
+    /// Returns the counts of the matching users' devices that have ever had keys or messages.
+    package func deviceCounts(
+        ofUsers matches: (UserID) -> Bool
+    ) throws -> [(UserID, DeviceID, DeviceCountsRow)] {
+        var found: [(UserID, DeviceID, DeviceCountsRow)] = []
+        try scan(keys.deviceCounts) { key, value in
+            if let user = key.text().map({ UserID(trusted: $0) }), matches(user),
+                let device = key.last(as: DeviceID.self)
+            {
+                found.append((user, device, try DeviceCountsRow(Array(value))))
+            }
+            return true
+        }
+        return found
     }
 
     /// Returns the one-time key that the next claim receives.

@@ -108,6 +108,17 @@ extension StateKeys {
 }
 
 extension StateReader {
+    /// Returns the index of a room's first device list change at or after `start`.
+    package func firstDeviceList(in room: RoomRow, from start: LogIndex) throws -> LogIndex? {
+        var found: UInt64?
+        let lower = keys.deviceListLog(room.number, from: start)
+        try scan(keys.deviceListLog(room.number), from: lower) { key, _ in
+            found = key.u64()
+            return false
+        }
+        return found.map { LogIndex($0) }
+    }
+
     /// Returns the members whose devices changed after `index`, up to and including `last`.
     package func deviceLists(
         in room: RoomRow,

@@ -69,5 +69,6 @@ package struct KeysClaimed: FactPayload {
             )
         }
         rows.notify(.user(userID: userID, .deviceCounts))
+        rows.notify(.keysClaimed(userID: userID))
     }
 }

@@ -29,7 +29,7 @@ package struct ToDeviceRow: Row {
 
 extension StateKeys {
     /// Messages are sorted in order of arrival.
-    func toDevice(
+    package func toDevice(
         _ user: UserID,
         _ device: DeviceID,
         _ position: StreamPosition
@@ -52,9 +52,11 @@ extension StateReader {
     package func toDevice(
         _ user: UserID,
         _ device: DeviceID,
+        from start: StreamPosition? = nil,
         _ body: (_ position: StreamPosition, _ row: ToDeviceRow) throws -> Bool
     ) throws {
-        try rows(keys.toDevice(user, device)) { key, row in
+        let lower = start.map { keys.toDevice(user, device, $0) }
+        try rows(keys.toDevice(user, device), from: lower) { key, row in
             guard let raw = key.u64() else { return false }
             return try body(StreamPosition(raw), row)
         }

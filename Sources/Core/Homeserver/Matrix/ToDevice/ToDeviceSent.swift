@@ -125,6 +125,8 @@ package struct ToDeviceSent: FactPayload {
             }
         }
         rows.notify(.user(userID: userID, .deviceCounts))
+        let last = StreamPosition(place.index, deliveries.indices.last ?? 0)
+        rows.notify(.toDevice(userID: userID, sender: sender, position: last))
     }
 }
 
