@@ -22,7 +22,7 @@ package struct Branding: Sendable {
     init(_ configuration: Configuration) {
         let (server, branding) = (configuration.server, configuration.branding)
         // A reverse proxy may serve the pages below a path.
-        let base = (server.publicBaseURL ?? "").drop { $0 != ":" }.dropFirst(3).drop { $0 != "/" }
+        let base = server.publicURL?.basePath ?? ""
         name = branding.name ?? server.name
         logo = branding.logo.map { Logo(bytes: $0.bytes, mediaType: $0.mediaType) } ?? .warbler
         logoPath = "\(base)/_matrix/client/unstable/warbler/logo?v=\(logo.version)"

@@ -6,17 +6,15 @@ import Queries
 /// The URLs of the OAuth endpoints. They are all below `/_matrix/client`, which every reverse proxy
 /// already forwards.
 package struct OAuthAddresses: Sendable {
-    /// The web origin: scheme, host and port.
-    package let origin: String
     package let issuer: String
 
     /// - Parameter base: The value of `server.public_base_url`.
     init(base: String) {
-        let host = base.drop { $0 != ":" }.dropFirst(3).prefix { $0 != "/" }
-        origin = "\(base.prefix { $0 != ":" })://\(host)".lowercased()
         issuer = base + "/_matrix/client/unstable/warbler/"
     }
 
+    /// The web origin, as browsers send it.
+    package var origin: String { NetworkURL(issuer)?.origin ?? issuer }
     package var isSecure: Bool { issuer.hasPrefix("https:") }
     package subscript(_ endpoint: String) -> JSONValue { .string(issuer + endpoint) }
 }
@@ -64,12 +62,16 @@ package struct MCPAddresses: Sendable {
     package let resource: String
     /// The URL of the protected resource metadata (RFC 9728).
     package let metadata: String
+
+    /// Returns whether a resource indicator names the endpoint, with or without a default port.
+    package func isResource(_ text: String?) -> Bool { NetworkURL(base: text)?.text == resource }
 }
 
 extension GatewaySettings {
     /// The MCP URLs, or nil if MCP or OAuth is turned off.
     package var mcp: MCPAddresses? {
-        guard isMCPEnabled, isOAuthAdvertised, let base = publicBaseURL else { return nil }
+        guard isMCPEnabled, isOAuthAdvertised, let base = NetworkURL(base: publicBaseURL)?.base
+        else { return nil }
         return MCPAddresses(
             resource: base + MCPAddresses.path,
             metadata: base + MCPAddresses.metadataPath

@@ -8,7 +8,7 @@ import Queries
 struct PusherConfiguration: Sendable {
     let app: String
     let pushKey: String
-    let url: EgressURL
+    let url: NetworkURL
     /// The client's `data` without the URL, which is passed to the gateway with each notification.
     let data: JSONValue
     /// Whether the client requested only IDs, regardless of the server's setting.
@@ -20,7 +20,7 @@ struct PusherConfiguration: Sendable {
     init?(_ content: JSONValue) {
         guard content["kind"]?.string == "http", let app = content["app_id"]?.string,
             let pushKey = content["pushkey"]?.string, var data = content["data"],
-            let url = data["url"]?.string.flatMap({ EgressURL($0) })
+            let url = data["url"]?.string.flatMap({ NetworkURL($0) })
         else { return nil }
         self.app = app
         self.pushKey = pushKey

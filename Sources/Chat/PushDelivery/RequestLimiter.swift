@@ -1,13 +1,14 @@
 import Egress
 import Homeserver
 import MatrixModel
+import Primitives
 
 /// The next request of a pusher that has something to send.
 struct PushRequest {
     let user: UserID
     let id: PusherID
     let serial: UInt64
-    let url: EgressURL
+    let url: NetworkURL
 
     fileprivate var scopes: [RequestLimiter.Scope] { [.user(user), .gateway(url)] }
 }
@@ -19,7 +20,7 @@ struct RequestLimiter {
         /// A request outlives a pusher that is replaced, so the limit on pushers is not enough.
         case user(UserID)
         /// Without this limit, a message in a large room would open a connection for every phone.
-        case gateway(EgressURL)
+        case gateway(NetworkURL)
 
         var requestsMax: Int {
             switch self {

@@ -9,9 +9,21 @@ package enum HostAndPort {
         return parseWithPort(isBare ? "[\(text)]:1" : "\(text):1").map { ($0.host, nil) }
     }
 
+    /// Parses the `host[:port]` of a URL, in which exactly the IPv6 addresses are in brackets.
+    package static func parse(authority text: String) -> (host: String, port: UInt16?)? {
+        guard let (host, port) = parse(text), isWellFormed(host), text.hasPrefix(bracketed(host))
+        else { return nil }
+        return (host, port)
+    }
+
+    /// Returns a host as a URL contains it, with brackets around an IPv6 address.
+    package static func bracketed(_ host: String) -> String {
+        host.contains(":") ? "[\(host)]" : host
+    }
+
     /// Parses `host:port`. An IPv6 address must be in brackets.
     package static func parseWithPort(_ text: String) -> (host: String, port: UInt16)? {
-        guard let colon = text.lastIndex(of: ":"),
+        guard let colon = text.lastIndex(of: ":"), !text[colon...].contains("+"),
             let port = UInt16(text[text.index(after: colon)...])
         else { return nil }
         var host = text[..<colon]

@@ -3,6 +3,7 @@ package import GatewayCore
 package import HTTPService
 import Homeserver
 import MatrixModel
+import Primitives
 import Synchronization
 
 /// The website of a web client that this node serves: its files and a generated `config.json`.
@@ -42,7 +43,7 @@ package final class WebClientSite: Sendable {
     /// - SeeAlso: <https://github.com/element-hq/element-web/blob/develop/docs/config.md>
     private static func config(_ settings: GatewaySettings, _ branding: Branding) -> JSONValue {
         let base = settings.publicBaseURL ?? ""
-        let logo = (WebOrigin(url: base)?.description ?? "") + branding.logoPath
+        let logo = (NetworkURL(base)?.origin ?? "") + branding.logoPath
         let hasGroupCalls = JSONValue.bool(settings.calls.livekitServiceURL != nil)
         let server: JSONValue = [
             "base_url": .string(base), "server_name": .string(settings.serverName),

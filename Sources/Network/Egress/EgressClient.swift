@@ -96,7 +96,7 @@ package final class EgressClient: Sendable {
     }
 
     /// Posts a JSON body that is safe to send twice. `done` is called once and must not block.
-    package func post(_ body: [UInt8], to url: EgressURL, _ done: @escaping Done) {
+    package func post(_ body: [UInt8], to url: NetworkURL, _ done: @escaping Done) {
         var request = EgressRequest(.post(body, type: "application/json"), url)
         request.reusesConnection = true
         call(request, done)
@@ -151,7 +151,7 @@ package final class EgressClient: Sendable {
         Int64(request.timeoutMilliseconds ?? settings.timeoutMilliseconds)
     }
 
-    private func tunnelsToAddress(_ url: EgressURL) -> Bool {
+    private func tunnelsToAddress(_ url: NetworkURL) -> Bool {
         IPAddress(url.host) != nil && settings.policy.proxy(for: url.host) != nil
     }
 
@@ -164,7 +164,7 @@ package final class EgressClient: Sendable {
                 authority: url.authority,
                 address: address,
                 port: port,
-                proxyTarget: target.map { "\(EgressURL.bracketed($0)):\(url.port)" }
+                proxyTarget: target.map { "\(HostAndPort.bracketed($0)):\(url.port)" }
             )
         }
         let found = addresses(of: url.host)
@@ -225,7 +225,7 @@ package final class EgressClient: Sendable {
 
     /// A public address requires TLS and either port 443 or an unprivileged port, unless the
     /// settings allow plain HTTP on port 80.
-    private func permitsPublicAddress(_ url: EgressURL) -> Bool {
+    private func permitsPublicAddress(_ url: NetworkURL) -> Bool {
         url.isSecure
             ? url.port == 443 || url.port >= 1_024
             : url.port == 80 && settings.allowsPublicPlainHTTP

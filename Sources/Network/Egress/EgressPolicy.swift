@@ -72,7 +72,7 @@ extension EgressPolicy {
             credentials.split(separator: ":", maxSplits: 1, omittingEmptySubsequences: false)
                 .map { PercentEncoding.encode(String($0)) }.joined(separator: ":") + "@"
         }
-        let url = "http://\(user ?? "")\(EgressURL.bracketed(proxy.host)):\(proxy.port)"
+        let url = "http://\(user ?? "")\(HostAndPort.bracketed(proxy.host)):\(proxy.port)"
         let direct = policy.directHosts.joined(separator: ",")
         return ["http_proxy=\(url)", "https_proxy=\(url)", "no_proxy=\(direct)"]
     }
@@ -90,7 +90,7 @@ extension EgressPolicy {
             credentials = percentDecoded(rest[..<at])
             rest = rest[rest.index(after: at)...]
         }
-        guard let url = EgressURL("http://\(rest)"), url.path == "/" else { return policy }
+        guard let url = NetworkURL("http://\(rest)"), url.path == "/" else { return policy }
         policy.proxy = Proxy(host: url.host, port: url.port, credentials: credentials)
         policy.directHosts = ["localhost", "127.0.0.1", "::1"]
         for entry in variable("no_proxy").split(whereSeparator: { $0 == "," || $0 == " " }) {

@@ -1,3 +1,5 @@
+package import Primitives
+
 /// An outbound HTTP request.
 package struct EgressRequest: Sendable {
     /// The request method and, for POST and PUT, the body and its content type.
@@ -7,7 +9,7 @@ package struct EgressRequest: Sendable {
         case put([UInt8], type: String)
     }
 
-    package let url: EgressURL
+    package let url: NetworkURL
     package let method: Method
     package var headers: [(name: String, value: String)] = []
     /// Whether private addresses and plain HTTP are allowed. Set this only for a host that the
@@ -31,7 +33,7 @@ package struct EgressRequest: Sendable {
     /// server.
     package var whenSent: (@Sendable () -> Void)?
 
-    package init(_ method: Method, _ url: EgressURL) {
+    package init(_ method: Method, _ url: NetworkURL) {
         self.method = method
         self.url = url
     }

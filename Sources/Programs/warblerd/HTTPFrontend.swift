@@ -99,13 +99,13 @@ final class HTTPFrontend: Sendable {
         serving client: WebClientSite?
     ) -> HTTPSettings {
         var settings = HTTPSettings(configuration)
-        guard let client, let origin = configuration.webClient.servedOrigin else { return settings }
+        guard let client, let origin = configuration.webClient.servedURL else { return settings }
         var router = Router<HTTPRoute>()
         let route = HTTPRoute(bodyBytesMax: 0) { request, responder in
             client.serve(request.parameters["webClientFile"] ?? "", to: request, responder)
         }
         router.add(.get, "/{webClientFile...}", for: .discover, route)
-        settings.virtualHost = (origin.host, router)
+        settings.virtualHost = (origin.domain, router)
         return settings
     }
 
@@ -115,15 +115,15 @@ final class HTTPFrontend: Sendable {
         _ logger: Logger
     ) -> HTTPServer? {
         guard let port = configuration.network.httpRedirectPort,
-            let origin = WebOrigin(url: configuration.server.publicBaseURL)
+            let origin = configuration.server.publicURL
         else { return nil }
-        let client = configuration.webClient.servedOrigin ?? origin
+        let client = configuration.webClient.servedURL ?? origin
         var router = Router<HTTPRoute>()
         let redirect = HTTPRoute(bodyBytesMax: 0) { request, responder in
             // The `Host` header only selects one of the configured origins.
-            let target = request.isAddressed(to: client.host) ? client : origin
+            let target = request.isAddressed(to: client.domain) ? client : origin
             let query = String(decoding: request.queryBytes, as: UTF8.self)
-            let location = "\(target)\(request.path)\(query.isEmpty ? "" : "?")\(query)"
+            let location = "\(target.origin)\(request.path)\(query.isEmpty ? "" : "?")\(query)"
             responder.respond(
                 HTTPResponse(status: 301, headers: [HTTPHeader("Location", location)])
             )

@@ -92,7 +92,7 @@ final class Service: Sendable {
             version: BuildInfo.version,
             logger: logger
         )
-        alerts = try AlertService(configuration, EgressPolicy(configuration.outbound), logger)
+        alerts = AlertService(configuration, EgressPolicy(configuration.outbound), logger)
     }
 
     /// Runs the node, and returns after it has been stopped.

@@ -25,7 +25,8 @@ extension ConfigurationSchema {
                 The HTTP or HTTPS URL that receives a JSON POST request when an alert fires or
                 resolves. It may have a private address. The webhook works without a quorum. With
                 null, no requests are sent.
-                """
+                """,
+                check: checkURL
             ),
             .secret(
                 "alerts.heartbeat_url",
@@ -35,7 +36,8 @@ extension ConfigurationSchema {
                 One node sends a GET request every minute while the cluster has a quorum. The URL
                 may have a private address, and the outbound settings apply. With null, no requests
                 are sent.
-                """
+                """,
+                check: checkURL
             ),
             .texts(
                 "alerts.email_addresses",

@@ -67,7 +67,8 @@ extension ConfigurationSchema {
                 The host name or IP address of a syslog receiver, such as a SIEM system. The
                 server sends every audit entry to the receiver over TLS (RFC 5425), including user
                 names and IP addresses. With null, entries are not forwarded.
-                """
+                """,
+                check: checkHost
             ),
             .integer(
                 "audit.syslog_port",

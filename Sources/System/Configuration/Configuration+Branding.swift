@@ -1,3 +1,5 @@
+import Primitives
+
 extension Configuration {
     /// The organisation's name and logo, which all web pages show.
     package struct Branding: Sendable, Equatable {
@@ -80,7 +82,7 @@ private func checkOrganisationName(_ text: String) throws(SettingProblem) {
 private func checkSupportContact(_ text: String) throws(SettingProblem) {
     let isAddress = text.split(separator: "@").count == 2 && !text.contains { ":/?".contains($0) }
     guard text.utf8.count <= 255, text.utf8.allSatisfy({ (0x21...0x7E).contains($0) }),
-        isAddress || text.hasPrefix("https://") && text != "https://"
+        isAddress || NetworkURL(String(text.prefix { $0 != "#" }))?.isSecure == true
     else {
         throw SettingProblem(
             message: "must be an email address or an https:// URL of at most 255 ASCII characters"

@@ -1,4 +1,4 @@
-import Primitives
+package import Primitives
 
 /// The email settings, with their schema and validation.
 extension Configuration {
@@ -15,32 +15,12 @@ extension Configuration {
         /// Whether the node sends email.
         package var isEnabled: Bool { smtpURL != nil }
         /// The parsed form of `smtpURL`.
-        package var server: SMTPServer? { smtpURL.flatMap { SMTPServer($0) } }
+        package var server: NetworkURL? { smtpURL.flatMap { NetworkURL($0, scheme: .smtp) } }
 
         /// Whether the server is a relay on this machine, to which the node connects without TLS.
         package var isLocalRelay: Bool {
             guard let server, username == nil, authorityFile == nil else { return false }
-            return !server.hasImplicitTLS && IPAddress.isLoopback(host: server.host)
-        }
-    }
-
-    /// The address of an SMTP server: `smtp://HOST[:PORT]` or `smtps://HOST[:PORT]`.
-    package struct SMTPServer: Sendable {
-        package let host: String
-        package let port: UInt16
-        /// Whether the connection starts with a TLS handshake instead of STARTTLS.
-        package let hasImplicitTLS: Bool
-
-        fileprivate init?(_ url: String) {
-            hasImplicitTLS = url.hasPrefix("smtps://")
-            guard hasImplicitTLS || url.hasPrefix("smtp://") else { return nil }
-            let rest = url.drop { $0 != ":" }.dropFirst(3)
-            guard
-                let address = HostAndPort.parse(String(rest.last == "/" ? rest.dropLast() : rest)),
-                HostAndPort.isWellFormed(address.host)
-            else { return nil }
-            host = address.host
-            port = address.port ?? (hasImplicitTLS ? 465 : 587)
+            return !server.isSecure && IPAddress.isLoopback(host: server.host)
         }
     }
 }
@@ -64,7 +44,7 @@ extension ConfigurationSchema {
                 `server.public_base_url`. With null, no email is sent.
                 """
             ) { text throws(SettingProblem) in
-                guard Configuration.SMTPServer(text) == nil else { return }
+                guard NetworkURL(text, scheme: .smtp) == nil else { return }
                 // The message omits the value, which may contain a password.
                 throw SettingProblem(
                     message: "must have the form smtp://HOST[:PORT] or smtps://HOST[:PORT]. Put "

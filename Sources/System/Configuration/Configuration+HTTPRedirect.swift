@@ -1,3 +1,5 @@
+import Primitives
+
 extension ConfigurationSchema {
     static let httpRedirectPort = Setting<Configuration>.optionalInteger(
         "network.http_redirect_port",
@@ -23,7 +25,7 @@ extension ConfigurationSchema {
 extension ConfigurationLoader {
     mutating func checkHTTPRedirect() {
         guard configuration.network.httpRedirectPort != nil,
-            WebOrigin(url: configuration.server.publicBaseURL)?.isSecure != true
+            configuration.server.publicURL?.isSecure != true
                 || !configuration.listen.contains(where: \.usesTLS)
         else { return }
         addError(

@@ -1,3 +1,5 @@
+package import Primitives
+
 /// The LDAP settings, with their schema and validation.
 extension Configuration {
     /// The settings for LDAP authentication.
@@ -224,7 +226,7 @@ extension Configuration.LDAP {
     var problems: [(key: String, message: String)] {
         guard !addresses.isEmpty else { return [] }
         var problems: [(key: String, message: String)] = []
-        for address in addresses where Address(address) == nil {
+        for address in addresses where NetworkURL(address, scheme: .ldap) == nil {
             problems.append(
                 (
                     "uris",
@@ -232,7 +234,9 @@ extension Configuration.LDAP {
                 )
             )
         }
-        if withoutTLS, !servers.allSatisfy(\.isLoopback) {
+        if withoutTLS,
+            !servers.allSatisfy({ !$0.isSecure && ["127.0.0.1", "::1"].contains($0.host) })
+        {
             problems.append(
                 (
                     "allow_plaintext",
@@ -266,37 +270,5 @@ extension Configuration.LDAP {
     }
 
     /// The parsed addresses of the LDAP servers.
-    package var servers: [Address] { addresses.compactMap { Address($0) } }
-
-    /// An LDAP server address: `ldaps://HOST:PORT` or `ldap://HOST:PORT`. An IPv6 host is enclosed
-    /// in brackets.
-    package struct Address: Sendable, Equatable {
-        package let host: String
-        package let port: UInt16
-        /// Whether the connection uses implicit TLS (`ldaps`).
-        package let isTLS: Bool
-
-        package init?(_ text: String) {
-            isTLS = text.hasPrefix("ldaps://")
-            guard isTLS || text.hasPrefix("ldap://") else { return nil }
-            var rest = text.dropFirst(isTLS ? 8 : 7)
-            if rest.last == "/" { rest.removeLast() }
-            if rest.first == "[", let end = rest.firstIndex(of: "]") {
-                host = String(rest[..<end].dropFirst())
-                rest = rest[end...].dropFirst()
-            } else {
-                host = String(rest.prefix { $0 != ":" })
-                rest = rest.dropFirst(host.count)
-            }
-            let isName = host.utf8.allSatisfy {
-                $0 > 0x20 && $0 < 0x7F && !"/?#@%,;[]\"\\".utf8.contains($0)
-            }
-            let port = rest.isEmpty ? (isTLS ? 636 : 389) : UInt16(rest.dropFirst())
-            guard isName, !host.isEmpty, rest.isEmpty || rest.first == ":", let port, port > 0
-            else { return nil }
-            self.port = port
-        }
-
-        var isLoopback: Bool { !isTLS && ["127.0.0.1", "::1"].contains(host) }
-    }
+    package var servers: [NetworkURL] { addresses.compactMap { NetworkURL($0, scheme: .ldap) } }
 }

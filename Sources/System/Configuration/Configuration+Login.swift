@@ -1,3 +1,5 @@
+import Primitives
+
 /// The login policy, with its schema and validation.
 extension Configuration {
     /// The settings that restrict how users and clients log in.
@@ -111,6 +113,12 @@ extension ConfigurationLoader {
                 )
             }
         }
+        // The origin of a redirect URI never contains a default port.
+        for list in [\Configuration.Login.allowedRedirects, \.allowedAgentRedirects] {
+            configuration.login[keyPath: list] = login[keyPath: list].map {
+                NetworkURL($0)?.origin ?? $0
+            }
+        }
         if login.allowedRedirects.isEmpty, !login.allowedAgentRedirects.isEmpty {
             addError(
                 whereSet("login.allowed_agent_redirects"),
@@ -121,14 +129,14 @@ extension ConfigurationLoader {
     }
 
     private static func isRedirectOrigin(_ text: String) -> Bool {
-        func isName(_ name: Substring, orContains others: String) -> Bool {
-            !name.isEmpty
-                && name.allSatisfy {
-                    $0.isASCII && ($0.isLowercase || $0.isNumber) || others.contains($0)
-                }
+        guard text == text.lowercased() else { return false }
+        if let url = NetworkURL(text), url.isSecure {
+            return url.path == "/" && !text.hasSuffix("/")
         }
-        if text.hasPrefix("https://") { return isName(text.dropFirst(8), orContains: ".-:") }
         if text.hasPrefix("http:") || text == "https:" { return text == "http://localhost" }
-        return text.hasSuffix(":") && isName(text.dropLast(), orContains: ".-+")
+        return text.hasSuffix(":") && text.first?.isLetter == true
+            && text.dropLast().allSatisfy {
+                $0.isASCII && ($0.isLetter || $0.isNumber) || ".-+".contains($0)
+            }
     }
 }

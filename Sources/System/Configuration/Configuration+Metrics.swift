@@ -5,16 +5,10 @@ extension Configuration.Metrics {
     package var listener: (address: String, port: Int)? { listen.flatMap(Self.parse) }
 
     fileprivate static func parse(_ text: String) -> (address: String, port: Int)? {
-        guard let colon = text.lastIndex(of: ":"),
-            let port = UInt16(text[text.index(after: colon)...]), port != 0
-        else { return nil }
-        var host = text[..<colon]
-        if host.hasPrefix("["), host.hasSuffix("]") {
-            host = host.dropFirst().dropLast()
-        } else if host.contains(":") {
+        guard let (host, port) = HostAndPort.parseWithPort(text), IPAddress(host) != nil else {
             return nil
         }
-        return IPAddress(host) == nil ? nil : (String(host), Int(port))
+        return (host, Int(port))
     }
 }
 

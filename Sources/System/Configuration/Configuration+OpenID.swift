@@ -1,3 +1,5 @@
+import Primitives
+
 /// The settings of OpenID Connect identity providers, with their schema and validation.
 extension Configuration {
     /// The settings of one OpenID Connect identity provider.
@@ -231,17 +233,10 @@ extension ConfigurationSchema {
 
     /// Validates the issuer URL. An attacker who can impersonate the issuer can log in as any user.
     private static func checkIssuer(_ text: String) throws(SettingProblem) {
-        let host = text.drop { $0 != ":" }.dropFirst(3).prefix { $0 != "/" }
-        let isPlain =
-            text.utf8.allSatisfy { $0 > 0x20 && $0 < 0x7F } && !text.contains("?")
-            && !text.contains("#") && !host.contains("@")
-        guard isPlain, !host.isEmpty, text.hasPrefix("https://") || text.hasPrefix("http://") else {
+        guard let url = NetworkURL(base: text) else {
             throw SettingProblem(message: "must be a URL such as https://login.example.org")
         }
-        let isLoopback = ["localhost", "127.0.0.1", "[::1]"].contains { name in
-            host == name || host.hasPrefix(name + ":")
-        }
-        guard text.hasPrefix("https://") || isLoopback else {
+        guard url.isSecureOrLoopback else {
             throw SettingProblem(
                 message:
                     "must begin with https://, because without TLS a network attacker could log in as any user"

@@ -14,24 +14,8 @@ extension Configuration {
         package var proxyAddress: (host: String, port: Int)? { proxy.flatMap(Self.parse) }
 
         fileprivate static func parse(_ url: String) -> (host: String, port: Int)? {
-            guard url.hasPrefix("http://") else { return nil }
-            let rest = url.dropFirst("http://".count)
-            guard
-                let address = HostAndPort.parse(String(rest.last == "/" ? rest.dropLast() : rest)),
-                isHost(address.host)
-            else { return nil }
-            return (address.host, Int(address.port ?? 80))
-        }
-
-        fileprivate static func isHost(_ text: String) -> Bool {
-            IPAddress(text) != nil
-                || text.split(separator: ".", omittingEmptySubsequences: false).allSatisfy {
-                    !$0.isEmpty && $0.allSatisfy(isHostCharacter)
-                }
-        }
-
-        private static func isHostCharacter(_ character: Character) -> Bool {
-            character.isASCII && (character.isLetter || character.isNumber || character == "-")
+            guard let url = NetworkURL(url), !url.isSecure, url.path == "/" else { return nil }
+            return (url.host, url.port)
         }
     }
 }
@@ -95,7 +79,7 @@ extension ConfigurationLoader {
         for (key, patterns) in lists {
             for pattern in patterns {
                 let host = pattern.hasPrefix("*.") ? String(pattern.dropFirst(2)) : pattern
-                guard !Configuration.Outbound.isHost(host) else { continue }
+                guard !HostAndPort.isWellFormed(host) else { continue }
                 addError(
                     whereSet(key),
                     "`\(key)` contains \"\(pattern)\", which is not a host. Use a name, an IP "

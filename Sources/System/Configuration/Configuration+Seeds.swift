@@ -6,7 +6,10 @@ extension Configuration.Cluster {
 
     /// Parses an entry of `cluster.seeds`, or returns nil if it is invalid.
     package static func address(ofSeed text: String) -> (host: String, port: UInt16)? {
-        HostAndPort.parse(text).map { ($0.host, $0.port ?? defaultPort) }
+        guard let (host, port) = HostAndPort.parse(text), HostAndPort.isWellFormed(host) else {
+            return nil
+        }
+        return (host, port ?? defaultPort)
     }
 
     /// The minimum length of the join secret in bytes. A machine that impersonates a seed receives a

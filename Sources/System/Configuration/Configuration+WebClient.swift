@@ -1,4 +1,4 @@
-import Primitives
+package import Primitives
 
 extension Configuration {
     /// The organisation's Matrix client for browsers.
@@ -8,19 +8,22 @@ extension Configuration {
         /// The files that this node serves, or nil if the client is hosted elsewhere.
         package var directory: String?
 
-        /// The origin at which this node serves the client, if it does.
-        package var servedOrigin: WebOrigin? { directory == nil ? nil : WebOrigin(url: url) }
+        /// The URL at which this node serves the client, if it does.
+        package var servedURL: NetworkURL? { directory == nil ? nil : NetworkURL(base: url) }
 
         /// Returns whether a URI has the same origin as the client.
         package func owns(uri: String) -> Bool {
-            WebOrigin(url: url).map { $0 == WebOrigin(url: uri) } ?? false
+            guard let own = NetworkURL(base: url), let other = NetworkURL(uri) else { return false }
+            return (own.isSecure, own.domain, own.port) == (
+                other.isSecure, other.domain, other.port
+            )
         }
     }
 
     /// The hosts for which the TLS certificate must be valid, beginning with the public URL's.
     package var certificateHosts: [String] {
-        [WebOrigin(url: server.publicBaseURL), webClient.servedOrigin].compactMap { $0 }
-            .filter(\.isSecure).map(\.host)
+        [server.publicURL, webClient.servedURL].compactMap { $0 }
+            .filter(\.isSecure).map(\.domain)
     }
 }
 
@@ -53,9 +56,8 @@ extension ConfigurationSchema {
 }
 
 private func checkClientURL(_ url: String) throws(SettingProblem) {
-    guard let origin = WebOrigin(url: url), url.utf8.count <= 255, !url.hasSuffix("/"),
-        url.utf8.allSatisfy({ (0x21...0x7E).contains($0) && !"?#".utf8.contains($0) }),
-        origin.isSecure || origin.host == "app.localhost" || IPAddress.isLoopback(host: origin.host)
+    guard let parsed = NetworkURL(base: url), url.utf8.count <= 255, !url.hasSuffix("/"),
+        parsed.isSecureOrLoopback || parsed.host == "app.localhost"
     else {
         throw SettingProblem(
             message: "must be an https:// URL without a query or a trailing slash. Only localhost "
@@ -67,11 +69,10 @@ private func checkClientURL(_ url: String) throws(SettingProblem) {
 extension ConfigurationLoader {
     /// Checks that the client's scripts cannot act as the login pages or the console.
     mutating func checkWebClient() {
-        let (client, base) = (configuration.webClient, configuration.server.publicBaseURL)
-        let server = WebOrigin(url: base)
+        let (client, server) = (configuration.webClient, configuration.server.publicURL)
         // Requests are routed by host name, so another port does not separate a served client.
         if let server,
-            client.owns(uri: server.description) || client.servedOrigin?.host == server.host
+            client.owns(uri: server.origin) || client.servedURL?.domain == server.domain
         {
             addError(
                 whereSet("web_client.url"),
@@ -79,7 +80,7 @@ extension ConfigurationLoader {
                     + "a flaw in the client could then control the console. Use another host name."
             )
         } else if client.directory != nil,
-            server == nil || client.url?.split(separator: "/").count != 2
+            server == nil || client.servedURL?.path != "/"
         {
             addError(
                 whereSet("web_client.directory"),

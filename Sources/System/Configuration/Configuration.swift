@@ -50,6 +50,8 @@ package struct Configuration: Sendable, Equatable {
         package var name = "localhost"
         /// The URL that is advertised to clients, without a trailing slash.
         package var publicBaseURL: String?
+        /// The parsed form of `publicBaseURL`.
+        package var publicURL: NetworkURL? { NetworkURL(base: publicBaseURL) }
         package var defaultRoomVersion = RoomVersion.v11
         package var registration = Registration.closed
         /// Present when `registration` is `.token`.

@@ -25,7 +25,8 @@ extension ConfigurationSchema {
             The host name or IP address of a syslog receiver. The node then sends its log and its
             access log to the receiver over TLS (RFC 5425) instead of writing them locally. With
             null, syslog is not used. For the audit log, see `audit.syslog_host`.
-            """
+            """,
+            check: checkHost
         ),
         .integer(
             "logging.syslog_port",

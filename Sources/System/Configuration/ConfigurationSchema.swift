@@ -462,7 +462,8 @@ package enum ConfigurationSchema {
                 clients behind NAT or firewalls. A TURN server also requires the shared secret.
                 With an empty list, clients are offered no TURN server.
                 Example: ["turn:turn.example.org:3478?transport=udp"]
-                """
+                """,
+                check: checkTURNURI
             ),
             .secret(
                 "calls.turn_shared_secret",
@@ -546,49 +547,4 @@ package enum ConfigurationSchema {
             )
         ]
     )
-}
-
-/// Validates a server name: a DNS name, an IPv4 address or a bracketed IPv6 address, with an
-/// optional port. The limit of 230 bytes leaves room for a user ID within 255 bytes.
-private func checkServerName(_ name: String) throws(SettingProblem) {
-    let problem = SettingProblem(
-        message: "must be a host name such as example.org, with an optional port, not \"\(name)\""
-    )
-    guard name.utf8.count <= 230 else {
-        throw SettingProblem(message: "must not be longer than 230 bytes")
-    }
-    var host = Substring(name)
-    let portStart: Substring.Index?
-    if host.hasPrefix("[") {
-        guard let close = host.firstIndex(of: "]") else { throw problem }
-        guard IPAddress(host: String(host[...close])) != nil else { throw problem }
-        portStart = host.index(after: close)
-        host = host[..<close]
-    } else {
-        portStart = host.firstIndex(of: ":")
-        let labels = host[..<(portStart ?? host.endIndex)]
-        let allowed = labels.utf8.allSatisfy {
-            switch $0 {
-            case UInt8(ascii: "a")...UInt8(ascii: "z"), UInt8(ascii: "A")...UInt8(ascii: "Z"),
-                UInt8(ascii: "0")...UInt8(ascii: "9"), UInt8(ascii: "."), UInt8(ascii: "-"):
-                true
-            default: false
-            }
-        }
-        guard allowed, !labels.isEmpty else { throw problem }
-    }
-    guard let portStart, portStart != name.endIndex else { return }
-    let port = name[portStart...]
-    guard port.first == ":", let number = Int(port.dropFirst()), (1...65_535).contains(number)
-    else { throw problem }
-}
-
-private func checkBaseURL(_ url: String) throws(SettingProblem) {
-    guard url.hasPrefix("https://") || url.hasPrefix("http://"), !url.hasSuffix("/"),
-        !url.contains(" "), url.contains("://"), !url.hasSuffix("://")
-    else {
-        throw SettingProblem(
-            message: "must be a URL such as https://chat.example.org, without a trailing slash"
-        )
-    }
 }

@@ -182,7 +182,8 @@ package struct Setting<Root: Sendable>: Sendable {
     static func secret(
         _ path: String,
         _ field: Field<Secret?>,
-        _ documentation: String
+        _ documentation: String,
+        check: @escaping @Sendable (String) throws(SettingProblem) -> Void = { _ in }
     ) -> Setting {
         Setting(path: path, documentation: documentation) { root, raw throws(SettingProblem) in
             if raw == .null {
@@ -191,6 +192,7 @@ package struct Setting<Root: Sendable>: Sendable {
             }
             let text = try scalar(raw, wanted: "a string")
             guard !text.isEmpty else { throw SettingProblem(message: "must not be empty") }
+            try check(text)
             root[keyPath: field] = Secret(text)
         } show: {
             guard let secret = $0[keyPath: field] else { return "null" }
@@ -222,10 +224,13 @@ package struct Setting<Root: Sendable>: Sendable {
     static func texts(
         _ path: String,
         _ field: Field<[String]>,
-        _ documentation: String
+        _ documentation: String,
+        check: @escaping @Sendable (String) throws(SettingProblem) -> Void = { _ in }
     ) -> Setting {
         Setting(path: path, documentation: documentation) { root, raw throws(SettingProblem) in
-            root[keyPath: field] = try scalars(raw)
+            let items = try scalars(raw)
+            for item in items { try check(item) }
+            root[keyPath: field] = items
         } show: {
             "[" + $0[keyPath: field].map(quoted).joined(separator: ", ") + "]"
         }

@@ -148,8 +148,10 @@ def test_internal_addresses_are_never_contacted_and_all_failures_look_the_same(c
         assert refusal(preview, anna, f"{SITE}/hop{number}") == NO_PREVIEW, origin
         assert internet.count(f"/to{number}") == 1
         assert preview(anna, f"{SITE}/image{number}") == {"og:title": "Text"}, origin
-        # An address with a zone is not a valid URL.
-        assert "%" in origin or refusal(preview, anna, origin + "/secret") == NO_PREVIEW, origin
+        result = refusal(preview, anna, origin + "/secret")
+        # Zones and the obsolete spellings of IPv4 addresses are not valid in a URL.
+        is_invalid = origin.endswith(("%lo]", "2130706433", "0x7f.1", "0177.0.0.1"))
+        assert result[0] == 400 if is_invalid else result == NO_PREVIEW, origin
     internet.pages["/file"] = redirect("file:///etc/passwd")
     for url in (SITE + "/file", SITE + "/missing", "https://site.test:8443/"):
         assert refusal(preview, anna, url) == NO_PREVIEW, url

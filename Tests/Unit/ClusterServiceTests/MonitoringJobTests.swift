@@ -42,7 +42,7 @@ struct MonitoringJobTests {
             $0.alerts.webhookURL = Secret(webhook)
         }) { test in
             let policy = EgressPolicy(test.configuration.outbound)
-            let alerts = try AlertService(test.configuration, policy, test.logger)
+            let alerts = AlertService(test.configuration, policy, test.logger)
             alerts.attach(test.gateway) { text, id, members in
                 try test.gateway.waiting {
                     try await ServerNotices(test.gateway).sendAlert(text, as: id, to: members)

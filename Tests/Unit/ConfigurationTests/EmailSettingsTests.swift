@@ -1,4 +1,5 @@
 import Configuration
+import Primitives
 import Testing
 
 @Suite("Email settings")
@@ -17,9 +18,9 @@ struct EmailSettingsTests {
             ("smtp://localhost:25", 25, true), ("smtp://[::1]/", 587, true),
             ("smtps://127.0.0.1", 465, false), ("smtp://10.0.0.1:25", 25, false),
             ("smtp://localhost.example.org", 587, false),
-        ] as [(String, UInt16, Bool)]
+        ] as [(String, Int, Bool)]
     )
-    func plaintext(url: String, port: UInt16, isLocalRelay: Bool) throws {
+    func plaintext(url: String, port: Int, isLocalRelay: Bool) throws {
         var email = try load("email.smtp_url", url).email
         #expect(email.server?.port == port && email.isLocalRelay == isLocalRelay)
         email.username = "warbler"

@@ -1,4 +1,5 @@
 import Configuration
+import Primitives
 import Testing
 
 /// Tests the parsing of LDAP URIs and the rejection of insecure or inconsistent LDAP settings.
@@ -20,11 +21,11 @@ struct LDAPConfigurationTests {
             ("ldap://ldap.example.org/", "ldap.example.org", 389, false),
             ("ldaps://10.0.0.1:1636", "10.0.0.1", 1_636, true), ("ldap://[::1]", "::1", 389, false),
             ("ldap://[fe80::1]:3890", "fe80::1", 3_890, false),
-        ] as [(String, String, UInt16, Bool)]
+        ] as [(String, String, Int, Bool)]
     )
-    func addresses(text: String, host: String, port: UInt16, isTLS: Bool) throws {
-        let address = try #require(Configuration.LDAP.Address(text))
-        #expect(address.host == host && address.port == port && address.isTLS == isTLS)
+    func addresses(text: String, host: String, port: Int, isTLS: Bool) throws {
+        let address = try #require(NetworkURL(text, scheme: .ldap))
+        #expect(address.host == host && address.port == port && address.isSecure == isTLS)
         #expect(errorMessages("\(requiredSettings): [\"\(text)\"]") == [])
     }
 
@@ -37,7 +38,7 @@ struct LDAPConfigurationTests {
         ]
     )
     func noAddress(text: String) {
-        #expect(Configuration.LDAP.Address(text) == nil)
+        #expect(NetworkURL(text, scheme: .ldap) == nil)
         #expect(
             errorMessages("\(requiredSettings): [\"\(text)\"]").first?.contains("ldaps://HOST")
                 == true

@@ -37,25 +37,6 @@ struct EgressTests {
         #expect(try !#require(IPAddress(text)).isPublic)
     }
 
-    @Test("An egress URL accepts only a scheme, a host, a port and a path with a query")
-    func urls() throws {
-        let plain = try #require(EgressURL("https://push.example.org/_matrix/push/v1/notify"))
-        #expect(plain.isSecure && plain.host == "push.example.org" && plain.port == 443)
-        #expect(plain.path == "/_matrix/push/v1/notify")
-        let other = try #require(EgressURL("http://[::1]:8080/x?y=1"))
-        #expect(!other.isSecure && other.host == "::1" && other.port == 8_080)
-        #expect(other.path == "/x?y=1")
-        #expect(EgressURL("https://h")?.path == "/")
-        for bad in [
-            "", "push.example.org", "ftp://h/", "https://", "https:///x", "https://u@h/",
-            "https://h:0/",
-            "https://h:70000/", "https://h:x/", "https://h/#x", "https://h /", "https://h\\@i/",
-            "https://h?x", "https://[h]/", "https://h_i/", "https://é/", "https://h/\r\nX: y",
-        ] {
-            #expect(EgressURL(bad) == nil, "\(bad)")
-        }
-    }
-
     // MARK: Requests
 
     /// Runs `body` with a local web server whose response depends on the request path.
@@ -135,7 +116,7 @@ struct EgressTests {
         _ client: EgressClient,
         _ url: String
     ) async throws -> Result<EgressResponse, EgressFailure> {
-        let url = try #require(EgressURL(url))
+        let url = try #require(NetworkURL(url))
         return await withCheckedContinuation { continuation in
             client.post(Array("{}".utf8), to: url) { continuation.resume(returning: $0) }
         }
@@ -195,7 +176,7 @@ struct EgressTests {
         try await withServer { port, seen in
             let client = client { $0.isAllowedPrivateAddress = { _ in false } }
             defer { client.stop() }
-            let url = try #require(EgressURL("http://127.0.0.1:\(port)/x"))
+            let url = try #require(NetworkURL("http://127.0.0.1:\(port)/x"))
             var request = EgressRequest(
                 .post(Array("a=b".utf8), type: "application/x-www-form-urlencoded"),
                 url
@@ -220,7 +201,7 @@ struct EgressTests {
         try await withServer { port, _ in
             let client = client { $0.timeoutMilliseconds = 600_000 }
             defer { client.stop() }
-            let url = try #require(EgressURL("http://127.0.0.1:\(port)/never"))
+            let url = try #require(NetworkURL("http://127.0.0.1:\(port)/never"))
             let body = [UInt8](repeating: 0x20, count: 70_000)
             var request = EgressRequest(.put(body, type: "text/plain"), url)
             await #expect(throws: EgressFailure.tooLarge) { try await client.call(request) }
@@ -237,7 +218,7 @@ struct EgressTests {
         try await withServer { port, _ in
             let client = client { $0.timeoutMilliseconds = 600_000 }
             defer { client.stop() }
-            let url = try #require(EgressURL("http://127.0.0.1:\(port)/never"))
+            let url = try #require(NetworkURL("http://127.0.0.1:\(port)/never"))
             let (sent, continuation) = AsyncStream.makeStream(of: Void.self)
             var request = EgressRequest(.post([], type: "text/plain"), url)
             request.whenSent = { continuation.finish() }

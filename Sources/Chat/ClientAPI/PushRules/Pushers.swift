@@ -81,7 +81,7 @@ extension Call {
         let data = try body.requiredObject("data")
         // Gateways on a private network may omit TLS if the administrator has allowed such
         // gateways.
-        guard let url = EgressURL(try data.requiredText("url")),
+        guard let url = NetworkURL(try data.requiredText("url")),
             url.isSecure || settings.allowsPrivatePushGateways,
             url.path == "/_matrix/push/v1/notify"
         else {

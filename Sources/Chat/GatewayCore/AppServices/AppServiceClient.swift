@@ -29,9 +29,7 @@ package final class AppServiceClient: Sendable {
         timeoutMilliseconds: Int
     ) async throws(EgressFailure) -> EgressResponse {
         guard let client = self.client.withLock({ $0 }) else { throw .stopped }
-        var base = Substring(service.url ?? "")
-        while base.last == "/" { base.removeLast() }
-        guard let url = EgressURL("\(base)/_matrix/app/v1\(path)") else {
+        guard let url = NetworkURL("\(service.url ?? "")/_matrix/app/v1\(path)") else {
             throw .unreachable("the URL of the request is invalid or too long")
         }
         var request = EgressRequest(method, url)

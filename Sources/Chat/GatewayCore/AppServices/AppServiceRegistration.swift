@@ -1,5 +1,6 @@
 import Homeserver
 package import MatrixModel
+import Primitives
 package import Queries
 
 /// The registration of an application service
@@ -90,11 +91,7 @@ package struct AppServiceRegistration: Sendable {
 
     private static func url(in file: JSONValue) throws(MatrixError) -> String? {
         guard let value = file["url"], value != .null, value != .string("") else { return nil }
-        var url = try text("url", in: file)
-        while url.hasSuffix("/") { url.removeLast() }
-        guard url.hasPrefix("http://") || url.hasPrefix("https://"),
-            !url.contains(where: { " ?#@".contains($0) })
-        else {
+        guard let url = NetworkURL(base: try text("url", in: file))?.base else {
             throw .registration("url", "null, or an HTTP or HTTPS URL without a user or a query")
         }
         return url

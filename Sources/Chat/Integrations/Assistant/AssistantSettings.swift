@@ -1,5 +1,6 @@
 import Egress
 package import MatrixModel
+import Primitives
 
 /// The settings of an assistant, which are stored encrypted with its integration.
 package struct AssistantSettings: Equatable, Sendable {
@@ -51,10 +52,10 @@ package struct AssistantSettings: Equatable, Sendable {
     }
 
     /// Returns the URL of the chat completions endpoint.
-    func endpoint() throws(MatrixError) -> EgressURL {
-        let base = url.hasSuffix("/") ? String(url.dropLast()) : url
+    func endpoint() throws(MatrixError) -> NetworkURL {
+        let base = NetworkURL(base: url)?.base ?? ""
         let path = base.hasSuffix("/v1") ? "/chat/completions" : "/v1/chat/completions"
-        guard EgressURL(url) != nil, !url.contains("?"), let endpoint = EgressURL(base + path)
+        guard let endpoint = NetworkURL(base + path)
         else {
             throw .invalidParam(
                 "The URL of the model is invalid. Use an HTTP or HTTPS URL without a user name "

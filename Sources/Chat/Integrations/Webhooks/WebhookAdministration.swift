@@ -63,7 +63,7 @@ package struct WebhookAdministration: Sendable {
         to address: String,
         owner: ByteString
     ) async throws -> Outcome {
-        guard let url = EgressURL(address) else {
+        guard let url = NetworkURL(address) else {
             throw MatrixError.invalidParam(
                 "The URL is invalid. Use the form https://HOST[:PORT]/PATH, without a user name."
             )

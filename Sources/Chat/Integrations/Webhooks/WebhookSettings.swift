@@ -27,7 +27,7 @@ extension IncomingWebhookSettings {
 
 /// The stored settings of an outgoing webhook.
 package struct OutgoingWebhookSettings: Sendable {
-    let url: EgressURL
+    let url: NetworkURL
     package let rooms: [RoomID]
     var secrets: SigningSecrets
 
@@ -55,7 +55,7 @@ package struct OutgoingWebhookSettings: Sendable {
 extension OutgoingWebhookSettings {
     package init(_ json: JSONValue) throws {
         func key(_ name: String) -> [UInt8]? { json[name]?.string.flatMap { Base64.decode($0) } }
-        guard let url = json["url"]?.string.flatMap({ EgressURL($0) }),
+        guard let url = json["url"]?.string.flatMap({ NetworkURL($0) }),
             let rooms = json["rooms"]?.elements, let current = key("key")
         else { throw invalidSettings }
         self.url = url

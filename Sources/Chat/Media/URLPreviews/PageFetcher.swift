@@ -10,7 +10,7 @@ struct PageFetcher: Sendable {
     /// A successful response.
     struct Resource {
         /// The URL after all redirects.
-        let url: EgressURL
+        let url: NetworkURL
         let contentType: String
         /// The first `bytesMax` bytes of the body.
         let body: [UInt8]
@@ -33,7 +33,7 @@ struct PageFetcher: Sendable {
     init(_ settings: EgressClient.Settings) { client = EgressClient(settings) }
 
     /// Fetches a URL, or returns nil after any failure. This function blocks until the deadline at most.
-    func fetch(_ first: EgressURL, until deadline: MonotonicTime) -> Resource? {
+    func fetch(_ first: NetworkURL, until deadline: MonotonicTime) -> Resource? {
         var url = first
         for _ in 0...Self.redirectsMax {
             guard let response = get(url, until: deadline) else { return nil }
@@ -50,7 +50,7 @@ struct PageFetcher: Sendable {
         return nil
     }
 
-    private func get(_ url: EgressURL, until deadline: MonotonicTime) -> EgressResponse? {
+    private func get(_ url: NetworkURL, until deadline: MonotonicTime) -> EgressResponse? {
         let now = MonotonicTime.now
         guard now < deadline else { return nil }
         var request = EgressRequest(.get, url)

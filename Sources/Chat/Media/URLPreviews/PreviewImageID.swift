@@ -1,4 +1,3 @@
-package import Egress
 package import Encryption
 package import Primitives
 
@@ -25,7 +24,7 @@ package struct PreviewImageID: Sendable {
     }
 
     /// Returns the media ID for the image at `url`.
-    package func seal(_ url: EgressURL, at time: WallTime) -> String {
+    package func seal(_ url: NetworkURL, at time: WallTime) -> String {
         var writer = ByteWriter()
         writer.u32(UInt32(clamping: time.milliseconds / millisecondsPerDay))
         writer.raw(Array(url.text.utf8))
@@ -36,7 +35,7 @@ package struct PreviewImageID: Sendable {
     }
 
     /// Returns the URL in a media ID, or nil if the ID has expired or `seal` did not issue it.
-    package func open(_ id: String, at time: WallTime) -> EgressURL? {
+    package func open(_ id: String, at time: WallTime) -> NetworkURL? {
         guard id.utf8.count <= Self.textBytesMax, let bytes = Base64.decode(id, urlSafe: true)
         else { return nil }
         var reader = ByteReader(bytes)
@@ -52,6 +51,6 @@ package struct PreviewImageID: Sendable {
         guard let day = try? reader.u32(),
             time.milliseconds / millisecondsPerDay <= UInt64(day) + Self.validDays
         else { return nil }
-        return EgressURL(String(decoding: reader.rest(), as: UTF8.self))
+        return NetworkURL(String(decoding: reader.rest(), as: UTF8.self))
     }
 }

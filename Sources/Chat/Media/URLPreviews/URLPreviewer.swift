@@ -10,7 +10,7 @@ package struct URLPreview: Sendable {
     package var description = ""
     package var siteName = ""
     /// The thumbnail, and the URL from which it can be created again.
-    package var image: (source: EgressURL, thumbnail: ScaledImage)?
+    package var image: (source: NetworkURL, thumbnail: ScaledImage)?
 
     fileprivate var byteCount: Int {
         title.utf8.count + description.utf8.count + siteName.utf8.count
@@ -54,9 +54,9 @@ package final class URLPreviewer: Sendable {
     /// Nil if libvips is not installed. Previews then have no images.
     private let decoder: ImageDecoder?
     private let fetcher: PageFetcher
-    private let jobs: SharedJobs<EgressURL, Outcome>
+    private let jobs: SharedJobs<NetworkURL, Outcome>
     private let sandboxes = DispatchSemaphore(value: sandboxesMax)
-    private let cache = ExpiringCache<EgressURL, Outcome>(costMax: cacheBytesMax)
+    private let cache = ExpiringCache<NetworkURL, Outcome>(costMax: cacheBytesMax)
 
     /// Creates the service and its threads.
     ///
@@ -92,12 +92,12 @@ package final class URLPreviewer: Sendable {
     package func stop() { jobs.stop() }
 
     /// Returns the cached outcome for a URL, if there is one.
-    package func cached(_ url: EgressURL) -> Outcome? { cache.value(for: url) }
+    package func cached(_ url: NetworkURL) -> Outcome? { cache.value(for: url) }
 
     /// Returns the preview of a URL, and creates it if it is not cached.
     ///
     /// - Parameter user: The requesting user, for fair scheduling.
-    package func preview(of url: EgressURL, for user: UserID) async -> Outcome {
+    package func preview(of url: NetworkURL, for user: UserID) async -> Outcome {
         if let outcome = cached(url) { return outcome }
         let latestStart = MonotonicTime.now.adding(milliseconds: Self.waitMilliseconds)
         let outcome = await jobs.outcome(of: url, for: user) { [self] in
@@ -108,7 +108,7 @@ package final class URLPreviewer: Sendable {
         return outcome ?? .overloaded
     }
 
-    private func keep(_ outcome: Outcome, for url: EgressURL) -> Outcome {
+    private func keep(_ outcome: Outcome, for url: NetworkURL) -> Outcome {
         var (cost, lifetime) = (Self.entryBytes, Self.failureMilliseconds)
         switch outcome {
         case .overloaded: return outcome
@@ -121,7 +121,7 @@ package final class URLPreviewer: Sendable {
         return outcome
     }
 
-    private func make(_ url: EgressURL) -> Outcome {
+    private func make(_ url: NetworkURL) -> Outcome {
         let deadline = MonotonicTime.now.adding(milliseconds: Self.fetchMilliseconds)
         guard let resource = fetcher.fetch(url, until: deadline) else { return .failed }
         guard ImageKind(resource.body) == nil else { return makeImage(resource, from: url) }
@@ -145,7 +145,7 @@ package final class URLPreviewer: Sendable {
     }
 
     /// Returns the preview of a page's image, and caches it for the download that follows.
-    private func image(at url: EgressURL, until deadline: MonotonicTime) -> Outcome {
+    private func image(at url: NetworkURL, until deadline: MonotonicTime) -> Outcome {
         if let outcome = cached(url) { return outcome }
         guard let resource = fetcher.fetch(url, until: deadline) else { return .failed }
         let outcome = makeImage(resource, from: url)
@@ -155,7 +155,7 @@ package final class URLPreviewer: Sendable {
         return keep(outcome, for: url)
     }
 
-    private func makeImage(_ resource: PageFetcher.Resource, from url: EgressURL) -> Outcome {
+    private func makeImage(_ resource: PageFetcher.Resource, from url: NetworkURL) -> Outcome {
         guard let decoder, resource.isComplete else { return .failed }
         let size = ThumbnailSize.fitting(width: 640, height: 480, isCropped: false)
         guard let scaled = inSandbox({ try decoder.scale(resource.body, to: size) }) else {

@@ -1,11 +1,10 @@
 import CICU
-package import Egress
+package import Primitives
 
-/// A parser for URLs as they appear in messages, redirects and web pages.
+/// A resolver for URLs as they appear in messages, redirects and web pages.
 ///
 /// - SeeAlso: RFC 3986, section 5.
 package enum WebAddress {
-    private static let bytesMax = 2_048
     private static let slash = UInt8(ascii: "/")
     private static let questionMark = UInt8(ascii: "?")
     private static let colon = UInt8(ascii: ":")
@@ -16,10 +15,11 @@ package enum WebAddress {
     /// than 2,048 bytes.
     ///
     /// - Parameter base: The URL against which a relative reference is resolved.
-    package static func resolve(_ reference: String, against base: EgressURL? = nil) -> EgressURL? {
+    package static func resolve(_ reference: String, against base: NetworkURL? = nil) -> NetworkURL?
+    {
         var rest = Array(reference.utf8.prefix { $0 != UInt8(ascii: "#") }).drop { $0 <= 0x20 }
         while let last = rest.last, last <= 0x20 { rest.removeLast() }
-        guard rest.count <= bytesMax else { return nil }
+        guard rest.count <= NetworkURL.bytesMax else { return nil }
         var scheme = base.map { $0.isSecure ? "https" : "http" }
         let firstSegment = rest.prefix { $0 != slash && $0 != questionMark }
         if let end = firstSegment.firstIndex(of: colon) {
@@ -29,11 +29,10 @@ package enum WebAddress {
         }
         if rest.starts(with: "//".utf8) {
             let authority = rest.dropFirst(2).prefix { $0 != slash && $0 != questionMark }
-            guard let scheme, scheme == "http" || scheme == "https",
-                let authority = ascii(authority: authority)
+            guard let scheme, let authority = ascii(authority: authority)
             else { return nil }
             let target = rest.dropFirst(2).drop { $0 != slash && $0 != questionMark }
-            return EgressURL("\(scheme)://\(authority)\(normalized(target))")
+            return NetworkURL("\(scheme)://\(authority)\(normalized(target))")
         }
         guard let base, let first = rest.first else { return base }
         var prefix = Array(base.path.utf8.prefix { $0 != questionMark })
@@ -42,7 +41,7 @@ package enum WebAddress {
         } else if first != questionMark {
             while let last = prefix.last, last != slash { prefix.removeLast() }
         }
-        return EgressURL(base.origin + normalized((prefix + rest)[...]))
+        return NetworkURL(base.origin + normalized((prefix + rest)[...]))
     }
 
     /// Converts the host to lower case, or to Punycode if it is an internationalized name.

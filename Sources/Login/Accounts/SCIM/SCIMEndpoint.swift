@@ -33,9 +33,7 @@ package struct SCIMEndpoint: Sendable {
     package init(_ accounts: AccountService, _ configuration: Configuration) {
         self.accounts = accounts
         provider = configuration.openIDProviders.first(where: \.linksSCIMUsers)?.id
-        publicURL = configuration.server.publicBaseURL.map {
-            $0.hasSuffix("/") ? String($0.dropLast()) : $0
-        }
+        publicURL = configuration.server.publicBaseURL
     }
 
     /// Adds the routes. They cover all paths, so that every error has the format of SCIM.

@@ -1,3 +1,5 @@
+import Primitives
+
 /// A validated redirect URI, which leads to a website, an app on the user's device or a program
 /// that listens on the loopback interface.
 ///
@@ -64,17 +66,15 @@ package struct RedirectAddress: Sendable, Hashable {
             textWithoutPort = text
             return
         }
+        // A program that will listen on any free port may register port 0.
         let authority = rest.dropFirst(2).prefix { $0 != "/" && $0 != "?" }
-        guard let (host, port) = Self.parts(of: authority.lowercased()) else { return nil }
-        let end = text.index(rest.startIndex, offsetBy: 2 + authority.count)
-        switch scheme {
-        case "https": target = .site(host + port)
-        case "http" where ["localhost", "app.localhost", "127.0.0.1", "[::1]"].contains(host):
-            target = .loopback
-        default: return nil
-        }
-        self.host = host
-        textWithoutPort = "\(scheme)://\(host)\(text[end...])"
+        let server = authority.dropLast(scheme == "http" && authority.hasSuffix(":0") ? 2 : 0)
+        guard let url = NetworkURL("\(scheme)://\(server)\(text[authority.endIndex...])"),
+            url.isSecure || ["localhost", "app.localhost", "127.0.0.1", "::1"].contains(url.host)
+        else { return nil }
+        target = url.isSecure ? .site(url.authority) : .loopback
+        host = url.host
+        textWithoutPort = url.host + url.path
     }
 
     /// Returns whether a redirect URI may contain `byte`. `#` is excluded because the response may
@@ -86,23 +86,6 @@ package struct RedirectAddress: Sendable, Hashable {
             true
         default: "-._~:/?[]@!$&'()*+,;=%".utf8.contains(byte)
         }
-    }
-
-    /// Splits an authority into the host and the port, including its colon. Returns nil if the
-    /// authority is invalid or contains user information.
-    private static func parts(of authority: String) -> (host: String, port: String)? {
-        let colon =
-            authority.hasPrefix("[")
-            ? authority.firstIndex(of: "]").map { authority.index(after: $0) }
-            : authority.firstIndex(of: ":") ?? authority.endIndex
-        guard let colon else { return nil }
-        let (host, port) = (authority[..<colon], authority[colon...])
-        let isName = host.allSatisfy { $0.isLetter || $0.isNumber || $0 == "." || $0 == "-" }
-        guard isName && !host.isEmpty || host == "[::1]",
-            port.isEmpty || port.first == ":" && port.dropFirst().allSatisfy(\.isNumber),
-            port.isEmpty || UInt16(port.dropFirst()) != nil
-        else { return nil }
-        return (String(host), String(port))
     }
 
     /// Returns whether a client whose `client_uri` has the host `website` may register this URI.
@@ -140,9 +123,8 @@ package struct RedirectAddress: Sendable, Hashable {
         switch target {
         case .site: ""
         // Content Security Policy has no syntax for IPv6 addresses.
-        case .loopback where host.hasPrefix("["): "http:"
-        case .loopback:
-            "http://" + text.dropFirst(7).prefix { $0 != "/" && $0 != "?" }.lowercased()
+        case .loopback where host.contains(":"): "http:"
+        case .loopback: NetworkURL(text.lowercased())?.origin ?? ""
         case .app(let scheme): scheme + ":"
         }
     }

@@ -1,4 +1,5 @@
 package import Configuration
+import Primitives
 
 /// The settings for connecting to an LDAP server and for finding and identifying its users.
 package struct LDAPSettings: Sendable, Equatable {
@@ -72,7 +73,7 @@ package struct LDAPSettings: Sendable, Equatable {
         guard let base = configuration.base, !configuration.servers.isEmpty else { return nil }
         self.init(
             addresses: configuration.servers.map {
-                LDAPAddress(host: $0.host, port: $0.port, isTLS: $0.isTLS)
+                LDAPAddress(host: $0.host, port: UInt16($0.port), isTLS: $0.isSecure)
             },
             base: base,
             configuration: configuration
@@ -96,6 +97,6 @@ package struct LDAPAddress: Sendable, Equatable, CustomStringConvertible {
     }
 
     package var description: String {
-        "\(isTLS ? "ldaps" : "ldap")://\(host.contains(":") ? "[\(host)]" : host):\(port)"
+        "\(isTLS ? "ldaps" : "ldap")://\(HostAndPort.bracketed(host)):\(port)"
     }
 }

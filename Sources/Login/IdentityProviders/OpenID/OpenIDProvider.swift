@@ -1,5 +1,6 @@
 package import Configuration
 import Egress
+import Primitives
 
 /// The configuration of an OIDC provider through which users can log in. Its description and mirror
 /// omit the client secret.
@@ -64,21 +65,18 @@ package struct OpenIDProvider: Sendable, CustomStringConvertible, CustomReflecta
     }
 
     /// The URL of the provider's discovery document.
-    var metadataURL: EgressURL? {
-        EgressURL(
-            (issuer.hasSuffix("/") ? String(issuer.dropLast()) : issuer)
-                + "/.well-known/openid-configuration"
-        )
+    var metadataURL: NetworkURL? {
+        NetworkURL(base: issuer).flatMap {
+            NetworkURL($0.base + "/.well-known/openid-configuration")
+        }
     }
 
     /// Returns whether `url` has the same scheme, host and port as the configured issuer.
-    func isIssuerOrigin(_ url: EgressURL) -> Bool {
-        guard let own = metadataURL else { return false }
-        return own.isSecure == url.isSecure && own.port == url.port
-            && own.host.lowercased() == url.host.lowercased()
+    func isIssuerOrigin(_ url: NetworkURL) -> Bool {
+        url.origin == metadataURL?.origin
     }
 
-    func request(_ method: EgressRequest.Method, _ url: EgressURL) -> EgressRequest {
+    func request(_ method: EgressRequest.Method, _ url: NetworkURL) -> EgressRequest {
         var request = EgressRequest(method, url)
         request.allowsPrivateAddress = allowsPrivateAddress && isIssuerOrigin(url)
         request.isHostConfigured = isIssuerOrigin(url)

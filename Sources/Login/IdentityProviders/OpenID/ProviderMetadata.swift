@@ -6,9 +6,9 @@ import Primitives
 struct ProviderMetadata: Sendable {
     /// The authorisation endpoint, to which browsers are redirected.
     let login: String
-    let token: EgressURL
-    let keys: EgressURL
-    let userInfo: EgressURL?
+    let token: NetworkURL
+    let keys: NetworkURL
+    let userInfo: NetworkURL?
     /// Whether the client secret is sent in the form body instead of the `Authorization` header.
     let usesClientSecretPost: Bool
     /// Whether the authorisation response includes the issuer (RFC 9207).
@@ -26,8 +26,8 @@ struct ProviderMetadata: Sendable {
                 "the issuer in the provider's discovery document differs from the `issuer` setting"
             )
         }
-        func url(_ name: String) -> EgressURL? { value[name]?.string.flatMap { EgressURL($0) } }
-        guard let login = value["authorization_endpoint"]?.string, let page = EgressURL(login),
+        func url(_ name: String) -> NetworkURL? { value[name]?.string.flatMap { NetworkURL($0) } }
+        guard let login = value["authorization_endpoint"]?.string, let page = NetworkURL(login),
             page.isSecure || provider.isIssuerOrigin(page),
             let token = url("token_endpoint"), let keys = url("jwks_uri")
         else {

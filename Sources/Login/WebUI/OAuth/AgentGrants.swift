@@ -43,7 +43,7 @@ extension AccountCall {
 
     /// Exchanges an authorization code for the token of the grant that has the code's ID.
     func agentToken(for code: AuthorizationCode, resource: String?) async throws -> HTTPResponse {
-        guard resource == nil || resource == settings.mcp?.resource else {
+        guard resource == nil || settings.mcp?.isResource(resource) == true else {
             throw OAuthError(.invalidTarget, "The code was issued for another resource")
         }
         let id = AgentGrantID(random: code.id)

@@ -197,8 +197,7 @@ extension AccountCall {
     /// other ports of the same host.
     var isFromOwnPage: Bool {
         guard let origin = request.header("origin") else { return true }
-        let host = origin.drop { $0 != ":" }.dropFirst(3)
-        return origin == settings.oauth?.origin
-            || !host.isEmpty && String(host) == request.header("host")
+        guard let host = NetworkURL(origin)?.authority else { return false }
+        return origin == settings.oauth?.origin || host == request.header("host")
     }
 }

@@ -37,10 +37,10 @@ package final class SMTPClient: Sendable {
         settings = email
         self.sender = sender
         // libcurl sends the path as the argument of EHLO, which must be a domain name.
-        let host = configuration.server.publicBaseURL.flatMap { EgressURL($0) }?.host
+        let host = configuration.server.publicURL?.host
         let ownName = host.flatMap { IPAddress($0) == nil ? $0 : nil } ?? sender.domain
-        let scheme = server.hasImplicitTLS ? "smtps" : "smtp"
-        url = "\(scheme)://\(EgressURL.bracketed(server.host)):\(server.port)/\(ownName)"
+        let scheme = server.isSecure ? "smtps" : "smtp"
+        url = "\(scheme)://\(HostAndPort.bracketed(server.host)):\(server.port)/\(ownName)"
         // Plaintext must not leave this machine. libcurl resolves localhost without DNS.
         proxy = email.isLocalRelay ? nil : policy.proxy(for: server.host)
         let refusal =
@@ -123,7 +123,7 @@ package final class SMTPClient: Sendable {
         let login = proxy?.credentials?
             .split(separator: ":", maxSplits: 1, omittingEmptySubsequences: false)
             .map { PercentEncoding.encode(String($0)) }
-        let proxyURL = proxy.map { "http://\(EgressURL.bracketed($0.host)):\($0.port)" }
+        let proxyURL = proxy.map { "http://\(HostAndPort.bracketed($0.host)):\($0.port)" }
         let (password, proxyUser, proxyPassword) = (
             settings.password?.revealed, login?.first, login?.last
         )

@@ -4,6 +4,7 @@ import Egress
 import GatewayCore
 import Homeserver
 import MatrixModel
+import Primitives
 
 /// Reads a registration file, and describes what the service will be able to do.
 extension AppServiceRegistration {
@@ -30,7 +31,7 @@ extension AppServiceRegistration {
     }
 
     /// The receiver without its path, which may be a secret.
-    private var origin: String? { url.flatMap { EgressURL($0) }?.origin }
+    private var origin: String? { url.flatMap { NetworkURL($0) }?.origin }
 
     /// The receiver, the sender and the namespaces on one line, with a warning for approvers.
     var reach: String {

@@ -232,7 +232,7 @@ package final class Rclone: Sendable {
         timeoutMilliseconds: Int = Rclone.probeMilliseconds,
         check: () throws -> Void = {}
     ) throws -> EgressResponse {
-        guard let url = EgressURL("https://127.0.0.1:\(process.port)/\(command)") else {
+        guard let url = NetworkURL("https://127.0.0.1:\(process.port)/\(command)") else {
             throw StorageError(message: "\(command) is not a valid rclone command")
         }
         var request = EgressRequest(.post(arguments.serialized(), type: "application/json"), url)

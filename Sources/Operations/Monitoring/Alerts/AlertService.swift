@@ -56,22 +56,15 @@ package final class AlertService: Sendable {
     private let saved = Mutex(AlertLedger())
 
     /// Creates the service without starting it.
-    ///
-    /// - Throws: `E-CONFIG` if `alerts.webhook_url` or `alerts.heartbeat_url` is invalid.
-    package init(_ configuration: Configuration, _ policy: EgressPolicy, _ logger: Logger) throws {
+    package init(_ configuration: Configuration, _ policy: EgressPolicy, _ logger: Logger) {
         var anyHost = policy
         // An incomplete allowlist must not suppress alerts. A missing heartbeat is itself noticed.
         anyHost.allowedHosts = []
-        let webhook = try configuration.alerts.webhookURL.map {
-            try AlertWebhook($0, setting: "alerts.webhook_url", anyHost)
-        }
-        heartbeat = try configuration.alerts.heartbeatURL.map {
-            try AlertWebhook($0, setting: "alerts.heartbeat_url", policy)
-        }
+        webhook = AlertWebhook(configuration.alerts.webhookURL, anyHost)
+        heartbeat = AlertWebhook(configuration.alerts.heartbeatURL, policy)
         let hold = UInt64(configuration.testing.alertHoldSeconds) * 1_000
         self.configuration = configuration
         self.logger = logger
-        self.webhook = webhook
         mailer = AlertMailer(configuration, logger)
         engine = Mutex(AlertEngine(holdMilliseconds: hold, channels: []))
     }

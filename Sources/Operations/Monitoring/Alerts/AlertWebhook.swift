@@ -1,6 +1,5 @@
 import Configuration
 import Egress
-import NodeStorage
 import Platform
 import Primitives
 
@@ -13,20 +12,12 @@ struct AlertWebhook: Sendable {
         var description: String { "the receiver responded with HTTP status \(status)" }
     }
 
-    private let url: EgressURL
+    private let url: NetworkURL
     private let client: EgressClient
 
-    /// Creates the client.
-    ///
-    /// - Throws: `E-CONFIG` if the URL is invalid.
-    init(_ address: Secret, setting: String, _ policy: EgressPolicy) throws(StartFailure) {
-        guard let url = EgressURL(address.revealed) else {
-            throw StartFailure(
-                .config,
-                "`\(setting)` is not a valid URL. Use the form https://HOST[:PORT]/PATH, "
-                    + "without a user name or password."
-            )
-        }
+    /// Creates the client, or returns nil if no URL is configured.
+    init?(_ address: Secret?, _ policy: EgressPolicy) {
+        guard let url = address.flatMap({ NetworkURL($0.revealed) }) else { return nil }
         var settings = EgressClient.Settings()
         settings.policy = policy
         self.url = url

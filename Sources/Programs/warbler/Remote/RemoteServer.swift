@@ -12,7 +12,7 @@ struct RemoteServer {
     let address: String
     /// The PEM certificates to trust instead of the system's trust store.
     let authorities: String?
-    let url: EgressURL
+    let url: NetworkURL
 
     /// The idle timeout. The server sends a line at least every 10 seconds while a command runs.
     private static let idleTimeoutMilliseconds = 60_000
@@ -20,12 +20,10 @@ struct RemoteServer {
 
     /// Returns nil if the address is invalid or would send a token over a network unencrypted.
     init?(_ text: String, authorities: String?) {
-        var address = text.contains("://") ? text : "https://" + text
-        while address.hasSuffix("/") { address.removeLast() }
-        guard let url = EgressURL(address), !address.contains("?"),
-            url.isSecure || IPAddress.isLoopback(host: url.host)
+        guard let url = NetworkURL(base: text.contains("://") ? text : "https://" + text),
+            url.isSecureOrLoopback
         else { return nil }
-        self.address = address
+        address = url.base
         self.authorities = authorities
         self.url = url
     }
@@ -103,7 +101,7 @@ struct RemoteServer {
         token: String? = nil,
         take: ([UInt8]) -> Bool
     ) throws(Problem) {
-        guard let url = EgressURL("\(address)/_matrix/client/unstable/warbler/\(endpoint)") else {
+        guard let url = NetworkURL("\(address)/_matrix/client/unstable/warbler/\(endpoint)") else {
             throw .unreachable("the address is too long")
         }
         var settings = EgressClient.Settings()

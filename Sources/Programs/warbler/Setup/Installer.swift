@@ -2,6 +2,7 @@ import Configuration
 import Doctor
 import Glibc
 import KeyFiles
+import Primitives
 
 /// The operation that creates or updates a node's configuration, root key and data directory.
 ///
@@ -143,7 +144,7 @@ struct Installer {
         }
         if needsCertificate {
             problems.append(Certbot.problem(installation, planned))
-        } else if let host = planned.webClient.servedOrigin?.host,
+        } else if let host = planned.webClient.servedURL?.domain,
             options.tlsCert != nil || planned.certificateHosts != current?.certificateHosts,
             DoctorSnapshot.certificate(of: planned, lacks: host)
         {

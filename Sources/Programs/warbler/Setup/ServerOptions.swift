@@ -85,7 +85,7 @@ struct ServerOptions: ParsableArguments {
         try require(tlsChoices <= 1, "Use only one of --tls-cert, --acme-email and --behind-proxy.")
         try require(acmeServer == nil || acmeEmail != nil, "--acme-server requires --acme-email.")
         try require(
-            listen.map { Endpoint($0).port != nil } ?? true,
+            listen.map { HostAndPort.parseWithPort($0) != nil } ?? true,
             "--listen must be an address and a port from 1 to 65535, such as 127.0.0.1:8008."
         )
     }
@@ -190,16 +190,19 @@ struct ServerOptions: ParsableArguments {
         }
 
         var (host, port) = (before.address, before.port)
-        if let given = listen.map({ Endpoint($0) }), let number = given.port {
-            (host, port) = (given.host, number)
+        if let given = listen.flatMap(HostAndPort.parseWithPort) {
+            (host, port) = (given.host, Int(given.port))
         } else if usesTLS, !before.usesTLS {
             // A socket on the IPv6 wildcard address also accepts IPv4 connections.
             host = exists("/proc/net/if_inet6") ? "::" : "0.0.0.0"
-            port = url.map { Endpoint(url: $0).port ?? 443 } ?? port
+            port = NetworkURL(base: url)?.port ?? port
         } else if !usesTLS, before.usesTLS {
             (host, port) = (Configuration.Listener().address, Configuration.Listener().port)
-        } else if current == nil, !behindProxy, let url, url.hasPrefix("http://") {
-            port = Endpoint(url: url).port ?? port
+        } else if current == nil, !behindProxy, let url, let parsed = NetworkURL(url),
+            !parsed.isSecure, url.contains(":\(parsed.port)")
+        {
+            // Only an explicit port moves the listener.
+            port = parsed.port
         }
         settings["listen.0.address"] = host
         settings["listen.0.port"] = "\(port)"
@@ -232,25 +235,10 @@ struct ServerOptions: ParsableArguments {
 /// Configuration values by their dotted keys.
 typealias Settings = [String: String]
 
-/// A host with an optional port.
-struct Endpoint {
-    let host: String
-    let port: Int?
-
-    /// Parses `HOST`, `HOST:PORT` or `[IPV6]:PORT`. An invalid port becomes nil.
-    init(_ text: String) {
-        let colon = text.hasSuffix("]") ? nil : text.lastIndex(of: ":")
-        host = text[..<(colon ?? text.endIndex)].filter { $0 != "[" && $0 != "]" }
-        port = colon.flatMap { UInt16(text[$0...].dropFirst()) }.flatMap { $0 > 0 ? Int($0) : nil }
-    }
-
-    init(url: String) { self.init(String(url.split(separator: "/").dropFirst().first ?? "")) }
-}
-
 extension Configuration.Listener {
     /// The URL at which a client on this machine reaches the listener.
     var localURL: String {
         let host = address == "::" || address == "0.0.0.0" ? "127.0.0.1" : address
-        return "\(usesTLS ? "https" : "http")://\(host.contains(":") ? "[\(host)]" : host):\(port)"
+        return "\(usesTLS ? "https" : "http")://\(HostAndPort.bracketed(host)):\(port)"
     }
 }

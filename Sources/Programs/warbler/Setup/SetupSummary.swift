@@ -1,6 +1,7 @@
 import AdminProtocol
 import Configuration
 import Glibc
+import Primitives
 
 /// The report that `warbler setup` prints once the server is ready. Its last line is a link.
 struct SetupSummary {
@@ -76,8 +77,8 @@ struct SetupSummary {
         let listener = configuration.listen[0]
         guard url.hasPrefix("https://"), !listener.usesTLS else { return nil }
         return "Your reverse proxy must forward \(url) to \(listener.localURL)."
-            + (configuration.webClient.servedOrigin.map {
-                "\nIt must also forward \($0), and keep the Host header."
+            + (configuration.webClient.servedURL.map {
+                "\nIt must also forward \($0.origin), and keep the Host header."
             } ?? "")
     }
 

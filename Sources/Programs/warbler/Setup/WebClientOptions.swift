@@ -30,11 +30,11 @@ struct WebClientOptions: ParsableArguments {
 
     /// Returns the default URL of a served client. An IP address other than loopback has none.
     static func defaultURL(for publicURL: String?) -> String? {
-        guard var origin = WebOrigin(url: publicURL) else { return nil }
-        if IPAddress.isLoopback(host: origin.host) { origin.host = "localhost" }
-        guard IPAddress(host: origin.host) == nil else { return nil }
-        origin.host = "app." + origin.host
-        return origin.description
+        guard var url = NetworkURL(base: publicURL) else { return nil }
+        if IPAddress.isLoopback(host: url.domain) { url.host = "localhost" }
+        guard IPAddress(url.host) == nil else { return nil }
+        url.host = "app." + url.domain
+        return url.origin
     }
 
     /// Returns the settings that the options change. A default URL follows the public URL.

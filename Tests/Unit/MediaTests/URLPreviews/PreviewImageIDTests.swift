@@ -1,4 +1,3 @@
-import Egress
 import Encryption
 import Media
 import Primitives
@@ -10,7 +9,7 @@ struct PreviewImageIDTests {
     private let golden =
         "AUob6vjYYdWX9jw3cUmHFBQTxl8thFv1srE4KUgbD3_zJTADVohFPFNmJ3t46xUfExBRKl19q3g0dg"
     private let ids = PreviewImageID(key: SecretKey(Array(UInt8(0)..<32)))
-    private let url = EgressURL("https://example.org/a.png")
+    private let url = NetworkURL("https://example.org/a.png")
 
     private func start(ofDay day: UInt64) -> WallTime { WallTime(milliseconds: day * 86_400_000) }
 

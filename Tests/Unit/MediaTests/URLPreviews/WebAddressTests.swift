@@ -1,5 +1,5 @@
-import Egress
 import Media
+import Primitives
 import Testing
 
 @Suite("URLs of previews")
@@ -22,7 +22,7 @@ struct WebAddressTests {
 
     @Test("Relative references resolve as in RFC 3986, section 5.4", arguments: relative)
     func resolves(reference: String, expected: String) {
-        let base = EgressURL("http://a/b/c/d;p?q")
+        let base = NetworkURL("http://a/b/c/d;p?q")
         #expect(WebAddress.resolve(reference, against: base)?.text == expected)
     }
 
@@ -41,7 +41,7 @@ struct WebAddressTests {
         ]
     )
     func rejects(text: String) {
-        #expect(WebAddress.resolve(text, against: EgressURL("http://a/b")) == nil)
+        #expect(WebAddress.resolve(text, against: NetworkURL("http://a/b")) == nil)
     }
 
     @Test(

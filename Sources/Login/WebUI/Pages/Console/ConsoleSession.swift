@@ -38,7 +38,7 @@ extension AccountCall {
     package var consolePath: String { basePath + "/console" }
 
     private var basePath: String {
-        String((settings.publicBaseURL ?? "").drop { $0 != ":" }.dropFirst(3).drop { $0 != "/" })
+        NetworkURL(base: settings.publicBaseURL)?.basePath ?? ""
     }
 
     /// Starts a console session and returns its cookie. The session is stored with the user's

@@ -17,7 +17,7 @@ extension AccountCall {
     /// Throws unless an authorization request either names the MCP endpoint and asks for an agent's
     /// scopes, or does neither.
     func checkAudience(of request: AuthorizationRequest, resource: String?) throws {
-        let isForMCP = resource != nil && resource == settings.mcp?.resource
+        let isForMCP = settings.mcp?.isResource(resource) == true
         guard request.scope.device == nil else {
             guard isForMCP else { return }
             throw OAuthError(.invalidScope, "The MCP endpoint accepts only the chat: scopes")
