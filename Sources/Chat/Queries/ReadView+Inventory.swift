@@ -64,8 +64,11 @@ extension ReadView {
 
     /// Returns the room ID that `text` is or, if `text` is an existing alias, points to.
     package func roomID(named text: String) throws(MatrixError) -> RoomID? {
-        guard let name = RoomAlias(text) else { return RoomID(text) }
-        return try alias(name)?.roomID
+        switch RoomReference(text) {
+        case nil: nil
+        case .id(let roomID): roomID
+        case .alias(let name): try alias(name)?.roomID
+        }
     }
 
     /// Returns the name or the main alias of a room, or nil if it has none or is unavailable.

@@ -50,7 +50,7 @@ package struct AuditQuery: Sendable {
     package init(_ request: AuditListRequest) throws(AdminFailure) {
         func parseTime(_ name: String, _ text: String?) throws(AdminFailure) -> WallTime? {
             guard let text else { return nil }
-            guard let found = parseUTC(text) ?? parseUTC(text + " 00:00") else {
+            guard let found = parseUTC(text, allowsDate: true) else {
                 throw .badArgument(
                     """
                     Invalid --\(name). Use a UTC date or time, such as 2026-12-24 or '2026-12-24 \

@@ -22,9 +22,15 @@ package func readableUTC(_ time: WallTime) -> String {
 /// Other zone names and offsets without minutes are refused, because they are ambiguous.
 ///
 /// - Parameter toEndOfSecond: Whether a time without a fraction means its last millisecond.
+/// - Parameter allowsDate: Whether a date without a time is valid. It means 00:00 UTC.
 /// - Returns: The time, or nil if `text` is not a valid time.
-package func parseUTC(_ text: String, toEndOfSecond: Bool = false) -> WallTime? {
+package func parseUTC(
+    _ text: String,
+    toEndOfSecond: Bool = false,
+    allowsDate: Bool = false
+) -> WallTime? {
     var rest = Array(text.utf8)[...]
+    if allowsDate, rest.count == "YYYY-MM-DD".count { rest += "T00:00".utf8 }
     func skip(_ choices: String...) -> Bool {
         guard let found = choices.first(where: { rest.starts(with: $0.utf8) }) else { return false }
         rest = rest.dropFirst(found.utf8.count)

@@ -25,6 +25,13 @@ import Testing
     )
     func refused(text: String) { #expect(parseUTC(text) == nil) }
 
+    @Test("A date means midnight where dates are allowed")
+    func dates() {
+        #expect(parseUTC("1970-01-02", allowsDate: true)?.milliseconds == 86_400_000)
+        #expect(parseUTC("1970-01-01 00:01", allowsDate: true)?.milliseconds == 60_000)
+        #expect(parseUTC("2026-02-29", allowsDate: true) == nil)
+    }
+
     @Test("A restore point includes its whole second unless it has a fraction")
     func fractions() {
         let expected: [(String, UInt64)] = [("01", 1_999), ("01.25", 1_250), ("60", 59_999)]

@@ -56,19 +56,15 @@ extension Call {
 
     /// Resolves a room alias or parses a room ID.
     package func resolve(_ text: String) async throws -> RoomID {
-        if text.hasPrefix("#") {
-            guard let alias = RoomAlias(text) else {
-                throw MatrixError.invalidParam("Invalid room alias")
-            }
+        switch RoomReference(text) {
+        case nil: throw MatrixError.invalidParam("Invalid room ID or room alias")
+        case .id(let roomID): return roomID
+        case .alias(let alias):
             guard let roomID = try await roomID(of: alias) else {
                 throw MatrixError.notFound("Room alias not found")
             }
             return roomID
         }
-        guard let roomID = RoomID(text) else {
-            throw MatrixError.invalidParam("Invalid room ID or room alias")
-        }
-        return roomID
     }
 }
 

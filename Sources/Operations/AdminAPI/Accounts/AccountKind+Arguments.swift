@@ -14,7 +14,7 @@ extension AccountKind {
         case (.staff, _?), (.other, _?):
             throw .badArgument("Only an external account expires. Omit the expiry date.")
         case (.external, _), (nil, _?):
-            guard let expires, let end = parseUTC(expires) ?? parseUTC(expires + "T00:00") else {
+            guard let expires, let end = parseUTC(expires, allowsDate: true) else {
                 throw .badArgument(
                     "An external account needs an expiry date as YYYY-MM-DD, such as 2030-06-30."
                 )

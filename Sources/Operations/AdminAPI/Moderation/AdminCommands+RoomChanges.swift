@@ -85,7 +85,7 @@ extension AdminCommands {
 
     /// Returns the ID of the room to which an alias points. Any other text is returned unchanged.
     func resolvingAlias(_ text: String) throws(AdminFailure) -> String {
-        guard let alias = RoomAlias(text) else { return text }
+        guard case .alias(let alias) = RoomReference(text) else { return text }
         return try waiting { try await gateway.reading.latest([alias]).roomID(named: text) }?.raw
             ?? text
     }
