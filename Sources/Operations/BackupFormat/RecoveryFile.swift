@@ -44,20 +44,9 @@ package struct RecoveryFile: Sendable {
     /// Decodes a recovery file, and undoes the invisible changes that editors make: another
     /// encoding, a byte order mark, other line ends, and additional or non-breaking spaces.
     package static func text(decoding bytes: [UInt8]) -> String {
-        let isBigEndian = bytes.starts(with: [0xFE, 0xFF]) || bytes.first == 0
-        let decoded: String
-        if isBigEndian || bytes.starts(with: [0xFF, 0xFE]) || bytes.dropFirst().first == 0 {
-            let units = stride(from: 1, to: bytes.count, by: 2).map { index -> UInt16 in
-                let unit = UInt16(bytes[index]) << 8 | UInt16(bytes[index - 1])
-                return isBigEndian ? unit.byteSwapped : unit
-            }
-            decoded = String(decoding: units, as: UTF16.self)
-        } else {
-            // The fallback is Latin-1.
-            decoded =
-                String(validating: bytes, as: UTF8.self)
-                ?? String(decoding: bytes.map { UInt16($0) }, as: UTF16.self)
-        }
+        // The fallback is Latin-1.
+        let decoded =
+            String(textFile: bytes) ?? String(decoding: bytes.map { UInt16($0) }, as: UTF16.self)
         var text = ""
         for scalar in decoded.unicodeScalars {
             switch scalar {

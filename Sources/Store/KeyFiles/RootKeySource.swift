@@ -209,6 +209,8 @@ package enum RootKeyText {
 
     private static func decode(_ bytes: [UInt8]) -> [UInt8]? {
         if bytes.count == SecretKey.count { return bytes }
+        // A `String` cannot be wiped, so `String(textFile:)` is not used.
+        let bytes = bytes.dropFirst(bytes.starts(with: "\u{FEFF}".utf8) ? 3 : 0)
         let isSpace: (UInt8) -> Bool = { $0 == 0x20 || ($0 >= 0x09 && $0 <= 0x0D) }
         guard let start = bytes.firstIndex(where: { !isSpace($0) }),
             let end = bytes.lastIndex(where: { !isSpace($0) })

@@ -1,14 +1,28 @@
 import Glibc
+import Platform
+import Primitives
 
 /// An error from reading a configuration file or a file that it names.
-struct FileProblem: Error {
-    let message: String
+package struct FileProblem: Error {
+    package let message: String
 }
 
-/// Reads a small text file. Directories, files above 1 MiB and invalid UTF-8 are errors.
+extension Secret {
+    /// Reads the first line of a secret file, without surrounding white space. It can be empty.
+    ///
+    /// - Throws: If the file is unreadable, or if other users can access it.
+    package init(file: String) throws(FileProblem) {
+        if let problem = SecretFile.problem(of: file) { throw FileProblem(message: problem) }
+        var line = try readText(file).get().prefix { !$0.isNewline }.drop(while: \.isWhitespace)
+        while line.last?.isWhitespace == true { line.removeLast() }
+        self.init(String(line))
+    }
+}
+
+/// Reads a small text file. Directories, files above 1 MiB and unknown encodings are errors.
 func readText(_ path: String) -> Result<String, FileProblem> {
     readBytes(path).flatMap { bytes in
-        String(validating: bytes, as: UTF8.self).map { .success($0) }
+        String(textFile: bytes).map { .success($0) }
             ?? .failure(FileProblem(message: "cannot read \(path): the file is not valid UTF-8"))
     }
 }

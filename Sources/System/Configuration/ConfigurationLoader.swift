@@ -377,22 +377,15 @@ struct ConfigurationLoader {
     /// Returns the first line of a secret file, or records an error and returns nil. It is also an
     /// error if other users can access the file.
     mutating func firstLine(of file: String, _ location: String) -> Secret? {
-        if let exposure = SecretFile.exposure(of: file) {
-            addError(
-                location,
-                "the secret file \(file) is accessible to other users: \(exposure). "
-                    + SecretFile.remedy(for: file) + "."
-            )
-        }
-        switch readText(file) {
-        case .failure(let problem): addError(location, problem.message)
-        case .success(let text):
-            let line = String(text.prefix { !$0.isNewline })
-            if !line.isEmpty { return Secret(line) }
+        do {
+            let secret = try Secret(file: file)
+            if !secret.revealed.isEmpty { return secret }
             addError(
                 location,
                 "the first line of \(file) is empty. Put the secret on the first line."
             )
+        } catch {
+            addError(location, error.message)
         }
         return nil
     }

@@ -43,6 +43,13 @@ package enum SecretFile {
         return nil
     }
 
+    /// Returns the error message for a file that other users can access, or nil if they cannot.
+    package static func problem(of path: String) -> String? {
+        exposure(of: path).map {
+            "the secret file \(path) is accessible to other users: \($0). \(remedy(for: path))."
+        }
+    }
+
     /// Returns the advice for a file that `exposure(of:)` rejects, without a full stop.
     package static func remedy(for path: String) -> String {
         "Run `chmod 600 \(path)`, or give the file mode 640, the owner root and the server's "

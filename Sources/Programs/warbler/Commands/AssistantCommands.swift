@@ -1,6 +1,6 @@
 import AdminProtocol
 import ArgumentParser
-import Platform
+import Configuration
 
 /// The `warbler assistant` command group.
 struct AssistantCommands: ParsableCommand {
@@ -41,15 +41,13 @@ struct AssistantOptions: ParsableArguments {
     ) var timeout: Int64?
 
     func request(for name: String, model: String?) throws -> AssistantRequest {
-        if let keyFile, let exposure = SecretFile.exposure(of: keyFile) {
-            throw Outcome.fail(
-                "Cannot use the key file \(keyFile): \(exposure). Run `chmod 600 \(keyFile)`.",
-                Outcome.usage
-            )
-        }
         var request = AssistantRequest(name: name)
         request.model = model
-        request.key = try keyFile.map { try textOfFile($0, byteLimit: 10_000) }
+        do {
+            if let keyFile { request.key = try Secret(file: keyFile).revealed }
+        } catch {
+            throw Outcome.fail("Cannot use --key-file: \(error.message)", Outcome.usage)
+        }
         request.instructions = try instructionsFile.map { try textOfFile($0, byteLimit: 10_000) }
         (request.dailyRequests, request.timeoutSeconds) = (dailyRequests, timeout)
         return request
