@@ -8,6 +8,7 @@ import ClientAPI
 import ClusterService
 import Configuration
 import Credentials
+import Doctor
 import Egress
 import Encryption
 import GatewayCore
@@ -16,7 +17,6 @@ import HTTPService
 import Homeserver
 import KeyFiles
 import KeyValue
-import Localization
 import Logging
 import Media
 import Monitoring
@@ -65,13 +65,7 @@ final class Service: Sendable {
         _ mode: StoreMode,
         reread: @escaping @Sendable () throws -> Configuration
     ) throws {
-        // `Configuration` does not depend on the catalogues, so it cannot check the language.
-        // The first comparison avoids parsing them at every start.
-        let language = configuration.email.language
-        guard language == "en" || PageLanguage(rawValue: language) != nil else {
-            let tags = PageLanguage.allCases.map(\.rawValue).joined(separator: ", ")
-            throw StartFailure(.config, "`email.language` must be one of \(tags).")
-        }
+        if let (code, message) = configuration.startProblem() { throw StartFailure(code, message) }
         if let cores = configuration.server.cores { ProcessResources.cores = cores }
         self.configuration = configuration
         self.mode = mode
@@ -111,7 +105,6 @@ final class Service: Sendable {
             RecoveredDirectory.restartIfPending(in: directory)
             _exit(0)
         }
-        try SecurityStatus.checkCertificateFiles(of: configuration)
         metrics.registerProcess(version: BuildInfo.version)
         metrics.gauge(.ready) { health.isReady ? 1 : 0 }
         metrics.gauge(.replayEntriesRemaining) { Double(health.replay.remaining) }

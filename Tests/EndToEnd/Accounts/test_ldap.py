@@ -43,7 +43,6 @@ def test_config_check_diagnoses_ldap_problems(context):
             # A man in the middle also has a certificate, so the issuer and the host must be checked.
             ({"ca_file": "/etc/ssl/certs/ca-certificates.crt"}, "`ldap.ca_file`"),
             ({"uris": [f"ldaps://localhost:{directory.tls_port}"]}, "must match the host"),
-            ({"ca_file": "/nowhere"}, "`ldap.ca_file` cannot be read"),
             ({"bind_password": "wrong"}, "`ldap.bind_dn` and its password"),
             ({"base": f"ou=nobody,{USERS}"}, "`ldap.base`"),
             ({"filter": "(uid=nobody)"}, "`ldap.filter`"),

@@ -88,7 +88,6 @@ def test_test_command_sends_a_message_and_explains_each_refusal(context):
         ({"tls": "implicit"}, {"smtp_url": "smtp://localhost:{port}"}, {}, "may expect TLS from the start"),
         ({}, {"ca_file": None}, {}, "For a private CA"),
         ({}, {"smtp_url": "smtp://127.0.0.1:{port}"}, {}, "names another host"),
-        ({}, {"ca_file": "missing.pem"}, {}, "Cannot load the CA"),
         ({}, {"username": None, "password": None}, {}, "requires authentication"),
         ({"mechanisms": []}, {}, {}, "neither PLAIN nor LOGIN"),
         ({}, {}, {"allowed_hosts": ["matrix.org"]}, "Add localhost to `outbound.allowed_hosts`"),

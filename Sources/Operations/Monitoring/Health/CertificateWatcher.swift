@@ -1,6 +1,7 @@
 import Glibc
 package import HTTPService
 package import Logging
+import NodeStorage
 import Observability
 package import Platform
 import Primitives
@@ -97,7 +98,7 @@ package final class CertificateWatcher: Sendable {
 
     private func load(_ version: Version, into server: HTTPServer, _ state: inout State) {
         do {
-            try SecurityStatus.checkPrivateKey(at: paths[1])
+            if let problem = SecretFile.problem(of: paths[1]) { throw StartFailure(.tls, problem) }
             try server.reloadTLS()
             (state.loaded, state.rejected) = (version, nil)
             logger.log(.notice, "TLS certificate reloaded")

@@ -2,7 +2,6 @@ package import AdminProtocol
 package import Configuration
 package import Logging
 package import Media
-package import NodeStorage
 import Observability
 import Platform
 import Primitives
@@ -57,43 +56,6 @@ package struct SecurityStatus {
                 + "restart the node."
         case .noSandbox(let reason):
             "Thumbnails are disabled because the sandbox for the image decoder is unavailable: \(reason)."
-        }
-    }
-
-    /// Throws `E-TLS` if other users can access the file of a TLS private key.
-    static func checkPrivateKey(at path: String) throws(StartFailure) {
-        guard let exposure = SecretFile.exposure(of: path) else { return }
-        throw StartFailure(
-            .tls,
-            "The private key \(path) is accessible to other users: \(exposure). "
-                + SecretFile.remedy(for: path) + "."
-        )
-    }
-
-    /// Verifies the certificate files that the node would otherwise first open long after startup.
-    ///
-    /// - Throws: `E-CONFIG` if a file is unreadable or contains no certificate, or `E-TLS` if other
-    ///   users can access a private key.
-    package static func checkCertificateFiles(of configuration: Configuration) throws(StartFailure)
-    {
-        let files = [
-            ("audit.syslog_ca_file", configuration.audit.syslogAuthorityFile),
-            ("audit.syslog_client_certificate_file", configuration.audit.syslogIdentityFile),
-            ("logging.syslog_ca_file", configuration.logging.syslogAuthorityFile),
-            ("logging.syslog_client_certificate_file", configuration.logging.syslogIdentityFile),
-            ("ldap.ca_file", configuration.ldap.authorityFile),
-        ]
-        let keys =
-            configuration.listen.map(\.tlsKeyFile)
-            + [configuration.audit.syslogIdentityFile, configuration.logging.syslogIdentityFile]
-        for case let path? in keys { try checkPrivateKey(at: path) }
-        for case (let key, let path?) in files
-        where (try? TextFile.read(path))?.contains("CERTIFICATE-----") != true {
-            throw StartFailure(
-                .config,
-                "Cannot read a PEM certificate from \(path) (`\(key)`). Check that the file exists "
-                    + "and that the user that runs the server can read it."
-            )
         }
     }
 }

@@ -1,8 +1,8 @@
 import AdminProtocol
 import ArgumentParser
 import Configuration
+import Doctor
 import Glibc
-import Localization
 import MatrixModel
 import Observability
 import Primitives
@@ -101,9 +101,8 @@ struct ConfigCheck: ParsableCommand {
 
     func run() throws {
         let configuration = try load(file, node, allowsTesting: false)
-        guard PageLanguage(rawValue: configuration.email.language) != nil else {
-            let tags = PageLanguage.allCases.map(\.rawValue).joined(separator: ", ")
-            throw Outcome.fail("`email.language` must be one of \(tags).", Outcome.configuration)
+        if let problem = configuration.startProblem() {
+            throw Outcome.fail(problem.message, Outcome.configuration)
         }
         let note = configuration.oauthDisabledReason
         let ldapResult = configuration.ldap.addresses.isEmpty ? nil : try testLDAP()
