@@ -215,7 +215,10 @@ let package = Package(
 
         // MARK: Chat
         effectful("Chat/RoomEvents", ["Configuration", "Homeserver"]),
-        effectful("Chat/Media", ["Blobs", "CICU", "CSandbox", "Egress", "MatrixModel"]),
+        effectful(
+            "Chat/Media",
+            ["Blobs", "CCMark", "CICU", "CSandbox", "CZlib", "Egress", "MatrixModel"]
+        ),
         effectful("Chat/Queries", ["Configuration", "MultiRaft", "Sync", "UnicodeText"]),
         effectful("Chat/Commands", ["Queries"]),
         effectful("Chat/DataRemoval", ["Commands"]),

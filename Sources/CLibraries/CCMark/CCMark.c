@@ -2,6 +2,7 @@
 
 #include <cmark.h>
 #include <stdbool.h>
+#include <string.h>
 #include <strings.h>
 
 static bool has_safe_scheme(cmark_node *link) {
@@ -49,4 +50,13 @@ char *WMD_html(const char *text, size_t count) {
 
 char *WMD_document(const char *text, size_t count) {
     return cmark_markdown_to_html(text, count, CMARK_OPT_VALIDATE_UTF8);
+}
+
+char *WMD_reference(const char *reference) {
+    cmark_node *document = cmark_parse_document(reference, strlen(reference), CMARK_OPT_DEFAULT);
+    cmark_node *paragraph = cmark_node_first_child(document);
+    const char *literal = cmark_node_get_literal(cmark_node_first_child(paragraph));
+    char *text = strdup(literal ? literal : reference);
+    cmark_node_free(document);
+    return text;
 }

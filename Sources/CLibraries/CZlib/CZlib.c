@@ -21,3 +21,18 @@ size_t WGZ_pack(const void *bytes, size_t count, void *packed, size_t capacity, 
     deflateEnd(&stream);
     return result == Z_STREAM_END ? written : 0;
 }
+
+static size_t unpack(const void *packed, unsigned count, void *bytes, unsigned capacity, int bits) {
+    z_stream stream = {
+        .next_in = (Bytef *)packed, .avail_in = count, .next_out = bytes, .avail_out = capacity};
+    if (inflateInit2(&stream, bits) != Z_OK) return 0;
+    inflate(&stream, Z_SYNC_FLUSH);
+    inflateEnd(&stream);
+    return capacity - stream.avail_out;
+}
+
+size_t WGZ_unpack(const void *packed, unsigned count, void *bytes, unsigned capacity) {
+    // Adding 32 detects a gzip or zlib header, and a negative size expects no header.
+    size_t written = unpack(packed, count, bytes, capacity, MAX_WBITS + 32);
+    return written ? written : unpack(packed, count, bytes, capacity, -MAX_WBITS);
+}

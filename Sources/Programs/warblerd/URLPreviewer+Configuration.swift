@@ -17,6 +17,7 @@ extension URLPreviewer {
             return try URLPreviewer(
                 policy,
                 blocked: configuration.media.previewBlockedNetworks,
+                languages: configuration.media.previewLanguages,
                 protecting: configuration.secretPaths
             )
         } catch {

@@ -269,6 +269,7 @@ package struct Configuration: Sendable, Equatable {
         package var bytes = 1 << 40
         package var keepDays = 0
         package var hasURLPreviews = false
+        package var previewLanguages = "en"
         package var previewBlockedNetworks: [IPNetwork] = []
     }
 

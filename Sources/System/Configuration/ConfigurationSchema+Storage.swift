@@ -157,6 +157,22 @@ extension ConfigurationSchema {
                 `warbler guide EnableURLPreviews`.
                 """
             ),
+            .text(
+                "media.url_preview_accept_language",
+                \.media.previewLanguages,
+                """
+                The Accept-Language header with which pages are requested for previews, for example
+                "de, en;q=0.5". It applies to all users.
+                """
+            ) { text throws(SettingProblem) in
+                guard text.utf8.count <= 255,
+                    text.allSatisfy({
+                        $0.isASCII && ($0.isLetter || $0.isNumber) || "-*,;=. ".contains($0)
+                    })
+                else {
+                    throw SettingProblem(message: "must list language tags, as in \"de, en;q=0.5\"")
+                }
+            },
             .ranges(
                 "media.url_preview_blocked_networks",
                 \.media.previewBlockedNetworks,

@@ -6,6 +6,7 @@ import queue
 import socket
 import threading
 import time
+import zlib
 from concurrent.futures import ThreadPoolExecutor
 from contextlib import suppress
 from urllib.parse import quote
@@ -253,6 +254,7 @@ def test_endless_and_slow_responses_end_within_their_bounds(context):
     expected = {SITE + path: NO_PREVIEW for path in [*streams, "/slow-redirects"]} | {
         "http://silent.test/": NO_PREVIEW,
         SITE + "/slow-image": {"og:title": "Text"},
+        SITE + "/endless": {"og:description": "text"},
         SITE + "/long": {"og:title": "Long"},
     }
     users = [Client.register(node.port, f"user{number}") for number in range(len(expected))]
@@ -297,7 +299,8 @@ def test_hostile_markup_and_images_are_bounded_and_read_no_files(context):
         "/names-victim": with_image("/victim"),
     }
     _, anna = start(context, internet)
-    assert preview(anna, SITE + "/entity") == {"og:title": "a&e;"}
+    # In HTML, the declaration ends at the first ">".
+    assert preview(anna, SITE + "/entity") == {"og:title": "a&e;", "og:description": "]>"}
     assert preview(anna, SITE + "/title") == {"og:title": "字" * 300}
     assert preview(anna, SITE + "/null") == {"og:title": "ab"}
     for path in ("/attributes", "/nested", "/empty", "/json", "/bomb.png", "/large.png", "/a.svg"):
@@ -306,6 +309,43 @@ def test_hostile_markup_and_images_are_bounded_and_read_no_files(context):
         assert time.monotonic() - begun < 5 + SLACK_SECONDS, path
     assert preview(anna, SITE + "/names-victim") == {"og:title": "Text"}
     assert preview(anna, SITE + "/victim") == {"og:title": "Victim"}
+
+
+def test_markup_is_read_as_in_a_browser(context):
+    internet = Internet(context)
+    titles = {
+        "<title>List<T> and Map<K, V> explained</title>": "List<T> and Map<K, V> explained",
+        "<TITLE lang=en>a <!-- b --> </titles> <script></TITLE >": "a <!-- b --> </titles> <script>",
+        '<meta property="og:title" content="News&colon; a&comma; b">': "News: a, b",
+        '<meta property="OG:Title" content="<script> a>b ?x&copy=1&notit &copy 1">': "<script> a>b ?x&copy=1&notit © 1",
+        "<title>&amp;lt; &notit; &#150;&#x1F600&#0;&#xD800;&#99999999999; &#; &no; &</title>": "&lt; ¬it; –😀��� &#; &no; &",
+        "<title>" + "&#x5B57;" * 400: "字" * 300,
+        "<meta property=og:title content=' '><meta property=og:title content=Second>": "Second",
+        "<svg><title>Icon</title><title/></svg><template><title>No</title></template><title>Page</title>": "Page",
+        "<script>write('</head><title>No</title><!--')</script><title>Page</title>": "Page",
+        "<textarea><meta property=og:title content=No></textarea><title>Page</title>": "Page",
+        "<!--><!-- <meta charset=gbk><title>No</title> --!><title>Café</title>": "Café",
+        "<html><body></body></html><title>Late<": "Late<",
+    }
+    _, anna = start(context, internet)
+    for number, (html, title) in enumerate(titles.items()):
+        internet.pages[f"/{number}"] = page(html)
+        assert preview(anna, f"{SITE}/{number}") == {"og:title": title}, html
+    internet.pages["/text"] = page(
+        "<title>T</title><nav><p>Menu</p></nav><p hidden>No<p> <p>One<br><b>t</b>wo<script>x</script> < 3&excl;<p>More"
+    )
+    assert preview(anna, SITE + "/text") == {"og:title": "T", "og:description": "One two < 3!"}
+
+
+def test_compressed_pages_expand_to_a_limit_and_the_language_is_requested(context):
+    internet = Internet(context)
+    _, anna = start(context, internet, media={"url_preview_accept_language": "de, en;q=0.5"})
+    html = b"<title>Packed</title>" + b" " * (8 << 20) + b"<meta name=description content=late>"
+    for coding, window in [("GZIP", 31), ("deflate", 15), ("deflate", -15)]:
+        body = zlib.compress(html, wbits=window)
+        internet.pages[f"/{window}"] = head(Content_Encoding=coding, Content_Length=len(body)) + body
+        assert preview(anna, f"{SITE}/{window}") == {"og:title": "Packed"}
+    assert "accept-language: de, en;q=0.5\r\n" in internet.requests[0][1].lower()
 
 
 def test_legacy_encodings_and_international_urls_work(context):

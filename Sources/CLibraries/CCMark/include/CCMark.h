@@ -13,4 +13,8 @@ char *_Nonnull WMD_html(const char *_Nonnull text, size_t count);
 ///
 /// Relative links remain. Raw HTML and the targets of script links are omitted.
 char *_Nonnull WMD_document(const char *_Nonnull text, size_t count);
+
+/// Returns the text of one named HTML character reference, such as `&comma;`, as a string that the
+/// caller must free. An unknown reference is returned unchanged.
+char *_Nonnull WMD_reference(const char *_Nonnull reference);
 #endif

@@ -28,7 +28,7 @@ package enum PageEncoding {
         return convert(page, from: isUTF8 ? "UTF-8" : "windows-1252")
     }
 
-    private static func convert(_ bytes: [UInt8], from encoding: String) -> String {
+    static func convert(_ bytes: [UInt8], from encoding: String) -> String {
         if encoding == "UTF-8" { return String(decoding: bytes, as: UTF8.self) }
         // None of the encodings yields more UTF-16 code units than it has bytes.
         let capacity = bytes.count + 1
@@ -38,7 +38,9 @@ package enum PageEncoding {
     }
 
     private static func encoding(ofMetaIn page: [UInt8]) -> String? {
-        for tag in lowercased(page.prefix(prescanBytes)).split(separator: UInt8(ascii: "<"))
+        // A tag in a comment or a script declares nothing.
+        let markup = HTML4Markup(String(decoding: page.prefix(prescanBytes), as: UTF8.self))
+        for tag in lowercased(markup.bytes).split(separator: UInt8(ascii: "<"))
         where tag.starts(with: "meta".utf8) {
             guard let found = encoding(in: tag.prefix { $0 != UInt8(ascii: ">") }) else { continue }
             // A tag that can be read as ASCII is not in UTF-16.

@@ -61,10 +61,15 @@ package final class URLPreviewer: Sendable {
     /// Creates the service and its threads.
     ///
     /// - Parameter blocked: Public networks that are never contacted.
+    /// - Parameter languages: The value of the `Accept-Language` header.
     /// - Parameter secrets: Files and directories that the sandbox must not be able to read.
     /// - Throws: If `xmllint` or the sandbox does not work.
-    package init(_ policy: EgressPolicy, blocked: [IPNetwork], protecting secrets: [String]) throws
-    {
+    package init(
+        _ policy: EgressPolicy,
+        blocked: [IPNetwork],
+        languages: String,
+        protecting secrets: [String]
+    ) throws {
         guard !MachineAddresses.all(includingLoopback: true).isEmpty else {
             throw Unavailable(
                 description: "cannot list this machine's addresses; allow AF_NETLINK sockets"
@@ -83,7 +88,7 @@ package final class URLPreviewer: Sendable {
         }
         // A DNS lookup cannot be cancelled, so it may occupy its thread after the deadline.
         settings.resolverThreads = Self.threads
-        fetcher = PageFetcher(settings)
+        fetcher = PageFetcher(settings, languages: languages)
         jobs = SharedJobs(threads: Self.threads, waitingMax: 1_000, perUserMax: 50, niceness: 10)
     }
 
