@@ -148,6 +148,7 @@ extension PusherConfiguration {
                 delivered["sender"] = .string(push.sender.raw)
                 delivered["sender_display_name"] = details.senderName.map { .string($0) }
                 delivered["room_name"] = details.roomName.map { .string($0) }
+                delivered["room_alias"] = details.roomAlias.map { .string($0) }
                 delivered["user_is_target"] = push.isInvitation ? true : nil
                 delivered["content"] = try? JSONValue(parsing: details.content, limits: .stored)
             }

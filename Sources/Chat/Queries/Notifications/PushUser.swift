@@ -53,6 +53,7 @@ package struct PushNotification: Sendable {
 package struct PushDetails: Sendable {
     package let senderName: String?
     package let roomName: String?
+    package let roomAlias: String?
     /// A JSON object, or no bytes if the event cannot be read.
     package let content: [UInt8]
 }
@@ -102,14 +103,11 @@ extension ReadView {
     /// Returns the current sender name, room name and content of a notification's event.
     package func details(of notification: PushNotification) -> PushDetails {
         let room = try? rows(of: notification.roomID)
-        func stateText(_ type: ByteString, _ stateKey: ByteString, _ name: String) -> String? {
-            guard let event = try? room?.currentState(type, stateKey) else { return nil }
-            return (try? JSONDocument(parsing: event.content).root)?[name]?.string
-        }
         let result = try? room?.event(at: notification.position)
         return PushDetails(
-            senderName: stateText("m.room.member", ByteString(notification.sender), "displayname"),
-            roomName: stateText("m.room.name", "", "name"),
+            senderName: try? room?.text(.displayName, ByteString(notification.sender)),
+            roomName: try? room?.text(.name),
+            roomAlias: try? room?.text(.alias),
             content: result.map { Array($0.content) } ?? []
         )
     }

@@ -246,16 +246,17 @@ extension ReadView {
             guard let event = try rows.currentState(type) else { return nil }
             return try? JSONDocument(parsing: event.content).root
         }
-        entry.name = try content("m.room.name")?["name"]?.string
-        entry.topic = try content("m.room.topic")?["topic"]?.string
-        entry.alias = try content("m.room.canonical_alias")?["alias"]?.string
-        entry.avatarURL = try content("m.room.avatar")?["url"]?.string
-        let rules = try content("m.room.join_rules")
-        entry.joinRule = rules?["join_rule"]?.string
-        entry.allowedRooms = JoinRules(rules).allowedRooms
-        entry.encryption = try content("m.room.encryption")?["algorithm"]?.string
+        entry.name = try rows.text(.name)
+        entry.topic = try rows.text(.topic)
+        entry.alias = try rows.text(.alias)
+        entry.avatarURL = try rows.text(.avatar)
+        let rules = JoinRules(try content("m.room.join_rules"))
+        // Clients treat a room without this field as public.
+        entry.joinRule = (rules.rule ?? .invite).rawValue
+        entry.allowedRooms = rules.allowedRooms
+        entry.encryption = try rows.text(.encryption)
         entry.version = rows.room.version
-        entry.roomType = try content("m.room.create")?["type"]?.string.map { ByteString($0) }
+        entry.roomType = try rows.text(.roomType).map { ByteString($0) }
         entry.isWorldReadable =
             try content("m.room.history_visibility")?["history_visibility"]?
             .isString("world_readable") ?? false

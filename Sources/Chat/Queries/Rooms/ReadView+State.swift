@@ -121,8 +121,10 @@ extension ReadView {
                 else { return true }
                 writer.key(userID)
                 writer.beginObject()
-                if let url = content["avatar_url"]?.string { writer.member("avatar_url", url) }
-                if let name = content["displayname"]?.string {
+                if let url = StateField.memberAvatar.value(in: content) {
+                    writer.member("avatar_url", url)
+                }
+                if let name = StateField.displayName.value(in: content) {
                     writer.member("display_name", name)
                 }
                 writer.endObject()

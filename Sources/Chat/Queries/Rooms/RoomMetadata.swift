@@ -24,8 +24,8 @@ package final class RoomMetadata {
     package var row: RoomRow { rows.room }
     package var state: RoomView { RoomView(rows, view) }
 
-    package func name() throws -> String? { try text("m.room.name") { $0["name"] } }
-    package func alias() throws -> String? { try text("m.room.canonical_alias") { $0["alias"] } }
+    package func name() throws -> String? { try text(.name) }
+    package func alias() throws -> String? { try text(.alias) }
     package func isHeld() throws -> Bool { try view.legalHold(on: roomID) != nil }
 
     /// Returns the lifetime of messages in milliseconds, or nil if they never expire.
@@ -58,11 +58,8 @@ package final class RoomMetadata {
         return found
     }
 
-    private func text(_ type: ByteString, _ field: (JSONView) -> JSONView?) throws -> String? {
-        guard !state.isErased, let event = try rows.currentState(type),
-            let content = try? JSONDocument(parsing: event.content).root,
-            let text = field(content)?.string, !text.isEmpty
-        else { return nil }
+    private func text(_ field: StateField) throws -> String? {
+        guard !state.isErased, let text = try rows.text(field) else { return nil }
         // A member can put up to 64 KiB into these events.
         return String(text.unicodeScalars.prefix(255))
     }

@@ -163,8 +163,12 @@ struct SearchResponse {
             else { continue }
             results.key(sender)
             results.beginObject()
-            if let url = content["avatar_url"]?.string { results.member("avatar_url", url) }
-            if let name = content["displayname"]?.string { results.member("displayname", name) }
+            if let url = StateField.memberAvatar.value(in: content) {
+                results.member("avatar_url", url)
+            }
+            if let name = StateField.displayName.value(in: content) {
+                results.member("displayname", name)
+            }
             results.endObject()
         }
         results.endObject()

@@ -20,15 +20,7 @@ extension ReceiptText {
 
 extension RoomRows {
     /// Returns whether the room has a name or a canonical alias.
-    func isNamed() throws -> Bool {
-        try hasText("m.room.name", "name") || hasText("m.room.canonical_alias", "alias")
-    }
-
-    private func hasText(_ type: ByteString, _ key: String) throws -> Bool {
-        guard let event = try currentState(type) else { return false }
-        let content = try? JSONDocument(parsing: event.content).root
-        return content?[key]?.string?.isEmpty == false
-    }
+    func isNamed() throws -> Bool { try text(.name) != nil || text(.alias) != nil }
 }
 
 extension SectionBuilder {

@@ -295,18 +295,14 @@ extension SlidingFetch {
     /// Sets the room's name, avatar and heroes.
     private func describe(_ room: inout SlidingRoom, _ entry: RoomMembership) throws {
         guard let rows = try view.rows(of: entry.roomID) else { return }
-        func text(_ event: RenderedEvent?, _ key: String) -> String? {
-            let content = event.flatMap { try? JSONDocument(parsing: $0.content).root }
-            return content?[key]?.string.flatMap { $0.isEmpty ? nil : $0 }
-        }
-        room.name = try rows.currentState("m.room.name").map { text($0, "name") ?? "" }
-        room.avatar = try rows.currentState("m.room.avatar").map { text($0, "url") ?? "" }
+        room.name = try rows.currentState("m.room.name").map { $0.text(.name) ?? "" }
+        room.avatar = try rows.currentState("m.room.avatar").map { $0.text(.avatar) ?? "" }
         room.heroes = try (room.section.summary?.heroes ?? []).map { hero in
             let member = try rows.currentState("m.room.member", ByteString(hero))
             return SlidingRoom.Hero(
                 userID: hero,
-                name: text(member, "displayname"),
-                avatar: text(member, "avatar_url")
+                name: member?.text(.displayName),
+                avatar: member?.text(.memberAvatar)
             )
         }
         if room.isInitial { room.bumpedAt = try bumpedAt(rows) }

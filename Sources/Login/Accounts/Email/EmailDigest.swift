@@ -134,7 +134,9 @@ package final class EmailDigest: @unchecked Sendable {
         guard !missed.newest.isInvitation else {
             return .init(language.t("\(sender) invited you to a direct chat"))
         }
-        let room = details.roomName.map(NoticeText.sanitized) ?? language.t("Group chat")
+        let room =
+            (details.roomName ?? details.roomAlias).map(NoticeText.sanitized)
+            ?? language.t("Group chat")
         let title =
             missed.isDirect
             ? language.t("1 direct message", plural: "\(count) direct messages", count: count)
