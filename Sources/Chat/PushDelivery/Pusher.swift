@@ -75,7 +75,9 @@ struct Pusher {
         guard push.position > queued[push.partition] ?? .zero else { return }
         queued[push.partition] = push.position
         pending.append(push)
-        if pending.count > Self.pendingMax { pending.removeFirst() }
+        guard pending.count > Self.pendingMax else { return }
+        // A busy "mentions only" room must not displace the messages of other rooms.
+        pending.remove(at: pending.firstIndex { !$0.countsAsUnread } ?? 0)
     }
 
     /// Returns the next notification to send. It drops those that have been read, and those that

@@ -159,14 +159,15 @@ extension Simulation {
             let creation = Population.creation(of: room, by: owner)
             return submit(.createRoom(creation), to: map.partition(of: room))
         }
+        let name = Conversation.names[Int(now) % Conversation.names.count]
         guard try view.room(room)?.membership(of: user) == .join else {
-            return send(Conversation.membership("join", of: user), as: member)
+            return send(Conversation.membership("join", of: user, name: name), as: member)
         }
         let target = random.one(of: Array(recent)).event
         switch random.below(100) as Int {
         case 0..<30: send(Conversation.anyMessage(about: target.eventID, &random), as: member)
         case 30..<35: send(Conversation.anyState(&random), as: owner)
-        case 35: send(Conversation.membership("join", of: user, name: "\(now)"), as: member)
+        case 35: send(Conversation.membership("join", of: user, name: name), as: member)
         case 36:
             let preference = Conversation.anyPreference(of: user, &random)
             submit(.setAccountData(preference), to: map.partition(of: user))

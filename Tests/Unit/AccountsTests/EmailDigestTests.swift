@@ -84,6 +84,10 @@ struct EmailDigestTests {
             let keyword = #"{"pattern":"cake","actions":["notify",{"set_tweak":"highlight"}]}"#
             _ = try await carol.put("/pushrules/global/content/cake", keyword)
             #expect(try await missed(by: carol, at: server) == ["1 cake"])
+            for (id, text) in ["bobcat", "@room", "Bob?"].enumerated() {
+                _ = try await alice.say(text, in: room, transaction: "plain\(id)")
+            }
+            #expect(try await missed(by: bob, at: server) == ["3 Bob?"])
         }
     }
 

@@ -53,6 +53,44 @@ struct UnreadTests {
         #expect(counts(fresh) == [3, 1])
     }
 
+    @Test("Plain-text mentions use the display name at the time of the message, in every cache")
+    func legacyMentions() throws {
+        let (world, user) = world()
+        var since = try world.sync(user).nextBatch
+        func expectCounts(_ expected: [Int64?]) throws {
+            let response = try world.sync(user, since: since)
+            since = response.nextBatch
+            #expect(counts(response) == expected)
+            // The second initial sync of a room uses the results that all members share.
+            let (service, _) = world.restarted()
+            _ = try service.sync(SyncRequest(requester: world.user(alice)))
+            let request = SyncRequest(requester: user)
+            for body in [try service.sync(request), try service.syncFromRows(request)] {
+                #expect(counts(try JSONDocument(parsing: body).root) == expected)
+            }
+        }
+        func rename(to name: String) -> EventID {
+            let content = #"{"displayname":"\#(name)","membership":"join"}"#
+            let event = world.draft(room, bob, "m.room.member", content, key: ByteString(bob))
+            world.append(event, to: room)
+            return event.eventID
+        }
+        for text in ["Bob: hello", "bobcat", "Robert?"] { world.send(room, alice, text) }
+        try expectCounts([3, 1])
+        _ = rename(to: "Robert")
+        world.send(room, alice, "robert!")
+        try expectCounts([4, 2])
+        let last = rename(to: "Борис")
+        world.send(room, alice, "robert!")
+        try expectCounts([5, 2])
+        world.send(room, alice, "БОРИС!")
+        try expectCounts([6, 3])
+        world.redact(room, alice, last)
+        try expectCounts([6, 2])
+        world.send(room, alice, "БОРИС!")
+        try expectCounts([7, 2])
+    }
+
     @Test("Public and private read receipts both lower the unread count")
     func receipts() throws {
         let (world, user) = world()

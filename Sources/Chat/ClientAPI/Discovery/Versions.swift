@@ -40,6 +40,8 @@ extension Endpoint {
         // Public rooms by type.
         ("org.matrix.msc3827.stable", "POST /_matrix/client/v3/publicRooms"),
         ("org.matrix.msc3952_intentional_mentions", "GET /_matrix/client/v3/pushrules/"),
+        // Pushes for all encrypted events, which "mentions only" needs in Element X.
+        ("org.matrix.msc4028", "POST /_matrix/client/v3/pushers/set"),
         // Sliding sync, which Element X requires.
         (
             "org.matrix.simplified_msc3575",

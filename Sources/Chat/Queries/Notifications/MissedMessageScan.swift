@@ -25,11 +25,14 @@ package struct MissedMessageScan {
         let receivedAt: WallTime
         /// Whether the message can count for a user who has the default push rules.
         let countsByDefault: Bool
+        /// The words of a message without `m.mentions`, which also counts for the users it names.
+        let words: WordFilter?
     }
 
     private struct Room {
         let since: WallTime
         var isDirect = false
+        var row: RoomRow?
         /// Newest first.
         var candidates: [Candidate] = []
     }
@@ -89,15 +92,19 @@ package struct MissedMessageScan {
         _ period: Range<WallTime>,
         _ view: ReadView
     ) throws -> MissedMessages? {
-        let candidates = room.candidates.filter {
-            period.contains($0.receivedAt) && ($0.countsByDefault || !reader.hasDefaultRules)
+        guard let row = room.row, !room.candidates.isEmpty else { return nil }
+        let rows = RoomRows(roomID, row, view.home(of: roomID), view.service.renderer)
+        let recipient = RoomRecipient(reader.userID, reader.preferences.rules, in: rows)
+        let candidates = try room.candidates.filter {
+            try period.contains($0.receivedAt)
+                && ($0.countsByDefault || !reader.hasDefaultRules
+                    || recipient.mayBeNamed(in: $0.words, at: $0.position))
         }
         guard !candidates.isEmpty, let access = try view.roomAccess(to: roomID, as: reader.userID),
-            access.isJoined, let head = try access.rows.reader.head(access.rows.room)
+            access.isJoined, let head = try rows.reader.head(row)
         else { return nil }
-        let (rows, unread) = (access.rows, view.service.caches.unread)
+        let unread = view.service.caches.unread
         let (preferences, context) = (reader.preferences, try unread.room(rows, head).push)
-        let recipient = try rows.recipient(reader.userID, preferences)
         let floor = try unread.readPositions(of: reader.userID, in: rows).floor
         let budget = UnreadBudget(drawingOn: view.unreadPool)
         var newest: (event: RenderedEvent, notification: PushNotification)?
@@ -111,9 +118,8 @@ package struct MissedMessageScan {
             guard budget.spend(work + UnreadBudget.parsingWork(bytes: event.content.count)) else {
                 break
             }
-            guard
-                room.isDirect
-                    || preferences.rules.evaluate(parsed, in: context, for: recipient).highlights,
+            let outcome = try recipient.evaluate(parsed, at: event.position, in: context)
+            guard room.isDirect ? outcome.notifies : outcome.highlights,
                 let notification = try view.notification(of: event, in: rows, to: reader)
             else { continue }
             // This step counts the room's unread events, so it runs only after a match.
@@ -148,6 +154,7 @@ package struct MissedMessageScan {
         var room = Room(since: start)
         guard let rows = try view.rows(of: roomID), let head = try rows.reader.head(rows.room)
         else { return room }
+        room.row = rows.room
         room.isDirect = head.counts.joined <= 2
         var rowsLeft = Self.rowsMax
         let budget = UnreadBudget()
@@ -173,10 +180,13 @@ package struct MissedMessageScan {
             content["body"] != nil || isDirect && content["ciphertext"] != nil
         else { return nil }
         let mentions = content["m.mentions"]
+        let words = mentions == nil ? content["body"]?.string.map(WordFilter.init) : nil
         return Candidate(
             position: StreamPosition(event.position),
             receivedAt: event.receivedAt,
             countsByDefault: isDirect || mentions?["user_ids"] != nil || mentions?["room"] != nil
+                || words?.mayContain("@room") == true,
+            words: words
         )
     }
 }

@@ -29,6 +29,8 @@ package struct PushNotification: Sendable {
     package let receivedAt: WallTime
     package let tweaks: [JSONValue.Member]
     package let highlights: Bool
+    /// False if the event is pushed only so that the app can decrypt it and look for a mention.
+    package let countsAsUnread: Bool
     /// Whether the event invites the user.
     package let isInvitation: Bool
     let thread: EventID?
@@ -44,6 +46,7 @@ package struct PushNotification: Sendable {
         receivedAt = event.receivedAt
         tweaks = outcome.tweaks
         highlights = outcome.highlights
+        countsAsUnread = outcome.notifies
         isInvitation = event.type == "m.room.member" && event.stateKey == ByteString(userID)
         thread = event.threadRoot
     }
@@ -56,24 +59,6 @@ package struct PushDetails: Sendable {
     package let roomAlias: String?
     /// A JSON object, or no bytes if the event cannot be read.
     package let content: [UInt8]
-}
-
-extension RoomRows {
-    /// Returns the user as the recipient for push rule evaluation. The display name is loaded only
-    /// for custom rules, because the defaults do not use it.
-    func recipient(
-        _ userID: UserID,
-        _ preferences: AccountCache.NotificationPreferences
-    ) throws -> PushRecipient {
-        guard preferences.rules.usesDisplayName,
-            let member = try currentState("m.room.member", ByteString(userID))
-        else {
-            return PushRecipient(userID)
-        }
-        let content = try? JSONDocument(parsing: member.content).root
-        let name = content?["displayname"]?.string
-        return PushRecipient(userID, displayName: name)
-    }
 }
 
 extension ReadView {
@@ -149,9 +134,9 @@ extension ReadView {
         else { return [] }
         let room = try service.caches.unread.room(rows, head).push
         return try readers.compactMap { reader in
-            let recipient = try rows.recipient(reader.userID, reader.preferences)
-            let outcome = reader.preferences.rules.evaluate(parsed, in: room, for: recipient)
-            return outcome.notifies
+            let outcome = try RoomRecipient(reader.userID, reader.preferences.rules, in: rows)
+                .evaluate(parsed, at: event.position, in: room)
+            return outcome.pushes
                 ? PushNotification(event, outcome, to: reader.userID, in: rows) : nil
         }
     }
@@ -169,11 +154,16 @@ extension ReadView {
         var found: [PushNotification] = []
         let memberships = try home(of: reader.userID).memberships(reader.userID)
         for (roomID, row) in memberships where row.membership == Membership.join.name {
-            let floor = pushed[row.roomPartition]?.next ?? .zero
+            var floor = pushed[row.roomPartition]?.next ?? .zero
             guard try hasEvents(in: roomID, row.roomPartition, from: floor),
-                let counts = try unread(of: reader, in: roomID), counts.total.notifications > 0,
-                let rows = try rows(of: roomID)
+                let counts = try unread(of: reader, in: roomID),
+                let rows = try rows(of: roomID),
+                // An encrypted event is pushed even if it does not count.
+                try counts.total.notifications > 0
+                    || rows.reader.state("m.room.encryption", in: rows.room) != nil
             else { continue }
+            let read = try service.caches.unread.readPositions(of: reader.userID, in: rows)
+            floor = max(floor, StreamPosition(read.floor).next)
             var left = min(settings.pageRowsMax, 1_000)
             try rows.timeline(from: floor, to: end(of: rows), reverse: true) { scanned in
                 left -= 1

@@ -113,7 +113,7 @@ private struct RoomNotificationCursor {
     private let access: RoomAccess
     private let view: ReadView
     private let room: PushRoom
-    private let recipient: PushRecipient
+    private let recipient: RoomRecipient
     /// The position from which the user's current membership starts.
     private let start: StreamPosition
     private var event: RenderedEvent?
@@ -137,7 +137,7 @@ private struct RoomNotificationCursor {
         self.view = view
         access = try RoomAccess(rows, userID: reader.userID)
         room = try view.service.caches.unread.room(rows, head).push
-        recipient = try rows.recipient(reader.userID, reader.preferences)
+        recipient = RoomRecipient(reader.userID, reader.preferences.rules, in: rows)
         let before = access.memberships.last { $0.value != .join } ?? access.memberships.first
         start = StreamPosition(before?.position ?? 0)
         let end = view.end(of: rows)
@@ -168,7 +168,7 @@ private struct RoomNotificationCursor {
         if !reader.preferences.areDefaults {
             workLeft -= reader.preferences.rules.work(for: parsed)
         }
-        let outcome = reader.preferences.rules.evaluate(parsed, in: room, for: recipient)
+        let outcome = try recipient.evaluate(parsed, at: event.position, in: room)
         return outcome.notifies ? (event, outcome) : nil
     }
 

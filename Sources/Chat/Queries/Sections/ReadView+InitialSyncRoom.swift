@@ -137,7 +137,8 @@ extension ReadView {
             head,
             access.memberships,
             end: .after(request.window.until),
-            pool: unreadPool
+            pool: unreadPool,
+            section: section
         )
         return section
     }

@@ -22,6 +22,8 @@ final class RoomTail: Sendable {
         fileprivate let senderMember: RenderedEvent?
         /// The position of the sender's previous event in the tail, or zero if there is none.
         fileprivate let senderPrevious: StreamPosition
+        /// See `PushEvent.legacyMentionWords`.
+        let words: WordFilter?
         private let mentioned: Set<UserID>
         private let outcome: PushOutcome?
         fileprivate let cost: Int
@@ -42,16 +44,17 @@ final class RoomTail: Sendable {
             senderPrevious = earlier.last { $0.event.sender == event.sender }?.position ?? .zero
             let known = RoomTail.lastMember(event.sender, in: earlier)
             senderMember = try known ?? rows.currentState("m.room.member", ByteString(event.sender))
+            words = parsed?.legacyMentionWords
             mentioned = parsed?.mentionedUsers ?? []
             outcome = (mentioned.contains(.anonymous) ? nil : parsed).map {
                 PushRuleSet.defaults.evaluate($0, in: room, for: PushRecipient(.anonymous))
             }
             let stateCost = (replaced?.cost ?? 0) + (senderMember?.cost ?? 0)
-            cost = event.cost + stateCost + mentioned.count * 96
+            cost = event.cost + stateCost + mentioned.count * 96 + (words?.cost ?? 0)
         }
 
         /// Returns the result of the default push rules for a user other than the sender, or nil if
-        /// the rules must be evaluated for this user.
+        /// the rules must be evaluated for this user. The result is invalid if `words` name the user.
         func defaultOutcome(for user: UserID) -> PushOutcome? {
             mentioned.contains(user) ? nil : outcome
         }

@@ -90,7 +90,8 @@ extension ReadView {
             lastReceipt: head.lastReceipt,
             member: own?.position.raw ?? 0,
             end: upper,
-            pool: unreadPool
+            pool: unreadPool,
+            section: section
         )
         return section
     }

@@ -11,10 +11,14 @@ struct DefaultRuleNotifications: Sendable {
     struct Event: Sendable {
         let position: StreamPosition
         let thread: EventID?
+        let notifies: Bool
         let highlights: Bool
+        /// See `PushEvent.legacyMentionWords`.
+        let words: WordFilter?
     }
 
     static let eventsMax = 1_024
+    private static let wordBytesMax = 256 << 10
 
     /// All events from this position onwards have been evaluated.
     private(set) var start: StreamPosition
@@ -23,6 +27,7 @@ struct DefaultRuleNotifications: Sendable {
     /// Whether the events reach as far back as any count does.
     private(set) var reachesAll = false
     private(set) var rowCount = 0
+    private var wordBytes = 0
     /// Newest first.
     private(set) var events: [Event] = []
     /// The last position at which each user sent an event or was mentioned. Up to that position,
@@ -73,6 +78,7 @@ struct DefaultRuleNotifications: Sendable {
         let users = [event.sender] + (pushEvent?.mentionedUsers ?? [])
         guard events.count < Self.eventsMax, exceptions.count + users.count <= Self.eventsMax,
             !users.contains(.anonymous),
+            wordBytes < Self.wordBytesMax,
             budget.spend(UnreadBudget.parsingWork(bytes: event.content.count))
         else {
             isFull = true
@@ -84,12 +90,15 @@ struct DefaultRuleNotifications: Sendable {
         guard let pushEvent else { return true }
         let recipient = PushRecipient(.anonymous)
         let outcome = PushRuleSet.defaults.evaluate(pushEvent, in: room, for: recipient)
-        if outcome.notifies {
+        if outcome.notifies || pushEvent.legacyMentionWords != nil {
+            wordBytes += pushEvent.legacyMentionWords?.cost ?? 0
             events.append(
                 Event(
                     position: scanned.position,
                     thread: event.threadRoot,
-                    highlights: outcome.highlights
+                    notifies: outcome.notifies,
+                    highlights: outcome.highlights,
+                    words: pushEvent.legacyMentionWords
                 )
             )
         }
@@ -97,7 +106,14 @@ struct DefaultRuleNotifications: Sendable {
     }
 
     /// Returns one user's notifications, or nil if they cannot be derived from the shared results.
-    func chunks(for userID: UserID, having read: ReadPositions) -> [UnreadChunks.UnreadChunk]? {
+    ///
+    /// - Parameter count: Counts the event at a position, which may name the user.
+    func chunks(
+        for userID: UserID,
+        _ recipient: RoomRecipient,
+        having read: ReadPositions,
+        count: (StreamPosition) throws -> UnreadCounts
+    ) throws -> [UnreadChunks.UnreadChunk]? {
         let unread = StreamPosition(read.floor).next
         guard start <= unread || reachesAll, exceptions[userID] ?? 0 <= read.floor else {
             return nil
@@ -107,14 +123,18 @@ struct DefaultRuleNotifications: Sendable {
             guard event.position >= unread else { break }
             guard !read.hasRead(event.position.raw, thread: event.thread) else { continue }
             var chunk = UnreadChunks.UnreadChunk(event.position)
-            chunk.counts.add(thread: event.thread, highlights: event.highlights)
+            if try recipient.mayBeNamed(in: event.words, at: event.position) {
+                chunk.counts = try count(event.position)
+            } else if event.notifies {
+                chunk.counts.add(thread: event.thread, highlights: event.highlights)
+            }
             chunks.append(chunk)
         }
         return chunks
     }
 
     /// The approximate memory size in bytes.
-    var cost: Int { 256 + events.count * 48 + exceptions.count * 96 }
+    var cost: Int { 256 + events.count * 48 + exceptions.count * 96 + wordBytes }
 }
 
 extension UserID {

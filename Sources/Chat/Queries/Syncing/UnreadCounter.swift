@@ -46,6 +46,8 @@ final class UnreadCounter: Sendable {
         /// The position of the power levels that this count used.
         let power: UInt64
         var member: Member
+        /// The user's names, if they have been read.
+        var names: RoomRecipient.Names?
         /// The positions that the user has read, by receipt or implicitly by sending an event.
         var read: ReadPositions
         /// Events below this position are counted.
@@ -134,7 +136,7 @@ final class UnreadCounter: Sendable {
 
     init(_ settings: ReadSettings) {
         rowsMax = settings.unreadRowsMax
-        let entriesMax = settings.caches.entries(for: .unreadCounts, bytesEach: 256)
+        let entriesMax = settings.caches.entries(for: .unreadCounts, bytesEach: 320)
         entries = Shards(Self.parts, of: GenerationalCache(max: entriesMax / Self.parts))
         // A smaller shard would refuse the results for a room with many unread events.
         let shardBytes = max(
@@ -168,12 +170,20 @@ final class UnreadCounter: Sendable {
         lastReceipt: LogIndex,
         member: UInt64,
         end: StreamPosition,
-        pool: UnreadBudget.Pool?
+        pool: UnreadBudget.Pool?,
+        section: RoomSection? = nil
     ) throws -> UnreadCounts {
         let known = find(userID, in: rows)
         let cached = known?.member.position == member ? known?.member : nil
         let member = try cached ?? Member(rows.memberships(of: userID))
-        let source = Source(rows: rows, room: room, lastReceipt: lastReceipt, end: end, pool: pool)
+        let source = Source(
+            rows: rows,
+            room: room,
+            lastReceipt: lastReceipt,
+            end: end,
+            pool: pool,
+            section: section
+        )
         return try count(for: userID, preferences, member, source, continuing: known)
     }
 
@@ -187,7 +197,8 @@ final class UnreadCounter: Sendable {
         _ head: RoomHeadRow,
         _ memberships: [VisibilityTimeline.Change<Membership>],
         end: StreamPosition,
-        pool: UnreadBudget.Pool?
+        pool: UnreadBudget.Pool?,
+        section: RoomSection? = nil
     ) throws -> UnreadCounts {
         let last = head.lastReceipt
         let source = Source(
@@ -196,6 +207,7 @@ final class UnreadCounter: Sendable {
             lastReceipt: last,
             end: end,
             pool: pool,
+            section: section,
             head: head
         )
         let known = find(userID, in: rows)
@@ -247,13 +259,15 @@ final class UnreadCounter: Sendable {
         return entry.counted.counts
     }
 
-    /// The inputs of a count that do not depend on the user.
+    /// The inputs of a count.
     private struct Source {
         let rows: RoomRows
         let room: Room
         let lastReceipt: LogIndex
         let end: StreamPosition
         let pool: UnreadBudget.Pool?
+        /// The section being sent. If it contains the user's member event, the names need no read.
+        var section: RoomSection?
         /// The room's head, if a first count should use `DefaultRuleNotifications`.
         var head: RoomHeadRow?
         var tail: RoomTail?
@@ -276,6 +290,20 @@ final class UnreadCounter: Sendable {
             receipts = try self.receipts(of: userID, in: rows)
         }
         let budget = UnreadBudget(drawingOn: source.pool)
+        // A tail contains no redaction, so it proves that the cached names are still valid.
+        let hasNames =
+            known?.names?.position == member.position && tail?.start ?? .end <= known?.end ?? .zero
+        let sent = source.section.flatMap { section in
+            [section.timeline, section.state].joined().first {
+                $0.event.position == member.position
+            }
+        }
+        let recipient = RoomRecipient(
+            userID,
+            preferences.rules,
+            in: rows,
+            current: hasNames ? known?.names : sent.map { .init(of: userID, in: $0.event) }
+        )
         func scan(
             _ read: ReadPositions,
             after counted: UnreadScan.Counted? = nil,
@@ -283,6 +311,7 @@ final class UnreadCounter: Sendable {
         ) -> UnreadScan {
             UnreadScan(
                 for: userID,
+                recipient,
                 preferences,
                 in: rows,
                 room.push,
@@ -303,20 +332,24 @@ final class UnreadCounter: Sendable {
             entry.lastReceipt = source.lastReceipt
             if let tail, tail.start <= entry.end, tail.head.lastPosition < entry.end {
                 // There is no new event, as in a section with only typing or receipts.
-                entry.end = end
+                (entry.end, entry.names) = (end, recipient.current ?? entry.names)
                 if !budget.wasCutShort { keep(entry, key) }
                 return entry.counted.counts
             }
-            let counted = UnreadScan.Counted(floor: entry.read.floor, end: entry.end)
+            let counted = UnreadScan.Counted(
+                floor: entry.read.floor,
+                end: entry.end,
+                membership: member.lastJoin...member.position
+            )
             let found = try scan(entry.read, after: counted).count(from: entry.end, to: end, tail)
-            if !entry.dependsOn(found.redacted) {
+            if !found.isNameRedacted, !entry.dependsOn(found.redacted) {
                 entry.counted.clear(found.postedThreads)
                 entry.read = found.read
                 try entry.counted.recount(found.redacted) {
                     try scan(found.read).count(from: $0, to: $1, tail).counts
                 }
                 entry.counted.add(found.chunks)
-                entry.end = end
+                (entry.end, entry.names) = (end, recipient.current ?? entry.names)
                 if !budget.wasCutShort { keep(entry, key) }
                 return entry.counted.counts
             }
@@ -334,7 +367,12 @@ final class UnreadCounter: Sendable {
                 from: start,
                 source.pool
             )
-            .chunks(for: userID, having: read)
+            .chunks(
+                for: userID,
+                recipient,
+                having: read,
+                count: { try scan(read).count(from: $0, to: $0.next, nil).counts }
+            )
         {
             chunks.add(shared)
         } else {
@@ -348,6 +386,7 @@ final class UnreadCounter: Sendable {
             lastReceipt: source.lastReceipt,
             power: room.power,
             member: member,
+            names: recipient.current,
             read: read,
             end: end,
             counted: chunks,

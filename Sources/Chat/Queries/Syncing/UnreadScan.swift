@@ -18,6 +18,8 @@ struct UnreadScan {
         var postedThreads: Set<ByteString> = []
         /// The positions of previously counted events that have been redacted.
         var redacted: [StreamPosition] = []
+        /// Whether a display name that the earlier count may have used has been redacted.
+        var isNameRedacted = false
 
         var counts: UnreadCounts {
             chunks.reduce(into: UnreadCounts()) { $0.add($1.counts) }
@@ -28,6 +30,8 @@ struct UnreadScan {
     struct Counted {
         let floor: UInt64
         let end: StreamPosition
+        /// The positions from the user's last join to the user's last member event.
+        let membership: ClosedRange<UInt64>
     }
 
     private let userID: UserID
@@ -40,7 +44,7 @@ struct UnreadScan {
     private var rowsLeft: Int
     private let budget: UnreadBudget
     private var found: Found
-    private var recipient: PushRecipient?
+    private let recipient: RoomRecipient
 
     /// - Parameter read: The user's read positions at the start of the range.
     /// - Parameter counted: The range of the count that this scan continues.
@@ -48,6 +52,7 @@ struct UnreadScan {
     /// - Parameter rowsMax: The maximum number of events to examine. Older events are not counted.
     init(
         for userID: UserID,
+        _ recipient: RoomRecipient,
         _ preferences: AccountCache.NotificationPreferences,
         in rows: RoomRows,
         _ room: PushRoom,
@@ -59,6 +64,7 @@ struct UnreadScan {
         budget: UnreadBudget
     ) {
         self.userID = userID
+        self.recipient = recipient
         self.preferences = preferences
         self.rows = rows
         self.room = room
@@ -99,7 +105,9 @@ struct UnreadScan {
         guard isOwn || !event.isUnwanted(ignoring: preferences.ignored),
             isUnread(known.position, thread: event.threadRoot, isOwn: isOwn)
         else { return true }
-        guard preferences.areDefaults, let outcome = known.defaultOutcome(for: userID) else {
+        guard preferences.areDefaults, let outcome = known.defaultOutcome(for: userID),
+            try !recipient.mayBeNamed(in: known.words, at: known.position)
+        else {
             return try evaluate(event)
         }
         record(outcome, of: event)
@@ -112,10 +120,8 @@ struct UnreadScan {
         rowsLeft -= 1
         found.advance(to: scanned.position)
         guard let header = scanned.header else { return true }
-        if let counted, header.hasType("m.room.redaction"),
-            let target = try target(of: scanned, in: counted)
-        {
-            found.redacted.append(target)
+        if let counted, header.hasType("m.room.redaction") {
+            try recordTarget(of: scanned, in: counted)
         }
         let isOwn = header.isSent(by: userID)
         // The user's own member event may have been sent by the server for a profile change, so it
@@ -148,8 +154,6 @@ struct UnreadScan {
     }
 
     private mutating func evaluate(_ event: RenderedEvent) throws -> Bool {
-        let recipient = try recipient ?? rows.recipient(userID, preferences)
-        self.recipient = recipient
         // An unparsable event does not notify, and does not stop the scan.
         guard let pushEvent = events.parsed(event, in: rows) else { return true }
         // The row limit alone bounds the work of the default rules.
@@ -157,7 +161,7 @@ struct UnreadScan {
         let work = ruleWork + UnreadBudget.parsingWork(bytes: event.content.count)
         try budget.checkBlocking(work)
         guard budget.spend(work) else { return false }
-        record(preferences.rules.evaluate(pushEvent, in: room, for: recipient), of: event)
+        record(try recipient.evaluate(pushEvent, at: event.position, in: room), of: event)
         return true
     }
 
@@ -167,16 +171,21 @@ struct UnreadScan {
         found.chunks[last].counts.add(thread: event.threadRoot, highlights: outcome.highlights)
     }
 
-    /// Returns the position of a redaction's target if the earlier count covered it.
-    private func target(
+    /// Records a redaction's target if the earlier count depends on it.
+    private mutating func recordTarget(
         of redaction: RoomRows.ScannedEvent,
         in counted: Counted
-    ) throws -> StreamPosition? {
+    ) throws {
         guard let target = try redaction.render().redacts,
             let location = try rows.reader.location(of: target), location.room == rows.room.number,
-            location.position < counted.end, location.position.raw > counted.floor
-        else { return nil }
-        return location.position
+            location.position < counted.end
+        else { return }
+        if location.position.raw > counted.floor { found.redacted.append(location.position) }
+        if counted.membership.contains(location.position.raw),
+            try rows.event(at: location.position)?.member == userID
+        {
+            found.isNameRedacted = true
+        }
     }
 }
 

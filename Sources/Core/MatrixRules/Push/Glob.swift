@@ -223,7 +223,7 @@ func equalsIgnoringCase(_ text: String, lowercased: String) -> Bool {
 
 /// Returns whether `byte` is an ASCII letter, a digit or `_`.
 @inline(__always)
-private func isWordCharacter(_ byte: UInt8) -> Bool {
+func isWordCharacter(_ byte: UInt8) -> Bool {
     let digits: UInt64 = 0x03FF_0000_0000_0000
     let letters: UInt64 = 0x07FF_FFFE_87FF_FFFE
     guard byte < 0x80 else { return false }
@@ -232,7 +232,7 @@ private func isWordCharacter(_ byte: UInt8) -> Bool {
 
 /// Returns the lower case of one character. A letter whose lower case has several characters is
 /// unchanged, so that `?` always matches exactly one.
-private func caseFolded(_ scalar: Unicode.Scalar) -> Unicode.Scalar {
+func caseFolded(_ scalar: Unicode.Scalar) -> Unicode.Scalar {
     switch scalar.value {
     case 0x41...0x5A: return Unicode.Scalar(UInt8(scalar.value | 0x20))
     case 0..<0x80: return scalar

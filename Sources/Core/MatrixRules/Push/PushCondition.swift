@@ -15,6 +15,8 @@ enum PushCondition: Sendable {
     case has(PushPath, PushScalar)
     case contains(PushPath, PushScalar)
     case containsDisplayName
+    case containsUserName
+    case bodyMentionsRoom
     case memberCount(Comparison, Int)
     case senderMayNotify(String)
     case isInRoom(RoomID)
@@ -48,7 +50,7 @@ enum PushCondition: Sendable {
             if path == .stateKey, UserID(trusted: pattern) == owner {
                 self = .stateKeyIsOwner
             } else if path == .body {
-                self = .bodyMatches(Glob(pattern))
+                self = pattern == "@room" ? .bodyMentionsRoom : .bodyMatches(Glob(pattern))
             } else if !Glob.hasWildcards(pattern) {
                 self = .equals(path, pattern.lowercased())
             } else {
@@ -87,12 +89,14 @@ enum PushCondition: Sendable {
         self = .never
     }
 
-    /// Whether the condition may read a string whose length the sender controls.
+    /// Whether the condition may read a string whose length the sender controls. The search
+    /// for names is excluded, because it runs at most once for all of a user's rules.
     var readsText: Bool {
         switch self {
-        case .matches, .equals, .bodyMatches, .has, .contains, .containsDisplayName: true
+        case .matches, .equals, .bodyMatches, .has, .contains: true
         case .stateKeyIsOwner, .mentionsOwner, .mentionsRoom, .memberCount, .senderMayNotify,
-            .isInRoom, .isFrom, .mentionsAreUnknown, .never:
+            .isInRoom, .isFrom, .mentionsAreUnknown, .containsDisplayName, .containsUserName,
+            .bodyMentionsRoom, .never:
             false
         }
     }
@@ -113,8 +117,8 @@ enum PushCondition: Sendable {
     var costFactor: Int {
         switch self {
         case .matches(_, let glob), .bodyMatches(let glob): glob.costFactor
-        // These conditions allocate for each array element, or match a name of any length.
-        case .contains, .containsDisplayName: 8
+        // This condition allocates for each array element.
+        case .contains: 8
         // The comparison converts up to twelve times the pattern's length to lower case.
         case .equals(_, let lowercased): lowercased.utf8.count > 32 ? 8 : 1
         default: 1
@@ -127,7 +131,13 @@ enum PushCondition: Sendable {
         return readsText ? 32 : 8
     }
 
-    func holds(_ event: PushEvent, _ room: PushRoom, _ owner: PushRecipient) -> Bool {
+    /// - Parameter hasDisplayName: Whether the body contains the owner's display name.
+    func holds(
+        _ event: PushEvent,
+        _ room: PushRoom,
+        _ owner: PushRecipient,
+        hasDisplayName: Bool
+    ) -> Bool {
         switch self {
         case .matches(let path, let glob):
             event.text(at: path).map(glob.matches) ?? false
@@ -146,7 +156,11 @@ enum PushCondition: Sendable {
         case .contains(let path, let value):
             event.elements(at: path)?.contains { PushScalar($0) == value } ?? false
         case .containsDisplayName:
-            owner.containsName(event.body)
+            hasDisplayName
+        case .containsUserName:
+            event.bodyContains(owner.userName)
+        case .bodyMentionsRoom:
+            event.bodyMentionsRoom
         case .memberCount(let how, let count):
             how.holds(room.memberCount, count)
         case .senderMayNotify(let key):

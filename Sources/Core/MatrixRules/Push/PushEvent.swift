@@ -15,6 +15,8 @@ package struct PushEvent: Sendable {
     /// The size of the longest field outside the content that a condition can read.
     let longestFieldBytes: Int
     let body: String?
+    private let words: WordFilter?
+    private(set) var bodyMentionsRoom = false
     let messageType: String?
     let membership: String?
     /// The users in `m.mentions`, or nil if that property is absent.
@@ -59,6 +61,19 @@ package struct PushEvent: Sendable {
             return Set((ids ?? []).map(UserID.init(trusted:)))
         }
         mentionsRoom = mentions?["room"]?.bool ?? false
+        words = body.map(WordFilter.init)
+        bodyMentionsRoom = bodyContains("@room")
+    }
+
+    /// The words in which the default rules look for a user's names, or nil if they do not.
+    package var legacyMentionWords: WordFilter? {
+        mentionedUsers == nil && messageType != "m.notice" ? words : nil
+    }
+
+    /// Returns whether the body contains the literal `phrase` at word boundaries, ignoring case.
+    func bodyContains(_ phrase: String) -> Bool {
+        guard let body, words?.mayContain(phrase) == true else { return false }
+        return Glob(literal: phrase).matchesWord(in: body)
     }
 
     /// Returns the string at `path`, or nil if the value is absent or is not a string.

@@ -16,32 +16,38 @@ package struct PushRoom: Sendable {
 /// A user for whom push rules are evaluated.
 package struct PushRecipient: Sendable {
     package let user: UserID
-    /// A matcher for the user's display name in the room, or nil if there is no name or it exceeds
-    /// the pattern limit. It is built once for all events, because the user controls the name.
-    private let name: Glob?
+    /// The names that mention the user in a body. An empty name matches nothing.
+    let userName: String
+    let displayName: String
 
-    package init(_ user: UserID, displayName: String? = nil) {
+    /// Creates a recipient without names, for events that do not need them (`needsNames`).
+    package init(_ user: UserID) {
         self.user = user
-        name = displayName.flatMap { name in
-            // Check the byte count first, because it needs no scan.
-            let isFit = name.utf8.count <= 4 * Glob.lengthMax && !name.isEmpty
-            guard isFit, name.unicodeScalars.count <= Glob.lengthMax else { return nil }
-            return Glob(literal: name)
-        }
+        userName = ""
+        displayName = ""
     }
 
-    /// Returns whether `text` contains the display name at word boundaries. The name is matched
-    /// literally.
-    func containsName(_ text: String?) -> Bool {
-        guard let text, let name else { return false }
-        return name.matchesWord(in: text)
+    /// - Parameter displayName: The name in the room. It is ignored above the pattern limit.
+    package init(_ user: UserID, displayName: String?) {
+        self.user = user
+        userName = String(user.localpart)
+        let name = displayName ?? ""
+        self.displayName = name.unicodeScalars.dropFirst(Glob.lengthMax).isEmpty ? name : ""
+    }
+
+    /// Returns false if a body with these words contains neither of the user's names.
+    package func mayBeNamed(in words: WordFilter) -> Bool {
+        words.mayContain(userName) || words.mayContain(displayName)
     }
 }
 
 /// The result of evaluating one user's push rules for an event.
 package struct PushOutcome: Equatable, Sendable {
-    /// Whether the event counts as unread and is sent to pushers.
+    /// Whether the event counts as unread.
     package let notifies: Bool
+    /// Whether the event is sent to pushers. An encrypted event can be pushed without counting as
+    /// unread, because only the app can decide whether the event mentions the user.
+    package fileprivate(set) var pushes: Bool
     /// Whether the event is highlighted. This implies `notifies`.
     package let highlights: Bool
     /// The rule's tweaks, `highlight` and `sound` included, in the rule's order.
@@ -54,6 +60,7 @@ package struct PushOutcome: Equatable, Sendable {
     init(ruleID: String?, actions: [JSONValue]) {
         self.ruleID = ruleID
         notifies = actions.contains("notify")
+        pushes = notifies
         var tweaks: [JSONValue.Member] = []
         for action in actions {
             guard let name = action["set_tweak"]?.string else { continue }
@@ -80,6 +87,8 @@ package struct PushRuleSet: Sendable {
         let outcome: PushOutcome
         /// The number of conditions that may scan the event's content.
         let contentScans: Int
+        /// Whether a match only causes a push, and leaves the count and the sound to later rules.
+        let onlyPushes: Bool
 
         init(_ conditions: [PushCondition], _ outcome: PushOutcome) {
             var type: String?
@@ -91,6 +100,8 @@ package struct PushRuleSet: Sendable {
             self.type = type
             self.outcome = outcome
             contentScans = conditions.count { $0.readsContent }
+            onlyPushes =
+                outcome.ruleID == encryptedEventRule && outcome.notifies && outcome.tweaks.isEmpty
         }
 
         private var appliesToMemberEvents: Bool { type == nil || type == "m.room.member" }
@@ -122,11 +133,10 @@ package struct PushRuleSet: Sendable {
 
     /// Whether no member event can notify a joined user. Most custom rules leave this true.
     package let ignoresMemberEvents: Bool
-    /// Whether any rule needs the recipient's display name.
-    package let usesDisplayName: Bool
+    /// Whether a user-defined rule needs the recipient's display name.
+    private let usesDisplayName: Bool
 
-    /// The server-default rules without the legacy mention rules, for users who have changed
-    /// nothing.
+    /// The server-default rules, for users who have changed nothing.
     package static let defaults = PushRuleSet(
         // Conditions on the owner are compiled without the ID, so any user ID works here.
         PushRules(defaultsFor: UserID(trusted: "@anybody:localhost"))
@@ -159,7 +169,10 @@ package struct PushRuleSet: Sendable {
         let decisive = compiled.first { $0.mayNotifyOfMembers || $0.silencesMembers }
         ignoresMemberEvents = decisive?.mayNotifyOfMembers != true
         usesDisplayName = compiled.contains { rule in
-            rule.conditions.contains { if case .containsDisplayName = $0 { true } else { false } }
+            !legacyMentionRules.contains(rule.outcome.ruleID ?? "")
+                && rule.conditions.contains {
+                    if case .containsDisplayName = $0 { true } else { false }
+                }
         }
     }
 
@@ -171,6 +184,8 @@ package struct PushRuleSet: Sendable {
         switch kind {
         case .override, .underride:
             rule.conditions.map { PushCondition($0, owner: owner) }
+        case .content where rule.isDefault:
+            [.containsUserName]
         case .content:
             [rule.pattern.map { .bodyMatches(Glob($0)) } ?? .never]
         case .room:
@@ -178,6 +193,11 @@ package struct PushRuleSet: Sendable {
         case .sender:
             [.isFrom(UserID(trusted: rule.id))]
         }
+    }
+
+    /// Returns whether the outcome for `event` can depend on the recipient's names.
+    package func needsNames(for event: PushEvent) -> Bool {
+        event.body != nil && (usesDisplayName || event.mentionedUsers == nil)
     }
 
     /// Estimates the work of evaluating every rule for `event`, in bytes read.
@@ -197,6 +217,9 @@ package struct PushRuleSet: Sendable {
     ) -> PushOutcome {
         guard event.sender != recipient.user else { return .nothing }
         var workLeft = Self.workMax
+        let hasDisplayName = event.bodyContains(recipient.displayName)
+        var outcome = PushOutcome.nothing
+        var isPushed = false
         // Use indexes, because copying a rule out of the array would add reference counting.
         rules: for index in rules.indices {
             if let type = rules[index].type, type != event.lowercasedType { continue }
@@ -204,11 +227,16 @@ package struct PushRuleSet: Sendable {
             if work > workLeft { continue }
             workLeft -= work
             for condition in rules[index].conditions
-            where !condition.holds(event, room, recipient) {
+            where !condition.holds(event, room, recipient, hasDisplayName: hasDisplayName) {
                 continue rules
             }
-            return rules[index].outcome
+            guard rules[index].onlyPushes else {
+                outcome = rules[index].outcome
+                break
+            }
+            isPushed = true
         }
-        return .nothing
+        if isPushed { outcome.pushes = true }
+        return outcome
     }
 }

@@ -1,17 +1,16 @@
 package import MatrixModel
 
 /// The server-default rules (Client-Server API v1.19, "Predefined Rules").
+///
+/// They include the legacy mention rules of v1.16, because bots and bridges send no `m.mentions`,
+/// and the rules that Element expects for polls (MSC3930), encrypted events (MSC4028) and Jitsi.
 extension PushRules {
     /// Creates the rules of a user who has changed nothing.
-    ///
-    /// - Parameter legacyMentions: Whether to also search message bodies for names and `@room`, as
-    ///   the specification required until v1.16. These rules skip events that have `m.mentions`.
-    package init(defaultsFor user: UserID, legacyMentions: Bool = false) {
+    package init(defaultsFor user: UserID) {
         self.init(
             user: user,
-            legacyMentions: legacyMentions,
-            override: defaultOverrides(user, legacyMentions),
-            content: legacyMentions ? [containsUserName(user)] : [],
+            override: defaultOverrides(user),
+            content: [containsUserName(user)],
             underride: defaultUnderrides
         )
     }
@@ -25,6 +24,7 @@ private func eventMatch(_ key: String, _ pattern: String) -> JSONValue {
     ["kind": "event_match", "key": .string(key), "pattern": .string(pattern)]
 }
 
+/// - Parameter name: A rule ID, which starts with a dot, or its part after `.m.rule.`.
 private func rule(
     _ name: String,
     if conditions: [JSONValue],
@@ -32,7 +32,7 @@ private func rule(
     enabled: Bool = true
 ) -> PushRule {
     PushRule(
-        id: ".m.rule.\(name)",
+        id: name.hasPrefix(".") ? name : ".m.rule.\(name)",
         isDefault: true,
         isEnabled: enabled,
         actions: actions,
@@ -40,7 +40,13 @@ private func rule(
     )
 }
 
-private func defaultOverrides(_ user: UserID, _ legacyMentions: Bool) -> [PushRule] {
+private let pollRule = ".org.matrix.msc3930.rule.poll_"
+
+private func isPoll(_ step: String) -> JSONValue {
+    eventMatch("type", "org.matrix.msc3381.poll.\(step)")
+}
+
+private func defaultOverrides(_ user: UserID) -> [PushRule] {
     let mentionsUser: JSONValue = [
         "kind": "event_property_contains",
         "key": "content.m\\.mentions.user_ids",
@@ -57,8 +63,9 @@ private func defaultOverrides(_ user: UserID, _ legacyMentions: Bool) -> [PushRu
         "key": "content.m\\.relates_to.rel_type",
         "value": "m.replace",
     ]
-    var rules = [
+    return [
         rule("master", if: [], enabled: false),
+        rule(encryptedEventRule, if: [eventMatch("type", "m.room.encrypted")], notify),
         rule("suppress_notices", if: [eventMatch("content.msgtype", "m.notice")]),
         rule(
             "invite_for_me",
@@ -72,32 +79,20 @@ private func defaultOverrides(_ user: UserID, _ legacyMentions: Bool) -> [PushRu
         ),
         rule("member_event", if: [eventMatch("type", "m.room.member")]),
         rule("is_user_mention", if: [mentionsUser], notify, defaultSound, highlight),
-    ]
-    if legacyMentions {
-        rules.append(
-            rule(
-                "contains_display_name",
-                if: [["kind": "contains_display_name"]],
-                notify,
-                defaultSound,
-                highlight
-            )
-        )
-    }
-    rules.append(
-        rule("is_room_mention", if: [mentionsRoom, senderMayNotifyRoom], notify, highlight)
-    )
-    if legacyMentions {
-        rules.append(
-            rule(
-                "roomnotif",
-                if: [eventMatch("content.body", "@room"), senderMayNotifyRoom],
-                notify,
-                highlight
-            )
-        )
-    }
-    rules += [
+        rule(
+            "contains_display_name",
+            if: [["kind": "contains_display_name"]],
+            notify,
+            defaultSound,
+            highlight
+        ),
+        rule("is_room_mention", if: [mentionsRoom, senderMayNotifyRoom], notify, highlight),
+        rule(
+            "roomnotif",
+            if: [eventMatch("content.body", "@room"), senderMayNotifyRoom],
+            notify,
+            highlight
+        ),
         rule(
             "tombstone",
             if: [eventMatch("type", "m.room.tombstone"), eventMatch("state_key", "")],
@@ -110,8 +105,8 @@ private func defaultOverrides(_ user: UserID, _ legacyMentions: Bool) -> [PushRu
             if: [eventMatch("type", "m.room.server_acl"), eventMatch("state_key", "")]
         ),
         rule("suppress_edits", if: [isReplacement]),
+        rule(pollRule + "response", if: [isPoll("response")]),
     ]
-    return rules
 }
 
 private func containsUserName(_ user: UserID) -> PushRule {
@@ -134,6 +129,23 @@ private let defaultUnderrides: [PushRule] = {
         rule("room_one_to_one", if: [twoMembers, isMessage], notify, defaultSound),
         rule("message", if: [isMessage], notify),
         rule("encrypted", if: [isEncrypted], notify),
+        rule(
+            ".im.vector.jitsi",
+            if: [
+                eventMatch("type", "im.vector.modular.widgets"),
+                eventMatch("content.type", "jitsi"), eventMatch("state_key", "*"),
+            ],
+            notify
+        ),
+        rule(
+            pollRule + "start_one_to_one",
+            if: [twoMembers, isPoll("start")],
+            notify,
+            defaultSound
+        ),
+        rule(pollRule + "start", if: [isPoll("start")], notify),
+        rule(pollRule + "end_one_to_one", if: [twoMembers, isPoll("end")], notify, defaultSound),
+        rule(pollRule + "end", if: [isPoll("end")], notify),
     ]
 }()
 
@@ -142,3 +154,6 @@ private let defaultUnderrides: [PushRule] = {
 let legacyMentionRules: Set<String> = [
     ".m.rule.contains_display_name", ".m.rule.roomnotif", ".m.rule.contains_user_name",
 ]
+
+/// The ID of the rule that pushes all encrypted events, so that apps can look for mentions.
+let encryptedEventRule = ".org.matrix.msc4028.encrypted_event"

@@ -8,18 +8,15 @@ import Primitives
 /// server-default rules.
 package struct PushRules: Hashable, Sendable {
     package let user: UserID
-    let legacyMentions: Bool
     private var byKind: [PushRuleKind: [PushRule]]
 
     init(
         user: UserID,
-        legacyMentions: Bool,
         override: [PushRule],
         content: [PushRule],
         underride: [PushRule]
     ) {
         self.user = user
-        self.legacyMentions = legacyMentions
         // Every kind has a list, even an empty one, so that equal rules compare as equal.
         byKind = [
             .override: override, .content: content, .room: [], .sender: [], .underride: underride,
@@ -65,7 +62,7 @@ extension PushRules {
     /// The stored form: the user-defined rules and the user's changes to server-default rules. It
     /// is compact, and lets a later release change a default for existing users.
     package var stored: JSONValue {
-        let defaults = PushRules(defaultsFor: user, legacyMentions: legacyMentions)
+        let defaults = PushRules(defaultsFor: user)
         return .object(
             PushRuleKind.allCases.compactMap { kind in
                 let rules = self[kind].compactMap { rule -> JSONValue? in
@@ -91,8 +88,8 @@ extension PushRules {
     /// skipped, because stored rules must never prevent a user from reading messages.
     ///
     /// - Parameter stored: The value of the `stored` property, or complete `m.push_rules` content.
-    package init(user: UserID, stored: JSONView?, legacyMentions: Bool = false) {
-        self.init(defaultsFor: user, legacyMentions: legacyMentions)
+    package init(user: UserID, stored: JSONView?) {
+        self.init(defaultsFor: user)
         guard let stored, let ruleset = stored["global"] ?? Optional(stored) else { return }
         for kind in PushRuleKind.allCases {
             guard let entries = ruleset[kind.rawValue]?.elements else { continue }

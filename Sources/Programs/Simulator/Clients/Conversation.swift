@@ -8,10 +8,13 @@ enum Conversation {
     /// The participants. The first one owns the rooms and never leaves them.
     static let users = (0..<6).map { UserID(trusted: "@talker\($0):sim.example") }
     static let rooms = (0..<2).map { RoomID(trusted: "!talk\($0):sim.example") }
+    /// The display names, which messages also use as mentions.
+    static let names = ["Ann Lee", "Борис", "Cleo"]
 
     /// Returns a message, a mention, or an event that refers to `target`.
     static func anyMessage(about target: EventID, _ random: inout RandomStreams) -> EventIntent {
-        var content: JSONValue = ["body": random.one(of: ["hello", "lunch"]), "msgtype": "m.text"]
+        let bodies = ["hello", "lunch", "@room", "talker1: hello"] + names
+        var content: JSONValue = ["body": .string(random.one(of: bodies)), "msgtype": "m.text"]
         switch random.below(10) as Int {
         case 0, 1: content["m.mentions"] = ["user_ids": [.string(random.one(of: users).raw)]]
         case 2: content["m.mentions"] = ["room": true]

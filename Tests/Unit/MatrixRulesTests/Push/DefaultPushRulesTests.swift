@@ -10,17 +10,24 @@ struct DefaultPushRulesTests {
         let rules = PushRules(defaultsFor: alice)
         #expect(
             rules[.override].map(\.id) == [
-                ".m.rule.master", ".m.rule.suppress_notices", ".m.rule.invite_for_me",
-                ".m.rule.member_event", ".m.rule.is_user_mention", ".m.rule.is_room_mention",
+                ".m.rule.master", ".org.matrix.msc4028.encrypted_event", ".m.rule.suppress_notices",
+                ".m.rule.invite_for_me",
+                ".m.rule.member_event", ".m.rule.is_user_mention", ".m.rule.contains_display_name",
+                ".m.rule.is_room_mention", ".m.rule.roomnotif",
                 ".m.rule.tombstone", ".m.rule.reaction", ".m.rule.room.server_acl",
-                ".m.rule.suppress_edits",
+                ".m.rule.suppress_edits", ".org.matrix.msc3930.rule.poll_response",
             ]
         )
-        #expect(rules[.content].isEmpty && rules[.room].isEmpty && rules[.sender].isEmpty)
+        #expect(rules[.content].map(\.pattern) == ["alice"])
+        #expect(rules[.room].isEmpty && rules[.sender].isEmpty)
         #expect(
             rules[.underride].map(\.id) == [
                 ".m.rule.call", ".m.rule.encrypted_room_one_to_one", ".m.rule.room_one_to_one",
-                ".m.rule.message", ".m.rule.encrypted",
+                ".m.rule.message", ".m.rule.encrypted", ".im.vector.jitsi",
+                ".org.matrix.msc3930.rule.poll_start_one_to_one",
+                ".org.matrix.msc3930.rule.poll_start",
+                ".org.matrix.msc3930.rule.poll_end_one_to_one",
+                ".org.matrix.msc3930.rule.poll_end",
             ]
         )
         for kind in PushRuleKind.allCases {
@@ -41,7 +48,7 @@ struct DefaultPushRulesTests {
                 + #""conditions":[],"actions":[]}"#
         )
         #expect(
-            text(override[4])
+            text(override[5])
                 == #"{"rule_id":".m.rule.is_user_mention","default":true,"enabled":true,"#
                 + #""conditions":[{"kind":"event_property_contains","#
                 + #""key":"content.m\\.mentions.user_ids","value":"@alice:example.org"}],"#
@@ -52,12 +59,55 @@ struct DefaultPushRulesTests {
         #expect(kinds == ["override", "content", "room", "sender", "underride"])
     }
 
-    @Test("Legacy mention rules are included only on request")
-    func legacy() {
-        let rules = PushRules(defaultsFor: alice, legacyMentions: true)
-        #expect(rules.rule(.override, ".m.rule.contains_display_name") != nil)
-        #expect(rules.rule(.override, ".m.rule.roomnotif") != nil)
-        #expect(rules.rule(.content, ".m.rule.contains_user_name")?.pattern == "alice")
+    @Test(
+        "Polls and Jitsi conferences notify, but votes and other widgets do not",
+        arguments: [2, 5]
+    )
+    func unspecifiedTypes(members: Int) {
+        let scene = PushScene(memberCount: members)
+        for step in ["start", "end"] {
+            let outcome = scene.outcome("org.matrix.msc3381.poll.\(step)", "{}")
+            #expect(outcome.notifies && outcome.sound == (members == 2 ? "default" : nil))
+        }
+        #expect(!scene.outcome("org.matrix.msc3381.poll.response", "{}").pushes)
+        let widget = "im.vector.modular.widgets"
+        #expect(scene.outcome(widget, #"{"type":"jitsi"}"#, stateKey: "1").notifies)
+        #expect(!scene.outcome(widget, #"{"type":"etherpad"}"#, stateKey: "1").notifies)
+    }
+
+    @Test(
+        "With mentions only, an encrypted event is pushed but not counted",
+        arguments: [true, false]
+    )
+    func encryptedEvents(forAllRooms: Bool) throws {
+        var scene = PushScene()
+        if forAllRooms {
+            try scene.rules.setActions(.underride, ".m.rule.encrypted", json("[]"))
+        } else {
+            try scene.rules.put(.room, room.raw, json(#"{"actions":[]}"#))
+        }
+        let outcome = scene.outcome("m.room.encrypted", "{}")
+        #expect(outcome.pushes && !outcome.notifies)
+        var muted = scene
+        try muted.rules.put(.override, "mute", json(#"{"actions":[]}"#))
+        #expect(!muted.outcome("m.room.encrypted", "{}").pushes)
+        try scene.rules.setEnabled(.override, ".org.matrix.msc4028.encrypted_event", false)
+        #expect(!scene.outcome("m.room.encrypted", "{}").pushes)
+    }
+
+    @Test("The word filter accepts every phrase that matches, and few others")
+    func wordFilter() {
+        let text = "Hi @ann_b:x.org, Dr. MÜLLER и Борис! 请王伟看 🙂 (o'Neil-2)"
+        let (filter, characters) = (WordFilter(text), Array(text.lowercased()))
+        for start in characters.indices {
+            for end in start..<characters.count {
+                let phrase = String(characters[start...end])
+                #expect(filter.mayContain(phrase) || !Glob(literal: phrase).matchesWord(in: text))
+            }
+        }
+        let long = WordFilter((0..<5_000).map { "word\($0)" }.joined(separator: " "))
+        #expect((0..<1_000).filter { long.mayContain("user\($0)") }.count < 10)
+        #expect(!filter.mayContain("Наталья"))
     }
 
     struct Case: Sendable, CustomTestStringConvertible {
@@ -195,8 +245,8 @@ struct DefaultPushRulesTests {
             notifies: true
         ),
         Case(
-            name: "one's name in the text is no mention any more",
-            content: #"{"msgtype":"m.text","body":"Alice: hello alice"}"#,
+            name: "one's name in the text is no mention beside m.mentions",
+            content: #"{"msgtype":"m.text","body":"Alice: hello alice","m.mentions":{}}"#,
             rule: "message",
             notifies: true
         ),
@@ -289,8 +339,7 @@ struct DefaultPushRulesTests {
 
     @Test("Legacy mention rules apply only to events without m.mentions")
     func legacyOutcomes() {
-        let rules = PushRules(defaultsFor: alice, legacyMentions: true)
-        var scene = PushScene(rules: rules)
+        var scene = PushScene()
         func rule(_ content: String) -> String? { scene.outcome("m.room.message", content).ruleID }
         #expect(rule(#"{"body":"hi Alice!"}"#) == ".m.rule.contains_display_name")
         #expect(rule(#"{"body":"hi Alice!","m.mentions":{}}"#) == ".m.rule.message")

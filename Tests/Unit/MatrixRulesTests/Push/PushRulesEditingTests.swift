@@ -18,7 +18,7 @@ struct PushRulesEditingTests {
         try rules.put(.override, "b", json(silent))
         #expect(
             rules[.override].map(\.id).prefix(4) == [
-                ".m.rule.master", "b", "a", ".m.rule.suppress_notices",
+                ".m.rule.master", "b", "a", ".org.matrix.msc4028.encrypted_event",
             ]
         )
         #expect(rules.rule(.override, "a")?.isEnabled == true)
@@ -46,7 +46,7 @@ struct PushRulesEditingTests {
         #expect(ids(rules) == ["y", "a", "x", "b", "c", "z"])
         try rules.put(.override, "a", json(silent), before: "a")
         #expect(ids(rules) == ["y", "a", "x", "b", "c", "z"])
-        #expect(rules[.override].last?.id == ".m.rule.suppress_edits")
+        #expect(rules[.override].last?.id == ".org.matrix.msc3930.rule.poll_response")
     }
 
     @Test("A rule cannot be positioned relative to a default or unknown rule")
@@ -201,7 +201,7 @@ struct PushRulesEditingTests {
         let rules = PushRules(user: alice, stored: stored)
         #expect(ids(rules) == ["b"])
         #expect(rules.rule(.override, "b")?.isEnabled == false)
-        #expect(rules[.content].isEmpty)
+        #expect(ids(rules, .content).isEmpty)
         #expect(
             rules.rule(.override, ".m.rule.reaction")
                 == PushRules(defaultsFor: alice).rule(.override, ".m.rule.reaction")
