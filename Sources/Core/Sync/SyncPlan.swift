@@ -37,6 +37,28 @@ package struct SyncPlan: Sendable {
     package let next: StreamToken
 }
 
+/// The rooms that a sync without a valid token reports as left.
+package enum LeftRooms: Sendable {
+    case none
+    /// The rooms from which the user was kicked or banned, so that a new session shows the reason.
+    case removed
+    /// All rooms that the user had joined and has not forgotten (`include_leave`).
+    case entered
+    /// Even forgotten rooms and declined invitations, which a client with an obsolete token may
+    /// still show.
+    case all
+
+    /// Returns whether a room that the user has left is included.
+    package func contains(_ room: RoomMembership) -> Bool {
+        switch self {
+        case .none: false
+        case .removed: room.wasRemoved
+        case .entered: room.entered > .zero && !room.isForgotten
+        case .all: true
+        }
+    }
+}
+
 /// A planner that computes a `SyncPlan` from a sync request's parameters and the user's room
 /// memberships.
 package struct SyncPlanner: Sendable {
@@ -44,7 +66,7 @@ package struct SyncPlanner: Sendable {
     package var timelineNumber: UInt64
     package var account: PartitionID
     package var fullState: Bool
-    package var includeLeave: Bool
+    package var leftRooms: LeftRooms
     /// Whether the account is known to be unchanged since the token.
     package var accountIsQuiet: Bool
     package var typing: TypingCursor
@@ -54,7 +76,7 @@ package struct SyncPlanner: Sendable {
         timelineNumber: UInt64,
         account: PartitionID,
         fullState: Bool,
-        includeLeave: Bool,
+        leftRooms: LeftRooms,
         accountIsQuiet: Bool,
         typing: TypingCursor
     ) {
@@ -64,7 +86,7 @@ package struct SyncPlanner: Sendable {
         self.timelineNumber = timelineNumber
         self.account = account
         self.fullState = fullState
-        self.includeLeave = includeLeave
+        self.leftRooms = leftRooms
         self.accountIsQuiet = accountIsQuiet
         self.typing = typing
     }
@@ -123,7 +145,13 @@ package struct SyncPlanner: Sendable {
                     continue
                 }
                 let roomMembership = memberships.all[number]
-                guard let membership = roomMembership.membership(since: since, until: until) else {
+                let isLeft =
+                    roomMembership.membership == .leave || roomMembership.membership == .ban
+                let membership =
+                    leftRooms == .all && isLeft && roomMembership.index <= until
+                    ? roomMembership.membership
+                    : roomMembership.membership(since: since, until: until)
+                guard let membership else {
                     continue
                 }
                 if membership == .join { hasRooms = true }
@@ -242,7 +270,7 @@ package struct SyncPlanner: Sendable {
             return .join(since: since, until: applied)
         case .leave, .ban:
             if accountSince == nil {
-                guard includeLeave, roomMembership.entered > .zero else { return nil }
+                guard leftRooms.contains(roomMembership) else { return nil }
                 return .leave(since: nil, last: roomMembership.position)
             }
             guard isChanged else { return nil }

@@ -252,13 +252,16 @@ struct SyncTests {
         #expect(left.at("timeline", "events").types == ["m.room.message", "m.room.member"])
         let next = try world.sync(user, since: response.nextBatch)
         #expect(next["rooms"] == nil)
-        #expect(try world.sync(user).at("rooms", "leave", room) == nil)
+        // A new session shows a kick even without `include_leave`.
+        #expect(try world.sync(user).at("rooms", "leave", room) != nil)
         let all = try world.sync(user, filter: #"{"room":{"include_leave":true}}"#)
         let archived = try #require(all.at("rooms", "leave", room))
         #expect(!archived.at("timeline", "events").bodies.contains("behind his back"))
         world.forget(room, bob)
         let forgotten = try world.sync(user, filter: #"{"room":{"include_leave":true}}"#)
         #expect(forgotten.at("rooms", "leave", room) == nil)
+        let reset = try world.sync(user, since: "sYwAAAAAAAETXm_I")
+        #expect(reset.at("rooms", "leave", room, "timeline", "events").types == ["m.room.member"])
     }
 
     @Test("An invitation includes stripped state and the inviter, and rejecting it reports a leave")

@@ -329,7 +329,6 @@ extension SlidingFetch {
     /// Adds the rooms that the user has left, even outside the requested ranges, because the client
     /// may have received them earlier.
     private func addLeftRooms(_ draft: inout Draft) throws {
-        guard let known else { return }
         var common: RoomSyncConfiguration?
         for room in draft.plan.rooms {
             guard case .leave(let since, _) = room.section else { continue }
@@ -344,7 +343,7 @@ extension SlidingFetch {
             let configuration = common ?? leftRoomConfiguration(details)
             common = configuration
             // A room that was outside the requested ranges can have older unsent events.
-            let isCurrent = entry.entered == .zero || known.rooms[entry.roomID] != nil
+            let isCurrent = entry.entered == .zero || known?.rooms[entry.roomID] != nil
             try addLeft(entry, since: isCurrent ? since : nil, configuration, &draft)
         }
     }
@@ -365,8 +364,7 @@ extension SlidingFetch {
                 until: last.index,
                 timelineBytes: try base.timelineBytes(after: draft.body.byteCount)
             )
-            let wasIn = entry.entered > .zero
-            var request = base.request(entry, .left(last: last.raw, wasIn: wasIn), window)
+            var request = base.request(entry, base.departure(from: entry), window)
             request.filter = configuration.box
             guard var section = try view.sectionFromRows(request) else { return }
             let event = try view.rows(of: entry.roomID)?.event(at: last)

@@ -197,7 +197,8 @@ final class SyncFetch {
             timelineNumber: service.settings.timelineNumber,
             account: sync.account,
             fullState: sync.fullState,
-            includeLeave: filter.includeLeave,
+            // A sliding sync selects its left rooms through its lists.
+            leftRooms: sync.isReset ? .all : sync.sliding == nil ? requestedLeftRooms : .none,
             accountIsQuiet: isQuiet ?? false,
             typing: TypingCursor(typing.known)
         )
@@ -318,6 +319,15 @@ final class SyncFetch {
         }
     }
 
+    private var requestedLeftRooms: LeftRooms { filter.includeLeave ? .entered : .removed }
+
+    /// Returns how a left room is read. A room that is sent only because of a reset contains just
+    /// the user's member event.
+    func departure(from entry: RoomMembership) -> SectionRequest.ReaderMembership {
+        let hasHistory = sync.isReset ? requestedLeftRooms.contains(entry) : entry.entered > .zero
+        return .left(last: entry.position, wasIn: hasHistory)
+    }
+
     private func addLeft(
         _ plan: SyncPlan,
         _ items: AccountItems,
@@ -346,8 +356,7 @@ final class SyncFetch {
                 )
                 continue
             }
-            let wasIn = entry.entered > .zero
-            let request = request(entry, .left(last: last, wasIn: wasIn), window)
+            let request = request(entry, departure(from: entry), window)
             guard var section = try deferringOnFailure(entry, { try view.sectionFromRows(request) })
             else { continue }
             section.accountData = items.byRoom[entry.roomID] ?? []

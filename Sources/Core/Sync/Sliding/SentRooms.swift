@@ -170,13 +170,18 @@ package struct SlidingPosition: Hashable, Sendable {
     /// The result of parsing a `pos` token.
     package enum ParseResult: Hashable, Sendable {
         case position(SlidingPosition)
-        /// The token is from a release with another format version. The client must start again.
+        /// The token is from Synapse or has another format version. The client must start again.
         case otherVersion
         /// The token is malformed or belongs to another device.
         case unknown
     }
 
     package static func read(_ text: String, by user: UserID, _ device: DeviceID) -> ParseResult {
+        // Synapse's positions have the form `1/s43_…`. After an error, the client would start again
+        // without a position, and would keep the rooms that its user has left since.
+        if text.utf8.drop(while: { (0x30...0x39).contains($0) }).starts(with: "/s".utf8) {
+            return .otherVersion
+        }
         let parts = text.utf8.split(separator: UInt8(ascii: "."), maxSplits: 1)
         guard parts.count == 2, text.utf8.count <= StreamToken.textBytesMax,
             let bytes = Base64.decode(parts[1], urlSafe: true), bytes.count > 9
