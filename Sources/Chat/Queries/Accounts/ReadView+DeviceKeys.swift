@@ -135,12 +135,8 @@ extension ReadView {
                 switch row.membership {
                 case "join":
                     rooms.insert(roomID)
-                    let since = isKnown && row.entered <= known ? from[row.roomPartition] : nil
-                    try lists.note(room, since: since, until: until)
-                    if since == nil {
-                        let first = isKnown ? from[row.roomPartition] : nil
-                        try lists.noteKeyChanges(in: room, since: first ?? .zero, until: until)
-                    }
+                    let since = isKnown ? from[row.roomPartition] : nil
+                    try lists.note(room, since: since, isNew: row.entered > known, until: until)
                 case "leave", "ban":
                     if row.index > known, row.previous == "join" {
                         try lists.noteLeft(room, at: row.position)

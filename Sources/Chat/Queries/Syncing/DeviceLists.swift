@@ -22,23 +22,27 @@ struct DeviceLists {
 
     /// Records the device list changes of one room.
     ///
-    /// - Parameter since: Nil if the room is new to the user, in which case all members count as
-    ///   changed.
+    /// - Parameter since: The client's position in the room's partition, if it has one.
+    /// - Parameter isNew: Whether the room is new to the client. All members of an encrypted room
+    ///   then count as changed.
     /// - Parameter until: The inclusive end.
     /// - Parameter lastKeyChange: An index after which no member's keys have changed, if known.
     mutating func note(
         _ room: RoomRows,
         since: LogIndex?,
+        isNew: Bool,
         until: LogIndex,
         lastKeyChange: LogIndex? = nil
     ) throws {
         let reader = room.reader
         // Key changes count in every room, but membership changes only in encrypted rooms.
-        if let since, lastKeyChange ?? until > since {
-            try noteKeyChanges(in: room, since: since, until: until)
+        if lastKeyChange ?? until > since ?? .zero {
+            changed.formUnion(
+                try reader.deviceLists(in: room.room, since: since ?? .zero, until: until)
+            )
         }
         guard try reader.state("m.room.encryption", in: room.room) != nil else { return }
-        guard let since else { return try addAllMembers(in: room) }
+        guard let since, !isNew else { return try addAllMembers(in: room) }
         let changes = try reader.stateChanges(
             in: room.room,
             from: .after(since),
@@ -53,11 +57,6 @@ struct DeviceLists {
             }
             note(UserID(trusted: key.raw), Membership(ofContent: event.clear[...]), in: room.roomID)
         }
-    }
-
-    /// Records the members whose keys changed after `since`, up to and including `until`.
-    mutating func noteKeyChanges(in room: RoomRows, since: LogIndex, until: LogIndex) throws {
-        changed.formUnion(try room.reader.deviceLists(in: room.room, since: since, until: until))
     }
 
     private mutating func note(_ user: UserID, _ membership: Membership?, in roomID: RoomID) {
@@ -240,7 +239,8 @@ extension SyncFetch {
                 guard let rows = try view.rows(of: entry.roomID) else { continue }
                 try lists.note(
                     rows,
-                    since: since,
+                    since: self.since?[entry.partition],
+                    isNew: since == nil,
                     until: until,
                     lastKeyChange: changes?.lastDeviceList
                 )
