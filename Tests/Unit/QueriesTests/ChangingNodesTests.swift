@@ -231,6 +231,25 @@ struct ChangingNodesTests {
     }
 
     @Test(
+        "A full-state sync fails with 400 if no node has its token's positions",
+        arguments: [UInt16(1), 4_000]
+    )
+    func foreignToken(partition: UInt16) throws {
+        let fixture = Fixture()
+        let text = try #require(try fixture.ahead.sync(fixture.user).view).nextBatch
+        let own = try #require(StreamToken(text))
+        let token = StreamToken(
+            timelineNumber: own.timelineNumber,
+            account: own.account,
+            positions: [.init(PartitionID(partition), LogIndex(1_000_000))]
+        )
+        let response = fixture.ahead.sync(fixture.user, since: token.text, full: true)
+        fixture.ahead.fireTimers()
+        let error = #expect(throws: MatrixError.self) { try response.view }
+        #expect(error?.status == 400)
+    }
+
+    @Test(
         "Alternating between nodes causes no gaps and no duplicates in timelines",
         arguments: UInt64(0)..<60
     )

@@ -431,14 +431,24 @@ package final class SyncWaiter: Sendable {
         _ = schedule(limits.behindMilliseconds) { [self] in
             guard service.feed.cancel(milestone) else { return }
             // Rooms would be missing from the full state and would never be sent.
-            guard !sync.fullState else {
-                end(poll)?(.failure(.behind))
-                return
-            }
+            guard !sync.fullState else { return fail(poll, lacking: positions) }
             _ = poll.update { $0.expire() }
             execute(for: poll) { self.syncPass(poll, sync) }
         }
         return true
+    }
+
+    /// Fails a poll whose token is ahead of this node. The failure is permanent if the positions are
+    /// still missing after a read barrier, because no node has them.
+    private func fail(_ poll: Poll, lacking positions: [StreamToken.Position]) {
+        let partitions = Set(positions.map(\.partition)).intersection(service.map.all)
+        service.catchUp(partitions, .linearizable) { [self] failure in
+            execute(for: poll) { [self] in
+                let view = service.view()
+                let isAhead = positions.contains { $0.index > view.applied($0.partition) }
+                end(poll)?(.failure(failure == nil && isAhead ? .foreignToken : .behind))
+            }
+        }
     }
 
     /// Runs a read barrier and then another pass, so that the response includes the client's own
@@ -561,6 +571,9 @@ private final class OnceFlag: Sendable {
 }
 
 extension MatrixError {
+    static let foreignToken = MatrixError.invalidParam(
+        "The since token was not issued to this user. Sync again without since."
+    )
     static let behind = MatrixError(
         .unknown,
         "This server node is still catching up with the cluster. Try again.",
