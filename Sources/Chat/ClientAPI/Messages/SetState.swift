@@ -79,6 +79,7 @@ extension Call {
         )
         var isDirect = false
         var condition: AdmitMember.Condition?
+        var replacement: RoomID?
         switch type {
         // `sendLater` rejects membership changes, so they must have no side effects here.
         case "m.room.member" where delay == nil:
@@ -106,7 +107,8 @@ extension Call {
             try await checkEncryption(under: JoinRules(view), in: roomID)
             if JoinRules(view).rule != .invite { try await checkMayExtend(roomID, by: nil) }
         case "m.room.tombstone":
-            guard view["replacement_room"]?.string.flatMap({ RoomID($0) }) != roomID else {
+            replacement = view["replacement_room"]?.string.flatMap { RoomID($0) }
+            guard replacement != roomID else {
                 throw MatrixError.badJSON("replacement_room must not be the room itself")
             }
         case "m.room.canonical_alias" where stateKey.isEmpty:
@@ -136,7 +138,11 @@ extension Call {
         if let delay { return try await sendLater(event, afterMilliseconds: delay) }
         let command: Command.Action =
             try condition.map { .admitMember(AdmitMember(event, on: $0)) } ?? action(sending: event)
-        return try await perform(command, in: partition(of: roomID)).eventReply
+        let reply = try await perform(command, in: partition(of: roomID)).eventReply
+        if let replacement, stateKey.isEmpty {
+            try await copyMembersSettings(from: roomID, to: replacement)
+        }
+        return reply
     }
 
     /// Returns the other user whose profile is in a member event, so that it can be encrypted with

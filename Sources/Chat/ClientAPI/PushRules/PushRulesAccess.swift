@@ -13,10 +13,10 @@ private let pushRulesBytesMax = 128 << 10
 /// Access to push rules, which are stored in the account data item `m.push_rules` as differences
 /// from the server's defaults.
 extension Call {
-    func pushRules() async throws -> PushRules { try await storedPushRules().value }
+    func pushRules() async throws -> PushRules { try await storedPushRules(of: user).value }
 
-    private func storedPushRules() async throws -> Stored<PushRules> {
-        let stored = try await ownAccount().storedAccountData("m.push_rules")
+    private func storedPushRules(of user: UserID) async throws -> Stored<PushRules> {
+        let stored = try await latest(user).ownAccount(user).storedAccountData("m.push_rules")
         let rules = stored.value.map {
             PushRules(user: user, stored: try? JSONDocument(parsing: $0).root)
         }
@@ -25,11 +25,15 @@ extension Call {
 
     /// Edits the push rules with optimistic concurrency, so that concurrent changes to different
     /// rules are both kept.
+    ///
+    /// - Parameter owner: The owner of the rules, or nil for the caller.
     func editPushRules(
+        of owner: UserID? = nil,
         _ edit: (inout PushRules) throws(PushRuleError) -> Void
     ) async throws -> Reply {
+        let user = owner ?? user
         try await gateway.retryingOnConflict {
-            let before = try await storedPushRules()
+            let before = try await storedPushRules(of: user)
             var rules = before.value
             do throws(PushRuleError) {
                 try edit(&rules)
@@ -53,7 +57,7 @@ extension Call {
                         replacing: before.index
                     )
                 ),
-                in: session.partition
+                in: partition(of: user)
             )
         }
         return .empty

@@ -49,10 +49,31 @@ extension Call {
         if let source { try await copyPersonalSettings(from: source, to: roomID) }
     }
 
-    /// Copies those of the caller's settings for `old` that `new` does not have yet. A setting is
-    /// skipped if it would exceed one of the account's limits.
+    /// Copies the settings of the users who joined `new` before the tombstone of `old` named it.
+    func copyMembersSettings(from old: RoomID, to new: RoomID) async throws {
+        guard let room = try await locally({ try await $0.latest(new).room(new) }),
+            try room.predecessor() == old
+        else { return }
+        let view = try await locally { try await $0.latestOfAll() }
+        for member in try room.currentMembers() where try room.membership(of: member) == .join {
+            guard let account = try view.account(member), !account.isDeactivated else { continue }
+            try await copySettings(of: account, from: old, to: new)
+        }
+    }
+
+    /// Copies the caller's settings.
     func copyPersonalSettings(from old: RoomID, to new: RoomID) async throws {
-        let account = try await locally { try await $0.ownAccount() }
+        try await copySettings(of: locally { try await $0.ownAccount() }, from: old, to: new)
+    }
+
+    /// Copies those of an account's settings for `old` that `new` does not have yet. A setting is
+    /// skipped if it would exceed one of the account's limits.
+    private func copySettings(
+        of account: AccountView,
+        from old: RoomID,
+        to new: RoomID
+    ) async throws {
+        let user = account.userID
         let others = try account.accountDataTypes(in: old)
             .filter { $0 != "m.tag" && !timelineTypes.contains($0) }
         let types: [ByteString] = ["m.tag"] + others.prefix(copiedItemsMax)
@@ -60,7 +81,9 @@ extension Call {
             guard let content = try account.accountData(type, in: old),
                 try account.accountData(type, in: new) == nil
             else { continue }
-            try await ignoringRejection { try await store(content, type, in: new, over: .zero) }
+            try await ignoringRejection {
+                try await store(content, type, of: user, in: new, over: .zero)
+            }
         }
         // Each edit is first tried on the local view, so that a user without such a setting needs
         // no connection to the account's leader.
@@ -70,7 +93,7 @@ extension Call {
             after.copyRules(from: old, to: new)
             if after != before {
                 try await ignoringRejection {
-                    _ = try await editPushRules { $0.copyRules(from: old, to: new) }
+                    _ = try await editPushRules(of: user) { $0.copyRules(from: old, to: new) }
                 }
             }
         }
@@ -78,11 +101,11 @@ extension Call {
         else { return }
         try await ignoringRejection {
             try await gateway.retryingOnConflict {
-                let stored = try await ownAccount().storedAccountData("m.direct")
+                let stored = try await latest(user).ownAccount(user).storedAccountData("m.direct")
                 guard let content = directChats(stored.value, adding: new, beside: old) else {
                     return
                 }
-                try await store(content, "m.direct", in: nil, over: stored.index)
+                try await store(content, "m.direct", of: user, in: nil, over: stored.index)
             }
         }
     }
@@ -90,6 +113,7 @@ extension Call {
     private func store(
         _ content: [UInt8],
         _ type: ByteString,
+        of user: UserID,
         in roomID: RoomID?,
         over index: LogIndex
     ) async throws {
@@ -100,7 +124,7 @@ extension Call {
             content: content,
             replacing: index
         )
-        try await perform(.setAccountData(command), in: session.partition)
+        try await perform(.setAccountData(command), in: partition(of: user))
     }
 }
 
