@@ -57,8 +57,8 @@ on a supported path, it returns status 405.
   contains `m.account_moderation`.
 - `GET /publicRooms` requires an access token unless `server.public_room_directory` is enabled.
 - [Filters, sliding sync and receipts](SyncParameters.md) lists the fields that have no effect.
-- The default push rules detect mentions only through `m.mentions`. Matrix v1.17 removed the rules
-  that search the message text for a user's name.
+- The [default push rules](SyncParameters.md#default-push-rules) include those of MSC3930 and MSC4028.
+  They also keep the rules that Matrix v1.17 removed, which search the message text for a user's name.
 
 ## How to read the tables
 
