@@ -87,7 +87,7 @@ package struct GatewaySettings: Sendable {
         configuredPolicies = Policies(configuration)
         isOAuthAdvertised = configuration.oauthDisabledReason == nil
         defaultRoomVersion =
-            RoomVersion(rawValue: configuration.server.defaultRoomVersion.rawValue) ?? .v11
+            RoomVersion(rawValue: configuration.server.defaultRoomVersion.rawValue) ?? .v12
         openIDProviders = configuration.openIDProviders.map { OpenIDProvider($0) }
         ldap = LDAPSettings(configuration.ldap)
         switch configuration.server.registration {

@@ -6,6 +6,8 @@ package import Primitives
 /// The parsed and validated body of a `createRoom` request.
 package struct NewRoomRequest: Sendable {
     package var version: RoomVersion
+    /// Whether the client chose the version.
+    let namesVersion: Bool
     package var preset: RoomPreset
     package var isPublished: Bool
     package var isDirect: Bool
@@ -42,7 +44,9 @@ package struct NewRoomRequest: Sendable {
         server: String,
         limits: Configuration.Limits
     ) throws(MatrixError) {
-        version = try Self.version(try body.text("room_version")) ?? defaultVersion
+        let named = try Self.version(try body.text("room_version"))
+        version = named ?? defaultVersion
+        namesVersion = named != nil
         switch try body.text("visibility") ?? "private" {
         case "public": isPublished = true
         case "private": isPublished = false

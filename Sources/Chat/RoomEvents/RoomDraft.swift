@@ -63,18 +63,22 @@ package struct RoomDraft: Sendable {
         return events
     }
 
+    private var additionalCreators: [UserID] {
+        request.preset.additionalCreators(
+            version: request.version,
+            creator: creator.userID,
+            requested: request.additionalCreators,
+            invitees: invitees.map(\.userID)
+        )
+    }
+
     private func createContent() throws(MatrixError) -> [UInt8] {
         var members = request.creationContent
         if request.version.createNamesCreator {
             members.append(.init("creator", .string(creator.userID.raw)))
         }
         members.append(.init("room_version", .string(request.version.identifier)))
-        let creators = request.preset.additionalCreators(
-            version: request.version,
-            creator: creator.userID,
-            requested: request.additionalCreators,
-            invitees: invitees.map(\.userID)
-        )
+        let creators = additionalCreators
         if !creators.isEmpty {
             members.append(.init("additional_creators", .array(creators.map { .string($0.raw) })))
         }
@@ -86,7 +90,7 @@ package struct RoomDraft: Sendable {
     private func powerLevelsContent() throws(MatrixError) -> [UInt8] {
         let view: JSONView
         do throws(JSONError) {
-            view = try JSONDocument(parsing: try wantedPowerLevels()).root
+            view = try JSONDocument(parsing: withoutCreators(wantedPowerLevels())).root
         } catch {
             throw MatrixError(error)
         }
@@ -96,6 +100,17 @@ package struct RoomDraft: Sendable {
             throw .badJSON("Invalid power levels: \(error.description)")
         }
         return try view.canonicalContent()
+    }
+
+    /// Removes the creators from power levels that must not list them, unless the client chose the
+    /// room version. Clients and bridges that predate version 12 list themselves with level 100.
+    private func withoutCreators(_ levels: [UInt8]) throws(JSONError) -> [UInt8] {
+        guard request.version.creatorsAreAboveLevels, !request.namesVersion else { return levels }
+        var content = try JSONValue(parsing: levels)
+        guard let users = content["users"]?.members else { return levels }
+        let creators = Set(additionalCreators + [creator.userID])
+        content["users"] = .object(users.filter { !creators.contains(UserID(trusted: $0.key)) })
+        return content.serialized()
     }
 
     private func wantedPowerLevels() throws(JSONError) -> [UInt8] {

@@ -52,7 +52,7 @@ package struct Configuration: Sendable, Equatable {
         package var publicBaseURL: String?
         /// The parsed form of `publicBaseURL`.
         package var publicURL: NetworkURL? { NetworkURL(base: publicBaseURL) }
-        package var defaultRoomVersion = RoomVersion.v11
+        package var defaultRoomVersion = RoomVersion.v12
         package var registration = Registration.closed
         /// Present when `registration` is `.token`.
         package var registrationToken: Secret?

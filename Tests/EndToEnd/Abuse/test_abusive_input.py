@@ -60,7 +60,7 @@ def _write_everywhere(client, room, depth, accepted):
     user = f"/_matrix/client/v3/user/{quote(client.user)}"
     rules = "/_matrix/client/v3/pushrules/global"
     text = {"msgtype": "m.text", "body": "some tea"}
-    levels = {"users": {client.user: 100}}
+    levels = {"users": {"@other:warbler.test": 100}}
     own = quote(client.user)
     requests = [
         ("PUT", client.room_path(room, f"send/m.room.message/{depth}"), _deep(depth, **text)),

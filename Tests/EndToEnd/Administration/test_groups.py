@@ -63,7 +63,7 @@ def test_adoption_bans_departures_and_upgrades(context):
     node.cli("group", "unlink", "Leads", new)
     assert_members(node, room, "anna", "dora")
     assert_members(node, new, "anna", "cleo", "dora")
-    assert anna.state(new, "m.room.power_levels")["users"] == {anna.user: 100}
+    assert anna.state(new, "m.room.power_levels")["users"] == {anna.user: 150}
 
     node.cli("user", "deactivate", "cleo", "--erase", "--yes")
     node.cli("user", "deactivate", "dora", "--yes")

@@ -9,7 +9,7 @@ import itertools
 
 import pytest
 
-from harness.commander import Commander
+from harness.commander import ALIAS, Commander
 from harness.defaults import PASSWORD
 from harness.history import History, check_room
 from harness.nio_clients import RecordingClient, check_against_history, expect_ok, nio, read_history
@@ -42,12 +42,12 @@ async def _conversation(context):
     await wrong.client.close()
 
     # Create a room, invite bob and let him join.
-    created = await alice.client.room_create(name="Harbour", topic="Birds and boats")
+    created = await alice.client.room_create(alias=ALIAS, name="Harbour", topic="Birds and boats")
     room = expect_ok(created, nio.RoomCreateResponse).room_id
     expect_ok(await alice.client.room_invite(room, bob_id), nio.RoomInviteResponse)
     bob = Commander(context.scratch / "bob", node.url, bob_id, PASSWORD, room, history)
     await bob.login()
-    await bob.run("--room-join", room)
+    await bob.run("--room-join", ALIAS)
     expect_ok(await alice.client.sync(full_state=True), nio.SyncResponse)
     members = expect_ok(await alice.client.joined_members(room), nio.JoinedMembersResponse)
     assert {member.user_id for member in members.members} == {alice.client.user_id, bob_id}

@@ -8,7 +8,7 @@ import asyncio
 import pytest
 
 from harness.cluster import Cluster
-from harness.commander import Commander, program
+from harness.commander import ALIAS, Commander, program
 from harness.defaults import FEW, PASSWORD
 from harness.history import History
 from harness.media import content, png
@@ -121,7 +121,7 @@ async def _commander(context):
     a, b, c = Cluster(context, 3, FEW).nodes.values()
     anna = await RecordingDevice(a, "anna", "desk").register()
     await anna.listen()
-    created = expect_ok(await anna.client.room_create(initial_state=[ENCRYPTED]), nio.RoomCreateResponse)
+    created = expect_ok(await anna.client.room_create(alias=ALIAS, initial_state=[ENCRYPTED]), nio.RoomCreateResponse)
     room = created.room_id
 
     async def set_up(node, name):
@@ -129,7 +129,7 @@ async def _commander(context):
         expect_ok(await anna.client.room_invite(room, user), nio.RoomInviteResponse)
         one = Commander(context.scratch / name, node.url, user, PASSWORD, room, History())
         # The first sync publishes the device's keys.
-        await one.login("--room-join", room, "--listen", "once")
+        await one.login("--room-join", ALIAS, "--listen", "once")
         return one
 
     bob, carol = await asyncio.gather(set_up(b, "bob"), set_up(c, "carol"))

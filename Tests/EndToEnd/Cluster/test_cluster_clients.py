@@ -9,7 +9,7 @@ import asyncio
 import pytest
 
 from harness.cluster import Cluster
-from harness.commander import Commander
+from harness.commander import ALIAS, Commander
 from harness.defaults import PASSWORD
 from harness.history import History, check_room
 from harness.network import Network
@@ -49,14 +49,14 @@ async def _conversation(context, network):
     expect_ok(await registering.client.register("bob", PASSWORD), nio.RegisterResponse)
     bob_id = registering.client.user_id
     await registering.client.close()
-    created = await alice.client.room_create(name="Harbour")
+    created = await alice.client.room_create(alias=ALIAS, name="Harbour")
     room = expect_ok(created, nio.RoomCreateResponse).room_id
     for user in (carol.client.user_id, bob_id):
         expect_ok(await alice.client.room_invite(room, user), nio.RoomInviteResponse)
     expect_ok(await carol.client.join(room), nio.JoinResponse)
     bob = Commander(context.scratch / "bob", second.url, bob_id, PASSWORD, room, history)
     await bob.login()
-    await bob.run("--room-join", room)
+    await bob.run("--room-join", ALIAS)
 
     for chat_user in users:
         expect_ok(await chat_user.client.sync(full_state=True), nio.SyncResponse)

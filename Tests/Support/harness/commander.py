@@ -9,6 +9,7 @@ import time
 from pathlib import Path
 
 from .history import Send
+from .node import SERVER_NAME
 from .prerequisites import not_installed
 
 
@@ -19,6 +20,10 @@ def program():
     if not found:
         raise not_installed("The Python package matrix-commander")
     return found
+
+
+#: The alias of the room. matrix-commander 8 appends the server name to a room ID of version 12.
+ALIAS = "harbour"
 
 
 class Commander:
@@ -66,7 +71,7 @@ class Commander:
         """Logs in and executes the additional arguments in the same run, because each run takes seconds to start."""
         await self.run(
             "--login", "password", "--homeserver", self.url, "--user-login", self.user,
-            "--password", self.password, "--device", "commander", "--room-default", self.room, *more,
+            "--password", self.password, "--device", "commander", "--room-default", f"#{ALIAS}:{SERVER_NAME}", *more,
         )  # fmt: skip
 
     async def send_text(self, *bodies):
@@ -105,7 +110,7 @@ class Commander:
         """Checks that the program lists the same messages as `events`, in the same order."""
         listed = [
             line["source"]["event_id"]
-            for line in await self.run("--listen", "all", "--listen-self")
+            for line in await self.run("--listen", "all", "--listen-self", "--room", self.room)
             if line["source"]["type"] == "m.room.message"
         ]
         expected = [event["event_id"] for event in events if event["type"] == "m.room.message"]

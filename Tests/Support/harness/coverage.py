@@ -47,8 +47,9 @@ on a supported path, it returns status 405.
 
 ## Implementation notes
 
-- Warbler supports room versions 3 to 12. New rooms use version 11, unless the configuration or the
-  request specifies another version.
+- Warbler supports room versions 3 to 12. New rooms use version 12, unless the configuration or the
+  request specifies another version. If a request names no version, Warbler removes the creators from its power
+  levels, because version 12 forbids such entries.
 - Media downloads require an access token, including downloads through the legacy paths.
 - Guest registration is rejected.
 - The `erase` flag of `POST /account/deactivate` creates a request that an administrator approves or

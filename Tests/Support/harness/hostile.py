@@ -178,7 +178,7 @@ _BODIES = {
 #: Content that the server interprets, as (route, path parameters, body).
 _STATE, _DATA = "PUT /rooms/{roomId}/state/{eventType}/{stateKey}", "PUT /user/{userId}/account_data/{type}"
 _INTERPRETED = [
-    (_STATE, {"eventType": "m.room.power_levels", "stateKey": ""}, {**_LEVELS, "users": {_ME: 100, _PEER: 1}}),
+    (_STATE, {"eventType": "m.room.power_levels", "stateKey": ""}, _LEVELS),
     (_STATE, {"eventType": "m.room.member", "stateKey": _ME}, {"membership": "join", "displayname": "a"}),
     (_STATE, {"eventType": "m.room.name", "stateKey": ""}, {"name": "a"}),
     (_STATE, {"eventType": "m.room.canonical_alias", "stateKey": ""}, {"alias": "", "alt_aliases": ["#a:b"]}),

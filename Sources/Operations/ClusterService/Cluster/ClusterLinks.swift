@@ -109,8 +109,10 @@ package final class ClusterLinks: Sendable {
         key = Self.key(of: files.nodeRing.ring)
         self.logger = logger
         state = Mutex(State(file: try PeersFile.read(files.keyRings.seal)))
-        handle(SharedSettings.self) { [weak self] settings, sender in
-            self?.state.withLock { $0.settings[sender] = settings.withoutFormerDefaults }
+        handle(SharedSettings.self) { [weak self, own = settings] settings, sender in
+            self?.state.withLock {
+                $0.settings[sender] = settings.withoutFormerDefaults(comparedWith: own)
+            }
         }
     }
 

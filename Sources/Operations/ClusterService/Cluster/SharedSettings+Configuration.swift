@@ -11,7 +11,7 @@ extension SharedSettings {
     /// The defaults of release 0.9.0 that have changed. That release warns about any other value.
     private static let formerDefaults: [ByteString: String] = [
         "limits.connections": "20000", "limits.connections_per_trusted_address": "20000",
-        "passwords.max_concurrent_hashes": "2",
+        "passwords.max_concurrent_hashes": "2", "server.default_room_version": #""11""#,
     ]
     /// The name of an additional value, which lists the settings that are sent as former defaults.
     private static let replacedName: ByteString = "former_defaults"
@@ -31,10 +31,17 @@ extension SharedSettings {
         return sent
     }
 
-    /// The actual settings of the peer that sent these.
-    var withoutFormerDefaults: SharedSettings {
+    /// The actual settings of the peer that sent these. A default of release 0.9.0 counts as the
+    /// current default if this node, whose settings are `own`, uses the default too.
+    func withoutFormerDefaults(comparedWith own: SharedSettings) -> SharedSettings {
         var actual = self
-        let names = actual.values.removeValue(forKey: Self.replacedName) ?? ""
+        guard let names = actual.values.removeValue(forKey: Self.replacedName) else {
+            for (name, former) in Self.formerDefaults
+            where values[name] == former && own.values[name] == Self.defaults.values[name] {
+                actual.values[name] = nil
+            }
+            return actual
+        }
         for name in names.split(separator: " ") { actual.values[ByteString(String(name))] = nil }
         return actual
     }

@@ -64,7 +64,7 @@ struct DeepContentTests {
                 "/rooms/\(room)/send/m.room.message/deep",
                 object(depth, #""msgtype":"m.text","body":"some tea""#)
             )
-            let levels = #""users":{"\#(alice.id)":100}"#
+            let levels = #""users":{"\#(bob.id)":1}"#
             let states: [(String, String)] = [
                 ("m.room.member/\(alice.id)", #""membership":"join","displayname":"Alice""#),
                 ("m.room.power_levels", levels),

@@ -152,8 +152,8 @@ struct ForgedInputTests {
         try await TestServer.run { server in
             let alice = try await server.user("alice")
             _ = try await server.user("bob")
-            try await alice.ask("POST", "/createRoom", #"{"initial_state":[\#(entry)]}"#)
-                .expect(400, code)
+            let body = #"{"room_version":"11","initial_state":[\#(entry)]}"#
+            try await alice.ask("POST", "/createRoom", body).expect(400, code)
             #expect(try await alice.get("/joined_rooms")["joined_rooms"] == [])
         }
     }

@@ -374,7 +374,7 @@ struct RoomEndpointTests {
             try await alice.ask(
                 "POST",
                 "/createRoom",
-                #"{"room_alias_name":"tea","power_level_content_override":{"users":{}}}"#
+                #"{"room_alias_name":"tea","room_version":"11","power_level_content_override":{"users":{}}}"#
             ).expect(400, "M_INVALID_ROOM_STATE")
             let room = try await alice.createRoom(#"{"room_alias_name":"tea"}"#)
             let found = try await alice.get("/directory/room/%23tea:test.example")

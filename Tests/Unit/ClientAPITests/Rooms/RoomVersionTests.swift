@@ -159,8 +159,27 @@ struct RoomVersionTests {
         try await TestServer.run { server in
             let alice = try await server.user("alice")
             let versions = try await alice.get("/capabilities")["capabilities"]?["m.room_versions"]
-            #expect(versions?["default"] == "11")
+            #expect(versions?["default"] == "12")
             #expect(versions?["available"]?.members?.map(\.key) == (3...12).map(String.init))
+        }
+    }
+
+    @Test("Initial power levels may list the creators unless the client asks for version 12")
+    func listedCreators() async throws {
+        try await TestServer.run { server in
+            let (alice, bob) = (try await server.user("alice"), try await server.user("bob"))
+            let levels = #"{"users":{"\#(alice.id)":100,"\#(bob.id)":100,"@c:d":50}}"#
+            for field in [
+                #""power_level_content_override":\#(levels)"#,
+                #""initial_state":[{"type":"m.room.power_levels","content":\#(levels)}]"#,
+            ] {
+                let fields = #""preset":"trusted_private_chat","invite":["\#(bob.id)"],\#(field)"#
+                let room = try await alice.createRoom("{\(fields)}")
+                let stored = try await alice.get("/rooms/\(room)/state/m.room.power_levels")
+                #expect(stored["users"] == ["@c:d": 50])
+                try await alice.ask("POST", "/createRoom", #"{"room_version":"12",\#(fields)}"#)
+                    .expect(400, "M_INVALID_ROOM_STATE")
+            }
         }
     }
 }

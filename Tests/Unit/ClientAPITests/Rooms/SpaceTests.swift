@@ -115,7 +115,7 @@ struct SpaceTests {
                 #expect(shown["name"]?.string == "back room")
                 #expect(shown["membership"]?.string == "leave")
                 #expect(shown["encryption"]?.string == "m.megolm.v1.aes-sha2")
-                #expect(shown["room_version"]?.string == "11")
+                #expect(shown["room_version"]?.string == "12")
                 #expect(shown["allowed_room_ids"]?.elements?.map(\.string) == [club])
                 #expect(shown["num_joined_members"]?.integer == 1)
             }
