@@ -87,6 +87,11 @@ def test_private_room_answers_from_the_history_of_the_asking_user(context):
         ("list_rooms", {}), ("search_messages", {"query": "launch"}), ("read_messages", {"room_id": team})
     )
     model.respond = lambda request: "On Thursday." if request.contents("tool") else calls
+    anna.set_account_data("m.invite_permission_config", {"default_action": "block"})
+    chat = anna.create_room(is_direct=True, invite=[assistant.user])
+    assistant.wait_for_membership(anna, chat, "leave")
+    assert "You block all invitations" in str(anna.sync()["rooms"]["join"][chat])
+    anna.set_account_data("m.invite_permission_config", {})
     room = assistant.private_room(anna)
 
     assert assistant.reply(anna, room, say(anna, room, "When do we start?"))["body"] == "On Thursday."

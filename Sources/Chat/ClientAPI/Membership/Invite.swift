@@ -22,7 +22,7 @@ extension Endpoint {
         try call.countInvitations(1)
         try await call.provision([user])
         // The account's leader withdraws the invitation if the account was just deactivated.
-        let member = try await call.locally { try await $0.account(user).member() }
+        let member = try await call.locally { try await $0.account(user).invitee() }
         try await call.change(
             MembershipChange(
                 roomID: roomID,

@@ -177,6 +177,7 @@ extension Call {
                 throw MatrixError.notFound("User not found on this server")
             }
             try countInvitations(1)
+            _ = try account.invitee()
         }
         let member = Member(
             userID: target,

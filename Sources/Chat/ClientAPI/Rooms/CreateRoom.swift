@@ -71,7 +71,7 @@ extension Call {
             // Swift 6.3 crashes while optimising this closure if it returns a tuple and uses `map`.
             var members = [try view.ownAccount(call.user).member()]
             for invitee in request.invitees {
-                members.append(try view.activeAccount(invitee).member())
+                members.append(try view.activeAccount(invitee).invitee())
             }
             return members
         }

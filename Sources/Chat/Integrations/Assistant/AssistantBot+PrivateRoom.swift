@@ -16,11 +16,16 @@ extension AssistantBot {
     /// Invites the sender of a direct chat invitation to their private room, and leaves the chat.
     func moveToPrivateRoom(after invitation: DeliveredEvent) async throws {
         guard let bot = try await gateway.account(userID)?.member() else { return }
-        if let user = try await servedAccount(invitation.sender)?.member() {
+        if let user = try await servedAccount(invitation.sender) {
             var text = "I cannot create another private room for you. Mention me in a room instead."
             if let roomID = try await privateRoom(of: user.userID, with: bot) {
-                try await invite(user, to: roomID, by: bot)
-                text = "I have invited you to a private room. Ask your questions there."
+                do {
+                    try await invite(user, to: roomID, by: bot)
+                    text = "I have invited you to a private room. Ask your questions there."
+                } catch let error as MatrixError where error.code == .inviteBlocked {
+                    text =
+                        "You block all invitations. Allow them, and then start a new chat with me."
+                }
             }
             do {
                 let id = commandID("private room", invitation.eventID)
@@ -52,8 +57,9 @@ extension AssistantBot {
         return nil
     }
 
-    private func invite(_ user: Member, to roomID: RoomID, by bot: Member) async throws {
-        guard try await room(roomID)?.membership(of: user.userID) == .leave else { return }
+    private func invite(_ account: AccountView, to roomID: RoomID, by bot: Member) async throws {
+        guard try await room(roomID)?.membership(of: account.userID) == .leave else { return }
+        let user = try account.invitee()
         var content = MemberContents(.invite, of: user)
         content.isDirect = true
         try await send(content, of: user, to: roomID, by: bot)

@@ -54,7 +54,7 @@ final class AccountCache: Sendable {
         func ifValid(since floor: LogIndex?) -> Self? { floor.flatMap { $0 <= index ? self : nil } }
     }
 
-    /// A user's push rules and ignore list.
+    /// A user's push rules, ignore list and invitation setting.
     struct NotificationPreferences: Sendable {
         /// The log index of the last change, or zero if there was none.
         let version: LogIndex
@@ -64,6 +64,12 @@ final class AccountCache: Sendable {
         let storedRuleBytes: Int?
         /// The users whose messages and invitations are ignored (`m.ignored_user_list`).
         let ignored: Set<UserID>
+        /// Whether the user blocks all invitations (`m.invite_permission_config`).
+        var blocksInvitations = false
+
+        func hidesInvitation(from sender: UserID) -> Bool {
+            blocksInvitations || ignored.contains(sender)
+        }
 
         var areDefaults: Bool { storedRuleBytes == nil }
     }

@@ -239,6 +239,20 @@ package struct AccountView: Sendable {
         try view.mappingErrors { try view.home(of: userID).openIDTokens(of: userID) }
     }
 
+    /// Returns the account as the target of an invitation.
+    ///
+    /// - Throws: `M_INVITE_BLOCKED` if the user blocks invitations.
+    /// - SeeAlso: Matrix Client-Server API, "Invite permission".
+    package func invitee() throws -> Member {
+        guard try !view.blocksInvitations(userID).value else {
+            throw MatrixError(
+                .inviteBlocked,
+                "\(userID) blocks all invitations. Ask the user to allow invitations in their client."
+            )
+        }
+        return try member()
+    }
+
     /// Returns whether a result is stored for one of the account's commands, which proves that the
     /// command was executed.
     package func hasResult(to command: CommandID) throws(MatrixError) -> Bool {

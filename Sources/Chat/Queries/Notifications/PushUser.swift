@@ -206,6 +206,7 @@ extension ReadView {
     /// Returns whether a notification is still unread. The user may have read it on another device.
     package func isUnread(_ notification: PushNotification, by reader: PushUser) throws -> Bool {
         if notification.isInvitation {
+            if reader.preferences.hidesInvitation(from: notification.sender) { return false }
             guard let membershipRow = try membershipRow(notification) else { return true }
             return membershipRow.position == notification.position
                 && membershipRow.membership == Membership.invite.name
@@ -254,7 +255,7 @@ extension ReadView {
     ) throws -> Int {
         let known = try home(of: reader.userID).memberships(reader.userID).count {
             $0.row.membership == Membership.invite.name
-                && !reader.preferences.ignored.contains($0.row.sender)
+                && !reader.preferences.hidesInvitation(from: $0.row.sender)
         }
         guard let notification, notification.isInvitation, try membershipRow(notification) == nil
         else { return known }

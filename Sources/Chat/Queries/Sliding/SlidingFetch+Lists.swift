@@ -86,8 +86,9 @@ extension SlidingFetch {
         among candidates: [CandidateRoom],
         deferring deferred: Set<PartitionID>
     ) throws -> RoomSelection {
-        let ignored = base.account.preferences.ignored
-        let present = ignored.isEmpty ? candidates : candidates.filter { !isIgnored($0) }
+        let preferences = base.account.preferences
+        let showsAll = preferences.ignored.isEmpty && !preferences.blocksInvitations
+        let present = showsAll ? candidates : candidates.filter { !isIgnored($0) }
         var selection = RoomSelection(
             selected: Array(repeating: nil, count: base.account.memberships.count)
         )
@@ -153,13 +154,13 @@ extension SlidingFetch {
         return selection
     }
 
-    /// Returns whether the room is an invitation from an ignored user.
+    /// Returns whether the room is an invitation that the user blocks or ignores.
     private func isIgnored(_ room: CandidateRoom) -> Bool {
         let entry = base.account.memberships[room.entry]
         guard !room.isJoined, entry.membership == .invite, let sender = entry.sender else {
             return false
         }
-        return base.account.preferences.ignored.contains(sender)
+        return base.account.preferences.hidesInvitation(from: sender)
     }
 
     /// Sorts by recent activity, with newly added rooms first. Clients request only as many rooms

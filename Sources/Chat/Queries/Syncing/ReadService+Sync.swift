@@ -484,12 +484,21 @@ extension ReadView {
     func preferences(of user: UserID) throws -> AccountCache.NotificationPreferences {
         let own = try pushRules(of: user)
         let ignored = try ignored(by: user)
+        let blocks = try blocksInvitations(user)
         return AccountCache.NotificationPreferences(
-            version: max(own?.version ?? .zero, ignored.index),
+            version: max(own?.version ?? .zero, ignored.index, blocks.index),
             rules: own.map { PushRuleSet($0.rules) } ?? .defaults,
             storedRuleBytes: own?.bytes,
-            ignored: ignored.value
+            ignored: ignored.value,
+            blocksInvitations: blocks.value
         )
+    }
+
+    /// Returns whether a user blocks all invitations.
+    func blocksInvitations(_ user: UserID) throws -> Stored<Bool> {
+        let stored = try storedAccountData(user, nil, "m.invite_permission_config")
+        let action = stored.value.flatMap { try? JSONDocument(parsing: $0).root }?["default_action"]
+        return Stored(value: action?.isString("block") == true, index: stored.index)
     }
 
     /// Returns the users whom a user ignores. Only their state events are shown.

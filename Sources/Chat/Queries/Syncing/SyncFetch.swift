@@ -477,7 +477,7 @@ final class SyncFetch {
     ) throws -> StrippedRoom? {
         guard filter.permits(room: entry.roomID),
             let row = try view.reader(sync.account).membership(user, entry.roomID),
-            entry.membership != .invite || !account.preferences.ignored.contains(row.sender)
+            entry.membership != .invite || !account.preferences.hidesInvitation(from: row.sender)
         else { return nil }
         let room = deferred.contains(entry.partition) ? nil : try view.rows(of: entry.roomID)
         var events: [RenderedEvent] = []

@@ -54,5 +54,7 @@ package struct AccountDataSet: FactPayload {
         rows.notify(.user(userID: userID, affectsNotifications ? .pushSettings : .accountData))
     }
 
-    private static let notificationTypes: Set<ByteString> = ["m.push_rules", "m.ignored_user_list"]
+    private static let notificationTypes: Set<ByteString> = [
+        "m.push_rules", "m.ignored_user_list", "m.invite_permission_config",
+    ]
 }
