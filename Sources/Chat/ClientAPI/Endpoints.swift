@@ -36,7 +36,7 @@ extension Endpoint {
     ]
 
     private static let services: [Endpoint] = [
-        capabilities, turnServer, thirdPartyIDs, rtcTransports, getDelayedEvents,
+        capabilities, turnServer, thirdPartyIDs, rtcTransports, getDelayedEvents, getDelayedEvent,
     ]
 
     private static let sessions: [Endpoint] = [
@@ -65,7 +65,7 @@ extension Endpoint {
         sendMessageEvent, redact, setState, setStateWithoutKey, getState,
         getStateWithoutKey, getWholeState, getEvent, getContext, getMessages, getMembers,
         getJoinedMembers, eventAtTime, reportRoom, reportEvent, relations,
-        relationsOfKind, relationsOfType, threads,
+        relationsOfKind, relationsOfType, threads, scheduleDelayedEvent,
     ]
 
     private static let searches: [Endpoint] = [

@@ -105,8 +105,8 @@ def test_encryption_policy_applies_to_rooms_discovery_and_delayed_messages(conte
     ]
     node.cli("policy", "set", ENCRYPTION, "private")
     assert anna.state(anna.create_room(), "m.room.encryption") == MEGOLM
-    for delay_id in delayed:
-        delayed_events.update(node.port, delay_id, "send")
+    assert refusal(delayed_events.update, node.port, delayed[0], "send").status == 403
+    delayed_events.update(node.port, delayed[1], "send")
     seen = eventually(lambda: json.dumps(anna.sync()), "the marker arrives", until=lambda text: "afterwards" in text)
     assert "plaintext" not in seen
 

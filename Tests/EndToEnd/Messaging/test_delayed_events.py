@@ -68,7 +68,7 @@ def test_delayed_event_is_listed_and_then_sent_cancelled_or_fired(context):
     assert abs(listed.pop("running_since") / 1_000 - time.time()) < 60
     assert listed == {
         "delay_id": topic, "room_id": scene.room, "type": "m.room.topic", "state_key": "",
-        "delay": HOUR * 1_000, "content": {"topic": "later"},
+        "delay": HOUR * 1_000, "delay_ms": HOUR * 1_000, "content": {"topic": "later"},
     }  # fmt: skip
     assert [one["delay_id"] for one in pending(ben)] == [sent, cancelled]
 
@@ -76,16 +76,21 @@ def test_delayed_event_is_listed_and_then_sent_cancelled_or_fired(context):
     update(node.port, sent, "send")
     assert anna.post(f"{PATH}/{topic}", {"action": "send"}) == {}
     scheduled_at = time.time()
-    scene.later(ben, "fired", 1)
+    on_timer = scene.later(ben, "fired", 1)
     eventually(scene.texts, "two messages arrive", until=lambda texts: texts == ["sent", "fired"])
     fired = scene.messages()[-1]
     assert fired["sender"] == ben.user and fired["origin_server_ts"] >= int(scheduled_at * 1_000) + 1_000
     eventually(lambda: any(one["content"] == {"topic": "later"} for one in page_to_start(anna, scene.room)), "the topic")
     assert pending(anna) == pending(ben) == []
-    for delay_id in (sent, cancelled):
-        for action in ("restart", "cancel", "send"):
-            with refused(404, "M_NOT_FOUND"):
-                update(node.port, delay_id, action)
+    for delay_id, action in ((sent, "send"), (on_timer, "send"), (cancelled, "cancel")):
+        update(node.port, delay_id, action)
+    for delay_id, action, status in (
+        (sent, "cancel", 409), (on_timer, "cancel", 409), (cancelled, "send", 409), (cancelled, "restart", 409),
+        (on_timer, "restart", 404),
+    ):  # fmt: skip
+        with refused(status, "M_NOT_FOUND"):
+            update(node.port, delay_id, action)
+    assert scene.texts() == ["sent", "fired"]
 
 
 def test_repeated_requests_on_other_nodes_schedule_and_send_once(context):
@@ -98,8 +103,7 @@ def test_repeated_requests_on_other_nodes_schedule_and_send_once(context):
     update(c.port, delay_id, "restart")
     assert pending(scene.ben)[0]["running_since"] > before, "the restart of a long delay is recorded"
     update(a.port, delay_id, "send")
-    with refused(404, "M_NOT_FOUND"):
-        update(c.port, delay_id, "send")
+    update(c.port, delay_id, "send")
     assert scene.later(scene.ben, "once") == delay_id
     assert pending(scene.ben) == []
     marker = scene.flush(scene.ben)
@@ -141,18 +145,17 @@ def test_limits_on_delay_number_size_and_rate(context):
     assert error["org.matrix.msc4140.max_delay"] == DAY * 1_000
 
     ids = [scene.later(anna, f"m{number}", DAY) for number in range(100)]
-    with refused(400, "M_UNKNOWN") as error:
+    with refused(429, "M_LIMIT_EXCEEDED") as error:
         scene.later(anna, "excess")
-    assert error["org.matrix.msc4140.errcode"] == "M_MAX_DELAYED_EVENTS_EXCEEDED"
+    assert DAY - HOUR < error["retry_after_ms"] / 1_000 <= DAY
     update(node.port, ids[0], "cancel")
     scene.later(anna, "excess")
 
     large = {"text": "a" * 60_000}
     for number in range(4):
         schedule(ben, scene.room, f"send/org.example.large/{number}", large, HOUR)
-    with refused(400, "M_UNKNOWN") as error:
+    with refused(429, "M_LIMIT_EXCEEDED"):
         schedule(ben, scene.room, "send/org.example.large/4", large, HOUR)
-    assert error["org.matrix.msc4140.errcode"] == "M_MAX_DELAYED_EVENTS_EXCEEDED"
 
     node.stop()
     node.settings = {**FEW, "rate_limits": {"message_per_second": 0.001, "message_burst": 2}}
@@ -186,7 +189,6 @@ def test_room_authorizes_the_event_when_it_is_sent(context):
     node = context.node(settings={"partitions": {"count": 1}}).start()
     scene = Scene(node)
     anna, ben, room = scene.anna, scene.ben, scene.room
-    markers = []
 
     def set_ben_level(level):
         levels = anna.state(room, "m.room.power_levels")
@@ -195,27 +197,33 @@ def test_room_authorizes_the_event_when_it_is_sent(context):
     def topics():
         return [one["content"]["topic"] for one in page_to_start(anna, room) if one["type"] == "m.room.topic"]
 
-    def send_and_flush(delay_id):
-        update(node.port, delay_id, "send")
-        markers.append(scene.flush(ben))
+    def assert_refused(delay_id):
+        with refused(403, "M_FORBIDDEN"):
+            update(node.port, delay_id, "send")
+        assert delay_id in [one["delay_id"] for one in pending(ben)]
 
     before_promotion = schedule(ben, room, "state/m.room.topic/", {"topic": "promoted"}, HOUR)
     set_ben_level(50)
-    send_and_flush(before_promotion)
+    update(node.port, before_promotion, "send")
     assert topics() == ["promoted"]
 
     superseded = schedule(ben, room, "state/m.room.topic/", {"topic": "superseded"}, HOUR)
     anna.set_state(room, "m.room.topic", {"topic": "newer"})
-    send_and_flush(superseded)
+    assert_refused(superseded)
     before_demotion = schedule(ben, room, "state/m.room.topic/", {"topic": "demoted"}, HOUR)
     set_ben_level(0)
-    send_and_flush(before_demotion)
+    assert_refused(before_demotion)
+    on_timer = schedule(ben, room, "state/m.room.topic/", {"topic": "fired"}, 0.001)
+    eventually(lambda: len(pending(ben)) == 2, "the delay ends")
+    markers = [scene.flush(ben)]
+    update(node.port, on_timer, "cancel")
+    with refused(409, "M_NOT_FOUND"):
+        update(node.port, on_timer, "send")
     assert topics() == ["promoted", "newer"]
 
     before_ban = scene.later(ben, "banned")
     anna.post(anna.room_path(room, "ban"), {"user_id": ben.user})
-    update(node.port, before_ban, "send")
-    assert pending(ben) == []
+    assert_refused(before_ban)
     markers.append(scene.flush(anna))
     assert scene.texts() == markers
 
@@ -304,6 +312,7 @@ def test_erasing_a_user_or_a_room_discards_its_delayed_events(context):
     node.cli("keys", "shred-room", doomed, "--yes", timeout=120)
     assert [one["delay_id"] for one in pending(anna)] == [kept]
     # An event whose key is destroyed must not block the user's other events.
-    update(node.port, in_erased_room, "send")
+    with refused(403, "M_FORBIDDEN"):
+        update(node.port, in_erased_room, "send")
     marker = scene.flush(anna)
     assert scene.texts() == [marker]

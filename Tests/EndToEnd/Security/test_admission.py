@@ -211,7 +211,10 @@ def test_derived_credentials_end_with_their_session_except_a_departure_from_a_ca
 
 def assert_only_own_event_is_sent(anna, room, port):
     for event in pending(anna):
-        update(port, event["delay_id"], "send")
+        if event["type"] == "org.example.own":
+            update(port, event["delay_id"], "send")
+        else:
+            assert status_of(update, port, event["delay_id"], "send") == 403
     types = eventually(lambda: [one["type"] for one in page_to_start(anna, room)], "the event arrives", until=lambda found: "org.example.own" in found)
     assert "org.example.planted" not in types
 
@@ -262,7 +265,7 @@ def test_dead_delay_id_is_charged_to_the_address(context):
     site, dead = issue(context, "delay_id", rate_limits={"other_per_second": 0.001, "other_burst": 30})
     dead.use(site.node, Request("POST", dead.request.path.replace("/restart", "/cancel")))
     live = site.delay_id()
-    assert {dead.use(site.node, source=ELSEWHERE).status for _ in range(31)} == {404, 429}
+    assert {dead.use(site.node, source=ELSEWHERE).status for _ in range(31)} == {409, 429}
     assert live.use(site.node).status == 200
     assert 429 in [dead.use(site.node, Request("POST", f"{PATH}/guess/restart"), ELSEWHERE).status for _ in range(5)]
 
@@ -279,8 +282,8 @@ def test_delayed_plaintext_does_not_enter_a_room_that_now_forbids_it(context, cr
     message = schedule(anna, room, "send/m.room.message/1", {"msgtype": "m.text", "body": "a"}, HOUR)
     marker = schedule(anna, room, "send/org.example.marker/2", {}, HOUR)
     anna.set_state(room, *change)
-    for delay_id in (message, marker):
-        update(node.port, delay_id, "send")
+    assert status_of(update, node.port, message, "send") == 403
+    update(node.port, marker, "send")
     types = eventually(
         lambda: [event["type"] for event in page_to_start(anna, room)], "the marker arrives", until=lambda found: "org.example.marker" in found
     )

@@ -164,6 +164,9 @@ _BODIES = {
         "one_time_keys": {"a:1": "a"}, "fallback_keys": {"a:2": "a"},
     }],
     "POST /org.matrix.msc3814.v1/dehydrated_device/{deviceId}/events": [{"next_batch": "a"}],
+    "PUT /org.matrix.msc4140/rooms/{roomId}/delayed_event/{eventType}/{txnId}": [
+        {"delay_ms": 1, "content": {"msgtype": "m.text", "body": "a"}, **state} for state in ({}, {"state_key": "a"})
+    ],
     "POST /org.matrix.msc4140/delayed_events/{delayId}": [{"action": "restart"}],
     "POST /org.matrix.msc4140/delayed_events/{delayId}/{action}": [_PROFILE],
     "PUT /rooms/{roomId}/state/{eventType}": [_PROFILE],

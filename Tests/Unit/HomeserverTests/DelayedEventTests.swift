@@ -224,7 +224,7 @@ struct DelayedEventTests {
             _ = try world.schedule(DelayedEvent.delayMillisecondsMax)
         }
         let tooMany = try world.leader.run(world.command(1))
-        #expect(tooMany.rejection?.fields.first?.value == "M_MAX_DELAYED_EVENTS_EXCEEDED")
+        #expect(tooMany.rejection?.code == .limitExceeded)
 
         world = try World()
         let large = try world.command(1, text: String(repeating: "x", count: 60_000))
@@ -271,6 +271,8 @@ struct DelayedEventTests {
         try world.set("m.room.member", #"{"membership":"leave"}"#, by: Self.alice, key: own)
         let events = try world.fire(id)
         #expect(events.isEmpty)
+        let rows = world.leader.reader
+        #expect(try rows[rows.keys.commandResult(id.refusalID)] != nil)
     }
 
     @Test("Only state that another user sets after scheduling cancels a delayed state event")

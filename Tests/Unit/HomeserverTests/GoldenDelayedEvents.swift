@@ -56,5 +56,6 @@ enum GoldenDelayedEvents {
             hex: "8401" + idHex + "01"
         ),
         GoldenCommand(action: .fireDelayedEvent(FireDelayedEvent(id)), hex: "8501" + idHex),
+        GoldenCommand(action: .checkDelayedEvent(CheckDelayedEvent(event)), hex: "8601" + eventHex),
     ]
 }

@@ -22,12 +22,69 @@ extension Endpoint {
     ) { call in
         let pending = try await call.delayedEvents()
         return Reply { reply in
-            reply.key("delayed_events")
-            reply.array { list in
-                for (id, event) in pending { list.object { $0.describe(event, id: id) } }
+            // Ruma reads the first name, and matrix-js-sdk the second.
+            for name: StaticString in ["delayed_events", "scheduled"] {
+                reply.key(name)
+                reply.array { list in
+                    for (id, event) in pending { list.object { $0.describe(event, id: id) } }
+                }
             }
         }
     }
+
+    static let getDelayedEvent = Endpoint(
+        .get,
+        "/delayed_events/{delayId}",
+        prefixes: delayedEventPrefixes,
+        by: .userOnly,
+        counts: .request,
+        options: .returnsSecret
+    ) { call in
+        let event = try await call.delayedEvent(call.path("delayId"))
+        return Reply { $0.describe(event, id: call.path("delayId")) }
+    }
+}
+
+/// `PUT /_matrix/client/unstable/org.matrix.msc4140/rooms/{roomId}/delayed_event/{eventType}/{txnId}`
+extension Endpoint {
+    static let scheduleDelayedEvent = Endpoint(
+        .put,
+        "/rooms/{roomId}/delayed_event/{eventType}/{txnId}",
+        prefixes: delayedEventPrefixes,
+        by: .userOnly,
+        counts: .message,
+        rate: .message,
+        options: .returnsSecret,
+        work: .start { call, responder in
+            call.run(responder) {
+                let (body, roomID) = (try call.body(), try call.roomID())
+                // Ruma uses the earlier name of the field.
+                guard let delay = try body.integer("delay_ms") ?? body.integer("delay"), delay > 0
+                else { throw MatrixError.invalidParam("delay_ms must be a positive integer") }
+                let type = ByteString(call.path("eventType"))
+                let view = try body.requiredObject("content")
+                if let key = try body.text("state_key") {
+                    let id = call.commandID(
+                        "delay/send/\(type.raw)",
+                        roomID,
+                        try call.transactionID()
+                    )
+                    let reply = try await call.setState(
+                        type,
+                        ByteString(key),
+                        to: view,
+                        delay: UInt64(delay),
+                        as: id
+                    )
+                    return HTTPResponse(json: reply.body)
+                }
+                let content = try await call.content(view, in: roomID)
+                try await call.checkEncryption(of: type, in: roomID)
+                call.sendMessage(content, delay: UInt64(delay), responder)
+                return nil
+            }
+        }
+    )
 }
 
 /// `POST /_matrix/client/unstable/org.matrix.msc4140/delayed_events/{delayId}/{action}`
@@ -82,7 +139,7 @@ extension Call {
     func sendLater(
         _ event: SendEvent,
         afterMilliseconds delay: UInt64,
-        as id: CommandID? = nil
+        as id: CommandID?
     ) async throws -> Reply {
         let delayID = try await schedule(event, afterMilliseconds: delay, as: id)
         return Reply { $0.member("delay_id", delayID) }
@@ -105,6 +162,7 @@ extension JSONWriter {
         member("type", draft.type.raw)
         optional("state_key", draft.stateKey?.raw)
         member("delay", Int64(clamping: pending.timing.delayMilliseconds))
+        member("delay_ms", Int64(clamping: pending.timing.delayMilliseconds))
         member("running_since", Int64(clamping: pending.timing.runningSince.milliseconds))
         member("content", raw: draft.content)
     }

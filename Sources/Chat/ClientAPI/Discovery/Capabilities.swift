@@ -2,6 +2,7 @@ import Configuration
 import Accounts
 import GatewayCore
 import HTTPService
+import Homeserver
 import MatrixModel
 
 /// `GET /_matrix/client/v3/capabilities`
@@ -30,6 +31,10 @@ extension Endpoint {
                 "m.set_avatar_url": ["enabled": true],
                 "m.3pid_changes": ["enabled": false],
                 "m.get_login_token": ["enabled": true],
+                "org.matrix.msc4140.delayed_events": [
+                    "max_delay_ms": .integer(Int64(DelayedEvent.delayMillisecondsMax)),
+                    "max_scheduled": .integer(Int64(DelayedEvent.perUserMax)),
+                ],
             ]
         ])
     }

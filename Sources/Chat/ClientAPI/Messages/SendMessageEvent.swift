@@ -34,7 +34,7 @@ extension Endpoint {
             // The room's state must not be read on an event loop.
             call.run(responder) {
                 let roomID = try call.roomID()
-                let content = try await call.content(in: roomID)
+                let content = try await call.content(call.body(), in: roomID)
                 try await call.checkEncryption(of: type, in: roomID)
                 try await call.reconfirmIfLate()
                 call.sendMessage(content, responder)
@@ -45,8 +45,9 @@ extension Endpoint {
 }
 
 extension Call {
-    fileprivate func sendMessage(_ content: Content, _ responder: Responder) {
-        send(responder) { () throws(MatrixError) in
+    /// Sends or schedules the message event whose room, type and transaction ID are in the path.
+    func sendMessage(_ content: Content, delay: UInt64? = nil, _ responder: Responder) {
+        send(responder, delay: delay) { () throws(MatrixError) in
             let type = path("eventType")
             try MatrixError.checkKey(type, "The event type")
             var draft = EventIntent(
@@ -66,16 +67,18 @@ extension Call {
     /// Sends a room event with the client's transaction ID. It runs on the event loop without a
     /// task, because this is the most common request.
     ///
+    /// - Parameter delay: A delay in milliseconds, which replaces the one in the query.
     /// - Parameter make: Returns the event and the route that, with the room, scopes the
     ///   transaction ID.
     func send(
         _ responder: Responder,
+        delay: UInt64? = nil,
         _ make: () throws(MatrixError) -> (draft: EventIntent, route: String)
     ) {
         do throws(MatrixError) {
             let roomID = try roomID()
             let transactionID = try transactionID()
-            let delay = try delayMilliseconds()
+            let delay = delay == nil ? try delayMilliseconds() : delay
             var (draft, route) = try make()
             // A suspended user may only redact their own events.
             var mustOwn: EventID?

@@ -64,11 +64,23 @@ extension Call {
     }
 
     fileprivate func setState(_ type: ByteString, _ stateKey: ByteString) async throws -> Reply {
+        try await setState(type, stateKey, to: body(), delay: delayMilliseconds(), as: nil)
+    }
+
+    /// Validates a state event for the room in the path, and sends or schedules it.
+    ///
+    /// - Parameter id: The command ID, if the request schedules the event with a transaction ID.
+    func setState(
+        _ type: ByteString,
+        _ stateKey: ByteString,
+        to view: JSONView,
+        delay: UInt64?,
+        as id: CommandID?
+    ) async throws -> Reply {
         let roomID = try roomID()
-        let delay = try delayMilliseconds()
         try MatrixError.checkKey(type.raw, "The event type")
         try MatrixError.checkKey(stateKey.raw, "The state key")
-        let (view, content) = try await content(in: roomID)
+        let content = try await content(view, in: roomID).bytes
         try EventContent.check(view, of: type)
         try await checkEncryption(of: type, in: roomID)
         var draft = EventIntent(
@@ -135,7 +147,7 @@ extension Call {
             isDirect: isDirect,
             requiredMemberships: ownMemberships
         )
-        if let delay { return try await sendLater(event, afterMilliseconds: delay) }
+        if let delay { return try await sendLater(event, afterMilliseconds: delay, as: id) }
         let command: Command.Action =
             try condition.map { .admitMember(AdmitMember(event, on: $0)) } ?? action(sending: event)
         let reply = try await perform(command, in: partition(of: roomID)).eventReply

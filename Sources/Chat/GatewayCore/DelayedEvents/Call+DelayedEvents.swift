@@ -87,7 +87,8 @@ extension Call {
 
     /// Restarts, cancels or sends a delayed event. The delay ID is the only credential.
     ///
-    /// - Throws: A 404 error if the ID is invalid, or if the event has been sent or cancelled.
+    /// - Throws: The room's error if the room refuses the event, which then stays scheduled. A 409
+    ///   error if the event has already ended in another way.
     package func updateDelayedEvent(_ action: DelayedEventAction) async throws {
         let id = try credential(DelayedEventID.self)
         let command: Command.Action =
@@ -98,7 +99,59 @@ extension Call {
         if action == .restart, id.recordsRestarts {
             try gateway.limit(.bytesPerDay, ratePrincipal, cost: Double(command.bytesRecorded))
         }
-        _ = try await gateway.perform(command, in: partition(of: id.userID))
+        if action == .send { try await checkRoomAccepts(id) }
+        do throws(MatrixError) {
+            _ = try await gateway.perform(command, in: partition(of: id.userID))
+        } catch {
+            guard error.code == .notFound, try await isRetry(action, of: id) else { throw error }
+            return
+        }
+        if action == .send, try await outcome(of: id) == .discarded {
+            throw MatrixError.forbidden(
+                "The delayed event was discarded, because its room refused it or its session has ended. Send a new event."
+            )
+        }
+    }
+
+    /// Returns whether an event has ended as `action` requests. Throws a 409 error for a conflict.
+    private func isRetry(_ action: DelayedEventAction, of id: DelayedEventID) async throws -> Bool {
+        try gateway.limit(.other, network)
+        let outcome = try await outcome(of: id)
+        switch (action, outcome) {
+        case (.send, .sent), (.cancel, .discarded): return true
+        case (.restart, .sent), (_, .unknown): return false
+        case (.cancel, .sent), (_, .discarded):
+            // matrix-js-sdk leaves the call after any other error code.
+            let text = "The delayed event was already \(outcome). Schedule a new event."
+            throw MatrixError(.notFound, text, status: 409)
+        }
+    }
+
+    private func checkRoomAccepts(_ id: DelayedEventID) async throws {
+        guard
+            try gateway.reading.localIntegrations().featureLevel() >= CheckDelayedEvent.introduced,
+            let event = try gateway.reading.localView().delayedEvent(id).event
+        else { return }
+        let check = Command.Action.checkDelayedEvent(CheckDelayedEvent(event))
+        _ = try await gateway.perform(check, in: partition(of: event.send.roomID))
+    }
+
+    private enum Outcome { case sent, discarded, unknown }
+
+    private func outcome(of id: DelayedEventID) async throws -> Outcome {
+        guard let result = try await latest(id.userID).outcome(of: id) else { return .unknown }
+        guard case .room(let roomID) = result else { return .discarded }
+        return try await latest(roomID).hasResult(to: id.refusalID, in: roomID) ? .discarded : .sent
+    }
+
+    /// Returns the caller's pending event with a delay ID, or throws a 404 error.
+    package func delayedEvent(_ delayID: String) async throws -> PendingDelayedEvent {
+        let id = DelayID.verified(delayID, tokenKey: gateway.node.tokenKey)?.event
+        let own = try await latest(user).delayedEvents(of: user)
+        guard let found = own.first(where: { $0.id == id }) else {
+            throw MatrixError.delayedEventNotFound
+        }
+        return found
     }
 
     /// Returns the caller's pending delayed events with their delay IDs.
@@ -114,7 +167,7 @@ extension Call {
 }
 
 extension CredentialVerifier {
-    /// The ID of a pending delayed event, in the path parameter `delayId`.
+    /// The ID of a pending or recently ended delayed event, in the path parameter `delayId`.
     package static var delayID: Self {
         Self(
             secret: { call, _ in call.path("delayId") },
@@ -145,7 +198,9 @@ extension Call {
     private func delayHolder(of delayID: DelayID, in view: ReadView) throws -> CredentialHolder? {
         let id = delayID.event
         let (isPending, event) = try view.delayedEvent(id)
-        guard isPending, let account = try view.account(id.userID) else { return nil }
+        guard try isPending || view.outcome(of: id) != nil,
+            let account = try view.account(id.userID)
+        else { return nil }
         if let parent = delayID.parent {
             guard let mac = try gateway.activeSessionMAC(on: parent.deviceID, of: account),
                 try IssuedCredentials(gateway.commands).contains(
@@ -163,12 +218,13 @@ extension Call {
         }
         // The limits are not the user's own, because the user may have passed the ID to another
         // service. A device that was signed out must not block the heartbeats of the others.
+        let kind = !isPending ? "ended delays" : hasSession ? "delayed events" : "departures"
         return CredentialHolder(
             of: id,
             actingAs: id.userID,
             roles: [gateway.role(of: id.userID)],
             at: .client,
-            queue: ByteString("\(hasSession ? "delayed events" : "departures") of \(id.userID)"),
+            queue: ByteString("\(kind) of \(id.userID)"),
             use: .manyNetworks,
             restrictionError: .senderRestricted
         )

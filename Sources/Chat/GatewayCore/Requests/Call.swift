@@ -130,22 +130,22 @@ package struct Call: Sendable {
     package typealias Content = (view: JSONView, bytes: [UInt8])
 
     /// Parses the body as event content and encodes it as canonical JSON.
-    package func content(strict isStrict: Bool = true) throws(MatrixError) -> Content {
+    package func content() throws(MatrixError) -> Content {
         let view = try body()
-        return (view, try view.canonicalContent(strict: isStrict))
+        return (view, try view.canonicalContent())
     }
 
-    /// Parses the body as the content of an event in `roomID`. Old room versions allow numbers that
-    /// canonical JSON forbids, so the room's version is read only if strict parsing fails.
-    package func content(in roomID: RoomID) async throws -> Content {
+    /// Encodes `view` as the content of an event in `roomID`. Old room versions allow numbers that
+    /// canonical JSON forbids, so the room's version is read only if strict encoding fails.
+    package func content(_ view: JSONView, in roomID: RoomID) async throws -> Content {
         do throws(MatrixError) {
-            return try content()
+            return (view, try view.canonicalContent())
         } catch {
             guard error.code == .badJSON,
                 let version = try await latest(roomID).room(roomID)?.version,
                 !version.enforcesCanonicalJSON
             else { throw error }
-            return try content(strict: false)
+            return (view, try view.canonicalContent(strict: false))
         }
     }
 

@@ -22,6 +22,14 @@ extension ReadView {
         return (true, try mappingErrors { try decryptor.decrypt(row, id) })
     }
 
+    /// Returns the result under `DelayedEventID.outcomeID`, or nil unless the event ended recently.
+    package func outcome(of id: DelayedEventID) throws -> CommandResult? {
+        let rows = home(of: id.userID)
+        return try mappingErrors {
+            try rows[rows.keys.commandResult(id.outcomeID)].map { try CommandResult($0.result) }
+        }
+    }
+
     /// Returns a user's pending delayed events in the order in which their recorded delays end.
     /// Events for erased rooms are omitted.
     package func delayedEvents(of user: UserID) throws(MatrixError) -> [PendingDelayedEvent] {

@@ -112,6 +112,7 @@ package struct Command: Hashable, Sendable {
         case restartDelayedEvent(RestartDelayedEvent)
         case finishDelayedEvent(FinishDelayedEvent)
         case fireDelayedEvent(FireDelayedEvent)
+        indirect case checkDelayedEvent(CheckDelayedEvent)
         // Legal holds
         case setLegalHold(SetLegalHold)
         case setHoldGrace(SetHoldGrace)
@@ -263,6 +264,7 @@ extension Command.Action {
         case .restartDelayedEvent(let command): command
         case .finishDelayedEvent(let command): command
         case .fireDelayedEvent(let command): command
+        case .checkDelayedEvent(let command): command
         case .setLegalHold(let command): command
         case .setHoldGrace(let command): command
         case .fenceDeletions(let command): command
@@ -417,6 +419,8 @@ extension Command.Action {
             self = .restartDelayedEvent(try .read(version, from: &reader))
         case FinishDelayedEvent.kind:
             self = .finishDelayedEvent(try .read(version, from: &reader))
+        case CheckDelayedEvent.kind:
+            self = .checkDelayedEvent(try .read(version, from: &reader))
         case FireDelayedEvent.kind:
             self = .fireDelayedEvent(try .read(version, from: &reader))
         case SetLegalHold.kind: self = .setLegalHold(try .read(version, from: &reader))

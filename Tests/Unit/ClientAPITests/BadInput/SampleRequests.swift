@@ -32,6 +32,9 @@ struct SampleRequests {
                 ("refresh_token", "true"),
             ],
             "POST /refresh": [("refresh_token", #""t""#)],
+            "PUT /org.matrix.msc4140/rooms/{roomId}/delayed_event/{eventType}/{txnId}": [
+                ("delay_ms", "3600000"), ("content", "{}"), ("state_key", #""k""#),
+            ],
             "POST /org.matrix.msc4140/delayed_events/{delayId}": [("action", #""restart""#)],
             "POST /warbler/clients": [
                 ("client_name", #""Pigeon""#), ("client_uri", #""https://example.com""#),

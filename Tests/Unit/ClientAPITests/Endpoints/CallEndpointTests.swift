@@ -73,7 +73,60 @@ struct CallEndpointTests {
             let path = "\(delayedEvents)/\(second)"
             try await server.ask("POST", path + "/pause").expect(400, "M_INVALID_PARAM")
             try await server.ask("POST", path, #"{"action":"cancel"}"#).expect(200)
-            try await server.ask("POST", path + "/restart").expect(404, "M_NOT_FOUND")
+            try await server.ask("POST", path + "/restart").expect(409, "M_NOT_FOUND")
+        }
+    }
+
+    @Test("The scheduling endpoint takes messages and state, which only their owner can look up")
+    func dedicatedEndpoint() async throws {
+        try await TestServer.run { server in
+            let (alice, bob) = (try await server.user("alice"), try await server.user("bob"))
+            let room = try await alice.createRoom()
+            let bodies = [#""delay":90000"#, #""delay_ms":90000,"state_key":"k""#]
+            for (index, fields) in bodies.enumerated() {
+                let path =
+                    "/_matrix/client/unstable/org.matrix.msc4140/rooms/\(room)/delayed_event/a/\(index)"
+                let body = #"{\#(fields),"content":{"n":1}}"#
+                let first = try await server.ask("PUT", path, body, token: alice.token).expect(200)
+                #expect(
+                    try await server.ask("PUT", path, body, token: alice.token).expect(200) == first
+                )
+                let id = try #require(first["delay_id"]?.string)
+                let found = try await server.ask(
+                    "GET",
+                    "\(delayedEvents)/\(id)",
+                    token: alice.token
+                ).expect(200)
+                #expect(found["delay_ms"] == 90_000 && found["content"] == ["n": 1])
+                #expect(found["state_key"]?.string == (index == 0 ? nil : "k"))
+                try await server.ask("GET", "\(delayedEvents)/\(id)", token: bob.token).expect(404)
+                for invalid in [
+                    #"{"content":{}}"#, #"{"delay_ms":0,"content":{}}"#, #"{"delay_ms":1}"#,
+                ] {
+                    try await server.ask("PUT", path, invalid, token: alice.token).expect(400)
+                }
+            }
+            let capabilities = try await alice.get("/capabilities")["capabilities"]
+            let limits: JSONValue = ["max_delay_ms": 86_400_000, "max_scheduled": 100]
+            #expect(capabilities?["org.matrix.msc4140.delayed_events"] == limits)
+        }
+    }
+
+    @Test("An event that its room refuses stays scheduled, and can be sent later")
+    func refusedSend() async throws {
+        try await TestServer.run { server in
+            let (alice, bob) = (try await server.user("alice"), try await server.user("bob"))
+            let room = try await alice.createRoom(#"{"preset":"public_chat"}"#)
+            try await bob.post("/join/\(room)")
+            let path = "\(delayedEvents)/\(try await bob.schedule("a", in: room))/send"
+            let levels = "/rooms/\(room)/state/m.room.power_levels"
+            try await alice.put(levels, #"{"events_default":50}"#)
+            try await server.ask("POST", path).expect(403, "M_FORBIDDEN")
+            #expect(try await bob.pending().count == 1)
+            try await alice.put(levels, "{}")
+            try await server.ask("POST", path).expect(200)
+            let last = try await bob.get("/rooms/\(room)/messages?dir=b&limit=2")["chunk"]?.elements
+            #expect(last?.map { $0["type"]?.string } == ["m.room.message", "m.room.power_levels"])
         }
     }
 

@@ -412,6 +412,12 @@ enum ReadyRequests {
     ]
 
     private static let timelines: [String: Make] = [
+        "PUT /org.matrix.msc4140/rooms/{roomId}/delayed_event/{eventType}/{txnId}": {
+            ReadyRequest(
+                pathParameters: ["roomId": $0.room, "eventType": "m.test", "txnId": "t"],
+                body: #"{"delay_ms":3600000,"content":{}}"#
+            )
+        },
         "POST /org.matrix.msc4140/delayed_events/{delayId}": { scene in
             let id = try await scene.alice.schedule("later", in: scene.room)
             return ReadyRequest(pathParameters: ["delayId": id], body: #"{"action":"cancel"}"#)

@@ -53,4 +53,12 @@ extension Decider {
         else { return true }
         return limits.sessionLifetime.end(loggedInAt: token.loggedInAt, usedAt: token.usedAt) <= now
     }
+
+    /// Returns a fact that stores how a delayed event ended, for as long as a client may retry.
+    func storing(_ result: CommandResult, as id: CommandID, _ context: DecisionContext) -> Fact {
+        let end = context.logTime.adding(milliseconds: limits.resultMilliseconds)
+        return .commandCompleted(
+            CommandCompleted(command: id, expiresAt: end, result: result.encoded)
+        )
+    }
 }

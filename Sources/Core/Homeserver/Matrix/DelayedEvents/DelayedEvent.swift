@@ -89,6 +89,12 @@ package struct DelayedEventID: Hashable, Sendable {
     /// gateway can apply its limits without reading the row.
     package var recordsRestarts: Bool { number & 1 == 1 }
 
+    /// The ID of the result that the account's partition stores when the event ends: `room` if the
+    /// event was passed to its room, and `done` if it was discarded.
+    package var outcomeID: CommandID { CommandID(high: number, low: 1) }
+    /// The ID of the result that the room's partition stores if it rejects the event.
+    package var refusalID: CommandID { CommandID(high: number, low: 2) }
+
     package init(userID: UserID, number: UInt64) {
         self.userID = userID
         self.number = number

@@ -23,20 +23,23 @@ extension DelayedEventCommand {
     fileprivate func finish(
         _ row: DelayedEventRow,
         sends: Bool,
-        at now: WallTime,
-        in decider: inout Decider
+        in decider: inout Decider,
+        _ context: DecisionContext
     ) throws -> Decision {
         var facts: [Fact] = [.delayedEventRemoved(DelayedEventRemoved(id))]
-        guard sends else { return .append(facts, .done) }
-        switch decider.decrypt(row.ciphertext, of: id, in: row.roomID) {
-        case .absent: return .parked
-        case .destroyed, .lost: break
-        case .found(let event):
-            guard try !decider.isOrphan(event, in: row, at: now) else { break }
-            let message = DelayedEventDue(id, roomID: row.roomID, ciphertext: row.ciphertext)
-            facts.append(message.queued(for: decider.map.partition(of: row.roomID)))
+        var outcome = CommandResult.done
+        if sends {
+            switch decider.decrypt(row.ciphertext, of: id, in: row.roomID) {
+            case .absent: return .parked
+            case .destroyed, .lost: break
+            case .found(let event):
+                guard try !decider.isOrphan(event, in: row, at: context.now) else { break }
+                let message = DelayedEventDue(id, roomID: row.roomID, ciphertext: row.ciphertext)
+                facts.append(message.queued(for: decider.map.partition(of: row.roomID)))
+                outcome = .room(row.roomID)
+            }
         }
-        return .append(facts, .done)
+        return .append(facts + [decider.storing(outcome, as: id.outcomeID, context)], .done)
     }
 }
 
@@ -111,7 +114,7 @@ package struct FinishDelayedEvent: DelayedEventCommand {
         if sends, try !decider.maySendDelayedEvents(userID, at: context.now) {
             return .rejected(.senderRestricted)
         }
-        return try finish(row, sends: sends, at: context.now, in: &decider)
+        return try finish(row, sends: sends, in: &decider, context)
     }
 }
 
@@ -139,8 +142,8 @@ package struct FireDelayedEvent: DelayedEventCommand {
         return try finish(
             row,
             sends: decider.maySendDelayedEvents(userID, at: context.now),
-            at: context.now,
-            in: &decider
+            in: &decider,
+            context
         )
     }
 }

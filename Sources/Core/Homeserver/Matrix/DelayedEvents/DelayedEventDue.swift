@@ -3,7 +3,7 @@ import MatrixRules
 package import Primitives
 
 /// A message that asks a room to send a delayed event. The room authorizes the event when the
-/// message arrives, and records nothing but the receipt of the message if it rejects the event.
+/// message arrives, and records a result under `DelayedEventID.refusalID` if it rejects the event.
 package struct DelayedEventDue: PartitionMessage {
     package static var kind: UInt8 { 133 }
     package static var introduced: FeatureLevel { .first }
@@ -41,27 +41,70 @@ package struct DelayedEventDue: PartitionMessage {
         in decider: inout Decider,
         _ context: DecisionContext
     ) throws -> MessageDisposition {
-        let event: DelayedEvent
         switch decider.decrypt(ciphertext, of: id, in: roomID) {
-        case .destroyed, .lost: return .replaced([])
+        case .destroyed, .lost: break
         case .absent: return .parked
-        case .found(let found): event = found
+        case .found(let event):
+            switch try event.decide(in: &decider, context) {
+            case .append(let facts, _): return .replaced(facts)
+            case .parked, .wait: return .parked
+            case .repeated: return .replaced([])
+            case .rejected: break
+            }
         }
-        guard try !isSuperseded(event, in: &decider), try !lacksEncryption(event, in: &decider)
-        else { return .replaced([]) }
-        return switch try event.send.decide(in: &decider, context) {
-        case .append(let facts, _): .replaced(facts)
-        case .parked, .wait: .parked
-        case .rejected, .repeated: .replaced([])
+        return .replaced([decider.storing(.done, as: id.refusalID, context)])
+    }
+}
+
+/// A command that asks a room whether it would accept a delayed event now. It changes nothing.
+package struct CheckDelayedEvent: CommandPayload {
+    package var event: DelayedEvent
+    package init(_ event: DelayedEvent) { self.event = event }
+
+    package static var kind: UInt8 { 134 }
+    package static var introduced: FeatureLevel { .integrations }
+    package static var storesResult: Bool { false }
+    package var scopes: [ByteString] { [] }
+
+    package func encode(into writer: inout ByteWriter) { event.encode(into: &writer) }
+
+    package init(from reader: inout ByteReader) throws(DecodeError) {
+        event = try DelayedEvent(from: &reader)
+    }
+
+    package func decide(in decider: inout Decider, _ context: DecisionContext) throws -> Decision {
+        var trial = decider
+        // Random bytes must not be used twice.
+        defer { decider.random = trial.random }
+        let decision = try event.decide(in: &trial, context)
+        if case .append = decision { return .repeated(.done, after: .zero) }
+        return decision
+    }
+}
+
+extension DelayedEvent {
+    /// Decides the event in its room.
+    fileprivate func decide(
+        in decider: inout Decider,
+        _ context: DecisionContext
+    ) throws -> Decision {
+        if try isSuperseded(in: &decider) {
+            return .rejected(
+                .forbidden("Another user has changed this state. Schedule a new event.")
+            )
         }
+        if try lacksEncryption(in: &decider) {
+            return .rejected(.forbidden("This room now requires encryption. Encrypt the message."))
+        }
+        return try send.decide(in: &decider, context)
     }
 
     /// Returns whether the room has come to require encryption since the event was scheduled.
-    private func lacksEncryption(_ event: DelayedEvent, in decider: inout Decider) throws -> Bool {
-        guard AccountLimits.isPlaintextMessage(event.send.draft.type)
+    private func lacksEncryption(in decider: inout Decider) throws -> Bool {
+        guard AccountLimits.isPlaintextMessage(send.draft.type)
         else { return false }
         let slot = StateSlot("m.room.encryption")
-        guard let head = try decider.head(roomID, loading: [slot]) else { return false }
+        guard let head = try decider.head(send.roomID, loading: [slot]) else { return false }
         let isEncrypted = head.event(at: slot) != nil
         let isClosedSpace =
             head.joinRules.rule != .public && head.power?.create.roomType == "m.space"
@@ -70,12 +113,12 @@ package struct DelayedEventDue: PartitionMessage {
 
     /// Returns whether another user has set the state that the event would replace since the event
     /// was scheduled.
-    private func isSuperseded(_ event: DelayedEvent, in decider: inout Decider) throws -> Bool {
-        guard let stateKey = event.send.draft.stateKey else { return false }
-        let slot = StateSlot(event.send.draft.type.raw, stateKey.raw)
-        guard let current = try decider.head(roomID, loading: [slot])?.event(at: slot) else {
+    private func isSuperseded(in decider: inout Decider) throws -> Bool {
+        guard let stateKey = send.draft.stateKey else { return false }
+        let slot = StateSlot(send.draft.type.raw, stateKey.raw)
+        guard let current = try decider.head(send.roomID, loading: [slot])?.event(at: slot) else {
             return false
         }
-        return current.eventID != event.replaces && current.sender != id.userID
+        return current.eventID != replaces && current.sender != send.sender
     }
 }

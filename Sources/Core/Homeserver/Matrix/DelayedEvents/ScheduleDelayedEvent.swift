@@ -49,7 +49,10 @@ package struct ScheduleDelayedEvent: UserCommand {
         let pending = try decider.rows.delayedEvents(of: userID)
         let bytes = pending.reduce(plaintext.count) { $0 + $1.row.ciphertext.count }
         guard pending.count < DelayedEvent.perUserMax, bytes <= DelayedEvent.bytesPerUserMax else {
-            return .rejected(.tooManyDelayedEvents)
+            let next = pending.map(\.row.timing.end).min() ?? context.now
+            return .rejected(
+                .tooManyDelayedEvents(forMilliseconds: next.milliseconds(since: context.now))
+            )
         }
         let key: ContentKey
         switch decider.contentKey(room: roomKeyID, user: event.send.senderKeyID) {
@@ -106,10 +109,13 @@ extension MatrixError {
         ]
     )
 
-    fileprivate static let tooManyDelayedEvents = MatrixError(
-        .unknown,
-        "You have too many delayed events, or they are too large. Cancel some and try again.",
-        status: 400,
-        fields: [JSONValue.Member("org.matrix.msc4140.errcode", "M_MAX_DELAYED_EVENTS_EXCEEDED")]
-    )
+    fileprivate static func tooManyDelayedEvents(forMilliseconds wait: UInt64) -> MatrixError {
+        MatrixError(
+            .limitExceeded,
+            "You have too many delayed events, or they are too large. Cancel some and try again.",
+            fields: [
+                JSONValue.Member("retry_after_ms", .integer(Int64(clamping: max(wait, 1_000))))
+            ]
+        )
+    }
 }
