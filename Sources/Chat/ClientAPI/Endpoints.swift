@@ -37,6 +37,7 @@ extension Endpoint {
 
     private static let services: [Endpoint] = [
         capabilities, turnServer, thirdPartyIDs, rtcTransports, getDelayedEvents, getDelayedEvent,
+        retentionConfiguration,
     ]
 
     private static let sessions: [Endpoint] = [
@@ -53,7 +54,7 @@ extension Endpoint {
     ]
 
     private static let ownMemberships: [Endpoint] = [
-        sync, slidingSync, joinedRooms, mutualRooms, forget,
+        sync, slidingSync, joinedRooms, mutualRooms, olderMutualRooms, forget,
     ]
 
     private static let rooms: [Endpoint] = [

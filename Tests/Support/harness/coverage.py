@@ -61,6 +61,41 @@ on a supported path, it returns status 405.
 - The [default push rules](SyncParameters.md#default-push-rules) include those of MSC3930 and MSC4028.
   They also keep the rules that Matrix v1.17 removed, which search the message text for a user's name.
 
+## Specification versions
+
+`/versions` announces r0.6.1 and v1.1 to v1.19. Warbler omits these optional parts of v1.16 to v1.19:
+
+- Policy servers, which need federation.
+- The device authorization grant for chat clients. The OAuth metadata does not offer it.
+- The `action` hint of `/login/sso/redirect`. The redirect always opens the login page.
+
+A user can block all invitations with the account data `m.invite_permission_config`. A `/createRoom` request that
+invites such a user creates no room. Administrators and linked groups can still add the user to rooms.
+
+## Unstable features
+
+The unstable endpoints and flags were compared with these sources:
+
+| Source | Version | Commit | Date |
+|---|---|---|---|
+| matrix-js-sdk (Element Web) | 42.0.0 | 8fec0cb6 | 2026-07-24 |
+| matrix-rust-sdk (Element X) | 0.18.0 | 64b12e0b | 2026-08-21 |
+| Ruma, which defines the requests of matrix-rust-sdk | 0.16.0 | 0908aaa9 | 2026-08-19 |
+| The Matrix specification | v1.19 | d0ba2aae | 2026-07-21 |
+| MSC4140 | A draft before the merge of 2026-09-08 | cd878d21 | 2026-07-10 |
+
+| Feature | Forms that Warbler serves |
+|---|---|
+| Dehydrated devices (MSC3814) | matrix-js-sdk reads the events with `GET`, and Ruma with `POST`. |
+| Delayed events (MSC4140), RTC transports (MSC4143) | [The requests of both SDKs](CallEndpoints.md). The list ignores filters. |
+| Mutual rooms (MSC2666), room summaries (MSC3266), cross-signing keys | matrix-js-sdk uses the unstable paths, and Ruma the stable ones. |
+| Retention policy (MSC1763) | The default lifetime and the bounds for rooms. For a room whose `m.room.retention` event has no `max_lifetime`, clients apply the lower bound and Warbler applies the default. |
+| Sliding sync (MSC4186) | [The field names of both SDKs](SyncParameters.md#sliding-sync) |
+
+The SDKs also know these proposals, which Warbler neither serves nor announces: sign-in by QR code (MSC4108, MSC4388),
+profile updates in sync (MSC4262, MSC4429), thread subscriptions (MSC4306, MSC4308), sticky events (MSC4354), remote
+control of pushers (MSC3881) and redaction of related events (MSC3912).
+
 ## How to read the tables
 
 - **Operation** is the method and the path after `/_matrix/client/<version>`. If the version is "—",

@@ -38,15 +38,33 @@ extension Endpoint {
         counts: .request,
         options: .localReads
     ) { call in
-        guard let text = call.request.query("user_id") else {
-            throw MatrixError.missingParam("user_id")
-        }
-        guard let other = UserID(text), other != call.user else {
+        try await call.mutualRooms(from: call.request.query("from"), tokenName: "next_batch")
+    }
+
+    /// The unstable form, which is the only one that matrix-js-sdk 42 uses.
+    static let olderMutualRooms = Endpoint(
+        .get,
+        "/user/mutual_rooms",
+        prefixes: ["/_matrix/client/unstable/uk.half-shot.msc2666"],
+        by: .userOrService,
+        counts: .request,
+        options: .localReads
+    ) { call in
+        let token = call.request.query("batch_token")
+        return try await call.mutualRooms(from: token, tokenName: "next_batch_token")
+    }
+}
+
+extension Call {
+    fileprivate func mutualRooms(from token: String?, tokenName: StaticString) async throws -> Reply
+    {
+        guard let text = request.query("user_id") else { throw MatrixError.missingParam("user_id") }
+        guard let other = UserID(text), other != user else {
             throw MatrixError.invalidParam("user_id must be the ID of another user")
         }
         return Reply(
-            try await call.latest(call.user, other)
-                .mutualRooms(with: other, from: call.request.query("from"), by: call.requester)
+            try await latest(user, other)
+                .mutualRooms(with: other, from: token, tokenName: tokenName, by: requester)
         )
     }
 }

@@ -15,7 +15,7 @@ extension Endpoint {
     ) {
         call in
         Reply([
-            "versions": .array(["r0.6.1"] + (1...15).map { .string("v1.\($0)") }),
+            "versions": .array(["r0.6.1"] + (1...19).map { .string("v1.\($0)") }),
             "unstable_features": .object(servedFeatures + call.policies.newRoomEncryption.flags),
         ])
     }
@@ -55,6 +55,10 @@ extension Endpoint {
         // Custom profile fields.
         ("uk.tcpip.msc4133.stable", "PUT /_matrix/client/v3/profile/{userId}/{keyName}"),
         ("uk.half-shot.msc2666.query_mutual_rooms.stable", "GET /_matrix/client/v1/mutual_rooms"),
+        (
+            "uk.half-shot.msc2666.query_mutual_rooms",
+            "GET /_matrix/client/unstable/uk.half-shot.msc2666/user/mutual_rooms"
+        ),
         // Dehydrated devices.
         (
             "org.matrix.msc3814",

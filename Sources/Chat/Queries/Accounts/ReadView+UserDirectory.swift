@@ -58,9 +58,12 @@ extension ReadView {
     }
 
     /// Serves `GET /mutual_rooms`: the rooms that both users have joined.
+    ///
+    /// - Parameter tokenName: The field of the response that holds the token of the next page.
     package func mutualRooms(
         with userID: UserID,
         from: String?,
+        tokenName: StaticString,
         by requester: Requester
     ) throws(MatrixError) -> [UInt8] {
         try mappingErrors {
@@ -74,7 +77,7 @@ extension ReadView {
             writer.key("joined")
             writer.array { for room in page { $0.string(room) } }
             if skipped + page.count < shared.count {
-                writer.member("next_batch", "o\(skipped + page.count)")
+                writer.member(tokenName, "o\(skipped + page.count)")
             }
             writer.endObject()
             return writer.finish()

@@ -67,6 +67,7 @@ struct RoutingTests {
     func features() async throws {
         try await TestServer.run { server in
             let versions = try await server.ask("GET", "/_matrix/client/versions").expect(200)
+            #expect(versions["versions"]?.elements?.last == "v1.19")
             let routes = TestServer.routes
             for (name, template) in Self.features {
                 let isServed = routes.contains {

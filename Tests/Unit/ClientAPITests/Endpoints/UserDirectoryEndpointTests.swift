@@ -85,6 +85,12 @@ struct UserDirectoryEndpointTests {
             #expect(
                 try await ask("@nobody:test.example").expect(200) == ["count": 0, "joined": []]
             )
+            let unstable = try await server.ask(
+                "GET",
+                "/_matrix/client/unstable/uk.half-shot.msc2666/user/mutual_rooms?user_id=\(bob.id)",
+                token: alice.token
+            ).expect(200)
+            #expect(unstable["joined"] == [.string(room)])
             try await ask(alice.id).expect(400, "M_INVALID_PARAM")
             try await ask("bob").expect(400, "M_INVALID_PARAM")
         }
