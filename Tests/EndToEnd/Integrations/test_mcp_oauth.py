@@ -102,12 +102,41 @@ def test_user_disconnects_only_their_own_agent_in_my_account(context):
     audit_log.line(node, "agent.revoke", outcome="succeeded")
 
 
-def test_only_a_loopback_client_registers_without_a_website_and_only_with_mcp(context):
-    _, _, app = start(context)
-    local = {"redirect_uris": ["http://localhost:4711/callback"]}
-    assert "client_uri" not in app.post("registration_endpoint", local, 201)
-    app.post("registration_endpoint", {"redirect_uris": [*local["redirect_uris"], "https://evil.test/"]}, 400)
+def test_rfc_7591_client_gets_a_grant_but_no_matrix_session(context):
+    node, anna, app = start(context)
+    room = anna.create_room()
+    for redirect, metadata, recipient in [
+        ("https://agent.example/done", {}, "The website https://agent.example/done"),
+        ("https://evil.test/done", {"client_uri": App.website}, "The website https://evil.test/done"),
+        ("example.agent:/done", {}, "The app “example.agent”"),
+        ("cursor://anysphere.cursor-mcp/oauth/callback", {}, "The app “cursor”"),
+        (App.program, {"client_uri": App.website}, "A program on this device"),
+        (App.program, {"token_endpoint_auth_method": "client_secret_post"}, "A program on this device"),
+    ]:
+        client = app.post("registration_endpoint", {"redirect_uris": [redirect], **metadata}, 201)
+        assert client["token_endpoint_auth_method"] == "none" and "client_secret" not in client
+        app.id, app.redirect = client["client_id"], redirect
+        refused = Browser([node.port]).open(app.address())
+        assert refused.status == 400 and b"only the chat: scopes" in refused.body
+        browser = consent_page(node, app, anna)
+        page = browser.page.body.decode()
+        assert recipient in page and App.website not in page
+        response = select(browser, room, "chat:read")
+        code = re.search(r"[?&;]code=([^&\"]+)", response.headers.get("location") or response.body.decode())[1]
+        assert rpc(node.port, app.exchange(code)["access_token"]).status == 200
 
+
+def test_allowlist_applies_to_the_registration_of_agents(context):
+    port = free_port()
+    login = {"allowed_redirects": [App.website], "allowed_agent_redirects": ["cursor:", "https://agent.example:443"]}
+    context.node(settings={**mcp_settings(port), "login": login}, port=port).start()
+    app = App([port], "PIGEON")
+    for redirect, status in {"cursor://a": 201, "https://agent.example/": 201, "other://a": 400, "https://evil.test/": 400}.items():
+        app.post("registration_endpoint", {"redirect_uris": [redirect]}, status)
+
+
+def test_agent_cannot_register_without_mcp(context):
+    local = {"redirect_uris": ["http://localhost:4711/callback"]}
     port = free_port()
     node = context.node("off", settings={"server": {"public_base_url": f"http://127.0.0.1:{port}"}}, port=port).start()
     app = App([port], "PIGEON")

@@ -165,6 +165,5 @@ enum TokenTarget {
             try requireEqual(PeerAddress(address.description), address, "Peer address round trip")
         }
         _ = RedirectAddress(text)?.formActionSource
-        _ = RedirectAddress(legacyClient: text)?.formActionSource
     }
 }

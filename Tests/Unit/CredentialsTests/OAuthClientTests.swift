@@ -69,6 +69,20 @@ struct OAuthClientTests {
         }
     }
 
+    @Test(
+        "An agent cannot register a redirect that runs code, lacks TLS or disguises a website",
+        arguments: [
+            "javascript:alert(1)", "data:text/html,x", "http://example.com/", "https:evil.org",
+            "https://a@evil.org/", "web+a:/", "intent://evil.org",
+            "microsoft-edge:https://evil.org", "microsoft-edge-https://evil.org",
+            "opera-http://evil.org", "x-safari-https://evil.org", "file:///a",
+        ]
+    )
+    func unsafeAgent(redirect: String) throws {
+        let body = try JSONDocument(parsing: #"{"redirect_uris":["a:/","\#(redirect)"]}"#).root
+        #expect(throws: OAuthError.self) { try OAuthClient(registering: body, allowsAgents: true) }
+    }
+
     @Test("A client ID encodes the registration, is the same on every node and cannot be forged")
     func identifier() throws {
         let clients = OAuthClients(key: key)
@@ -233,7 +247,7 @@ struct AuthorizationCodeTests {
         let user = AuthenticatedUser(userID: "@a:t", passwordVersion: 3, authenticatedAt: 9)
         let purposes: [PageLogin.Purpose] = [
             .client(name: "Pigeon", try request()),
-            .legacyClient(try #require(RedirectAddress(legacyClient: "element://vector/"))),
+            .legacyClient(try #require(RedirectAddress("element://vector/"))),
             .account(.crossSigningReset), .account(.welcome),
             .account(.proposal(id: "0a")),
             .console,

@@ -16,8 +16,10 @@ package struct OAuthClient: Sendable, Hashable {
 
     /// Parses and validates a registration request.
     ///
-    /// - Parameter allowsAgents: Whether a client that has only loopback redirect URIs may omit
-    ///   `client_uri`, as MCP clients do.
+    /// Every client is public. RFC 7591 lets the server replace `token_endpoint_auth_method`.
+    ///
+    /// - Parameter allowsAgents: Whether a client is registered as an AI agent if `client_uri` and
+    ///   `application_type` do not cover its redirect URIs. Matrix requires that, but MCP does not.
     /// - Parameter isWebClient: Returns whether a URI belongs to the configured web client, which
     ///   uses plain HTTP on the loopback interface during a trial.
     /// - SeeAlso: <https://spec.matrix.org/v1.19/client-server-api/#client-metadata>
@@ -30,36 +32,20 @@ package struct OAuthClient: Sendable, Hashable {
             OAuthError(.invalidClientMetadata, message)
         }
         let name: String?
-        let (website, type, method): (String?, String?, String?)
+        let (website, type): (String?, String?)
         let (addresses, grants, responses): ([String]?, [String]?, [String]?)
         do throws(MatrixError) {
             name = try metadata.text("client_name")
             website = try metadata.text("client_uri")
             type = try metadata.text("application_type")
-            method = try metadata.text("token_endpoint_auth_method")
             addresses = try metadata.texts("redirect_uris")
             grants = try metadata.texts("grant_types")
             responses = try metadata.texts("response_types")
         } catch {
             throw invalidMetadata(error.message)
         }
-        let isLocalAgent =
-            allowsAgents && website == nil
-            && (addresses ?? []).allSatisfy { RedirectAddress($0)?.target == .loopback }
-        var host = ""
-        let isOwnClient = isWebClient(website ?? "") && (addresses ?? []).allSatisfy(isWebClient)
-        if !isLocalAgent, !isOwnClient {
-            guard let site = website.flatMap({ RedirectAddress($0) }), case .site = site.target
-            else { throw invalidMetadata("client_uri must be an HTTPS URL") }
-            host = site.host
-        }
         guard ["web", "native"].contains(type ?? "web") else {
             throw invalidMetadata("application_type must be web or native")
-        }
-        guard method ?? "none" == "none" else {
-            throw invalidMetadata(
-                "token_endpoint_auth_method must be none because this server supports only public clients"
-            )
         }
         guard grants?.contains("authorization_code") ?? true, responses?.contains("code") ?? true
         else {
@@ -70,25 +56,28 @@ package struct OAuthClient: Sendable, Hashable {
         guard let addresses, (1...Self.addressesMax).contains(addresses.count) else {
             throw invalidMetadata("redirect_uris must contain 1 to \(Self.addressesMax) URIs")
         }
-        var redirects: [RedirectAddress] = []
-        for address in addresses {
-            guard let redirect = RedirectAddress(address),
-                isOwnClient
-                    || redirect.belongs(to: host, isNative: type == "native" || isLocalAgent)
-            else {
-                throw OAuthError(
-                    .invalidRedirectURI,
-                    "Each redirect URI must be an HTTPS URL on the domain of client_uri. A native client may also use a loopback address or a private-use URI scheme."
-                )
-            }
-            redirects.append(redirect)
+        let redirects = addresses.compactMap { RedirectAddress($0) }
+        let site = website.flatMap { NetworkURL($0) }.flatMap { $0.isSecure ? $0.host : nil }
+        let isMatrixClient =
+            isWebClient(website ?? "") && addresses.allSatisfy(isWebClient)
+            || site.map { site in
+                redirects.allSatisfy { $0.belongs(to: site, isNative: type == "native") }
+            } == true
+        guard isMatrixClient || allowsAgents || site != nil else {
+            throw invalidMetadata("client_uri must be an HTTPS URL")
+        }
+        guard isMatrixClient || allowsAgents, redirects.count == addresses.count else {
+            throw OAuthError(
+                .invalidRedirectURI,
+                "Each redirect URI must be an HTTPS URL on the domain of client_uri. A native client may also use a loopback address or a private-use URI scheme."
+            )
         }
         // The name is displayed between quotation marks, so remove quotation marks, line breaks and
         // bidirectional control characters.
         let displayName = (name ?? "").filter { character in
             !"\"„".contains(character) && character.unicodeScalars.allSatisfy(Self.isPlain)
         }
-        self.init(name: Self.truncated(displayName), redirects: redirects, isAgent: isLocalAgent)
+        self.init(name: Self.truncated(displayName), redirects: redirects, isAgent: !isMatrixClient)
     }
 
     init(name: String, redirects: [RedirectAddress], isAgent: Bool) {

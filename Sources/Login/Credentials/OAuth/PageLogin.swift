@@ -179,7 +179,7 @@ extension PageLogin.Purpose {
         case 1:
             self = .client(name: try reader.string(), try AuthorizationRequest(from: &reader))
         case 2:
-            guard let address = RedirectAddress(legacyClient: try reader.string()) else {
+            guard let address = RedirectAddress(try reader.string()) else {
                 throw DecodeError.invalid("invalid redirect URI")
             }
             self = .legacyClient(address)

@@ -27,20 +27,15 @@ package struct RedirectAddress: Sendable, Hashable {
     let host: String
     private let textWithoutPort: String
 
-    /// Returns nil if `text` is not an allowed redirect URI.
-    package init?(_ text: String) { self.init(text, anyApp: false) }
-
-    /// Parses the redirect URI of a client that does not support OAuth. Such a client is not
-    /// registered, and its scheme need not contain a dot.
-    package init?(legacyClient text: String) { self.init(text, anyApp: true) }
-
-    /// Schemes that browsers handle specially instead of opening an app.
+    /// Schemes that browsers handle specially, or that open a website instead of an app.
     private static let browserSchemes: Set = [
         "about", "blob", "chrome", "data", "file", "filesystem", "ftp", "http", "javascript",
-        "mailto", "resource", "vbscript", "view-source", "ws", "wss",
+        "mailto", "resource", "vbscript", "view-source", "ws", "wss", "https", "intent",
+        "android-app", "firefox", "googlechrome", "googlechromes", "microsoft-edge",
     ]
 
-    private init?(_ text: String, anyApp: Bool) {
+    /// Returns nil if `text` is not an allowed redirect URI.
+    package init?(_ text: String) {
         guard text.utf8.count <= Self.bytesMax, text.utf8.allSatisfy(Self.isPlain),
             let colon = text.firstIndex(of: ":")
         else { return nil }
@@ -50,22 +45,16 @@ package struct RedirectAddress: Sendable, Hashable {
         else { return nil }
         let rest = text[text.index(after: colon)...]
         self.text = text
-        guard rest.hasPrefix("//") else {
-            // Requiring a dot excludes `javascript:` and similar schemes.
-            guard scheme.contains(".") || anyApp && !Self.browserSchemes.contains(scheme) else {
-                return nil
-            }
+        // Mobile browsers open websites for schemes such as `x-safari-https` and `opera-http`.
+        let opensWebsite =
+            scheme.hasPrefix("web+") || ["-http", "-https"].contains(where: scheme.hasSuffix)
+        guard opensWebsite || Self.browserSchemes.contains(scheme) else {
             target = .app(scheme)
             host = ""
             textWithoutPort = text
             return
         }
-        if anyApp, scheme != "https", !Self.browserSchemes.contains(scheme) {
-            target = .app(scheme)
-            host = ""
-            textWithoutPort = text
-            return
-        }
+        guard rest.hasPrefix("//") else { return nil }
         // A program that will listen on any free port may register port 0.
         let authority = rest.dropFirst(2).prefix { $0 != "/" && $0 != "?" }
         let server = authority.dropLast(scheme == "http" && authority.hasSuffix(":0") ? 2 : 0)
@@ -88,14 +77,15 @@ package struct RedirectAddress: Sendable, Hashable {
         }
     }
 
-    /// Returns whether a client whose `client_uri` has the host `website` may register this URI.
+    /// Returns whether a Matrix client whose `client_uri` has the host `website` may register
+    /// this URI.
     package func belongs(to website: String, isNative: Bool) -> Bool {
         switch target {
         case .site: return host == website || host.hasSuffix("." + website)
         case .loopback: return isNative
         case .app(let scheme):
             let name = website.split(separator: ".").reversed().joined(separator: ".")
-            return isNative && name.contains(".")
+            return isNative && name.contains(".") && !text.lowercased().hasPrefix(scheme + "://")
                 && (scheme == name || scheme.hasPrefix(name + "."))
         }
     }

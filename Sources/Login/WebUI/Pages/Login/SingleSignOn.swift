@@ -37,7 +37,7 @@ extension Endpoint {
         counts: .request,
         work: .page { call in
             let text = try OAuthFields(call.request.queryItems).requiredValue("redirectUrl")
-            guard let address = RedirectAddress(legacyClient: text) else {
+            guard let address = RedirectAddress(text) else {
                 throw OAuthError(.invalidRequest, "redirectUrl is not an allowed redirect URL")
             }
             try call.checkRedirect(to: address)
@@ -109,7 +109,7 @@ extension EndpointWork where Services == AccountService {
         }
         let values = call.request.queryItems.filter { $0.name == "redirectUrl" }
         guard let text = values.first?.value else { throw MatrixError.missingParam("redirectUrl") }
-        guard values.count == 1, let address = RedirectAddress(legacyClient: text) else {
+        guard values.count == 1, let address = RedirectAddress(text) else {
             throw MatrixError.invalidParam(
                 "redirectUrl must be one HTTPS URL, loopback URL or URL of an app"
             )
