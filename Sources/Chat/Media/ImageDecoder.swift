@@ -27,6 +27,8 @@ package struct ImageDecoder: Sendable {
     /// The maximum number of pixels that are decoded, summed over the frames of an animation. A
     /// photo of 64 megapixels fits.
     static let pixelLimit = 64 << 20
+    /// The limit for the scaled frames of a cropped animation, which must fit in `outputByteLimit`.
+    private static let croppedPixelLimit = 4_000_000
 
     private static let timeoutMilliseconds: UInt64 = 15_000
     private static let outputByteLimit = 16 << 20
@@ -40,6 +42,7 @@ package struct ImageDecoder: Sendable {
 
     private let headerProgram: String
     private let thumbnailProgram: String
+    private let operationProgram: String
     private let sandbox: Sandbox
 
     /// Returns nil if the tools are not installed.
@@ -48,11 +51,13 @@ package struct ImageDecoder: Sendable {
     /// - Throws: If the sandbox cannot be set up.
     package init?(protecting secrets: [String]) throws {
         guard let header = ChildProcess.find("vipsheader"),
-            let thumbnail = ChildProcess.find("vipsthumbnail")
+            let thumbnail = ChildProcess.find("vipsthumbnail"),
+            let operation = ChildProcess.find("vips")
         else { return nil }
         headerProgram = header
         thumbnailProgram = thumbnail
-        sandbox = try Sandbox(programs: [header, thumbnail], protecting: secrets)
+        operationProgram = operation
+        sandbox = try Sandbox(programs: [header, thumbnail, operation], protecting: secrets)
     }
 
     /// Returns a still thumbnail of an image in memory. This function blocks.
@@ -83,12 +88,75 @@ package struct ImageDecoder: Sendable {
             header = try readHeader(of: file, as: firstFrame)
         }
         guard header.isWithinPixelLimit else { throw Thumbnailer.Failure.tooLarge }
-        let size = size.limited(toWidth: header.width, height: header.height)
+        let limited = size.limited(toWidth: header.width, height: header.frameHeight)
+        if animated, limited.isCropped {
+            return try cropFrames(of: file, header, to: limited)
+                ?? thumbnail(of: file, kind, size, animated: false)
+        }
         let format = animated ? ".webp[strip]" : kind == .jpeg ? ".jpg[strip,Q=85]" : ".png[strip]"
-        var arguments = [thumbnailProgram, animated ? allFrames : firstFrame, "-o", format]
         // The suffix ">" prevents upscaling.
-        arguments += ["-s", "\(size.width)x\(size.height)>"]
-        if size.isCropped { arguments += ["-m", "centre"] }
+        var options = [
+            animated ? allFrames : firstFrame, "-o", format, "-s",
+            "\(limited.width)x\(limited.height)>",
+        ]
+        if limited.isCropped { options += ["-m", "centre"] }
+        return try resize(file, header, options)
+    }
+
+    /// Crops the centre of each frame. Returns nil for one frame, or if the frames are too large.
+    ///
+    /// libvips holds the frames in one column, and would crop that column as a whole. The frames
+    /// therefore lie in a row while their height is cropped.
+    private func cropFrames(
+        of file: some ImageSource,
+        _ header: Header,
+        to size: ThumbnailSize
+    ) throws -> [UInt8]? {
+        let frames = header.height / header.frameHeight
+        let width = max(size.width, size.height * header.width / header.frameHeight)
+        let height = max(size.height, size.width * header.frameHeight / header.width)
+        // libpng limits each side to a million pixels.
+        guard frames > 1, width * height * frames <= Self.croppedPixelLimit,
+            max(width, height) * frames <= 1_000_000
+        else { return nil }
+        let png = ".png[strip,compression=1]"
+        var image = try resize(
+            file,
+            header,
+            ["stdin[n=-1]", "-o", png, "-s", "\(width)x\(height)!"]
+        )
+        func apply(
+            _ operation: String,
+            _ arguments: [any CustomStringConvertible],
+            as format: String
+        ) throws {
+            let command =
+                [operationProgram, operation, "stdin", format] + arguments.map(\.description)
+            image = try run(command, on: ImageInMemory(bytes: image))
+        }
+        // Each pass crops the height and then swaps the axes, which turns the row into a column.
+        let webP = ".webp[strip,page_height=\(size.height)]"
+        for (side, kept, other, format) in [
+            (height, size.height, width, png), (width, size.width, size.height, webP),
+        ] {
+            try apply("grid", [side, frames, 1], as: png)
+            try apply("crop", [0, (side - kept) / 2, other * frames, kept], as: png)
+            try apply(
+                "affine",
+                ["0 1 1 0", "--interpolate=nearest", "--premultiplied"],
+                as: format
+            )
+        }
+        header.timing.apply(to: &image)
+        return image
+    }
+
+    private func resize(
+        _ file: some ImageSource,
+        _ header: Header,
+        _ options: [String]
+    ) throws -> [UInt8] {
+        let arguments = [thumbnailProgram] + options
         guard header.hasColourProfile else { return try run(arguments, on: file) }
         do {
             // The thumbnail has no profile, so clients interpret its colours as sRGB.
@@ -104,6 +172,8 @@ package struct ImageDecoder: Sendable {
         let width: Int
         /// The height of all selected frames together.
         let height: Int
+        let frameHeight: Int
+        let timing: AnimationTiming
         let hasColourProfile: Bool
 
         var isWithinPixelLimit: Bool { width * height <= ImageDecoder.pixelLimit }
@@ -120,9 +190,23 @@ package struct ImageDecoder: Sendable {
         let lines = output.prefix(Self.headerByteLimit).split(separator: UInt8(ascii: "\n"))
         func has(_ start: String) -> Bool { lines.contains { $0.starts(with: start.utf8) } }
         let isRotated = (5...8).contains { has("orientation: \($0)") }
+        func numbers(_ start: String) -> [Int] {
+            let line = lines.first { $0.starts(with: start.utf8) } ?? []
+            return line.split(separator: UInt8(ascii: " ")).compactMap {
+                UInt32(String(decoding: $0, as: UTF8.self))
+            }.map { Int($0) }
+        }
+        let height = Int(sides[isRotated ? 0 : 1])
+        // A comment in the image can imitate a field.
+        let frameHeight = numbers("page-height: ").first { !isRotated && height.isMultiple(of: $0) }
         return Header(
             width: Int(sides[isRotated ? 1 : 0]),
-            height: Int(sides[isRotated ? 0 : 1]),
+            height: height,
+            frameHeight: source == "stdin" ? height : frameHeight ?? height,
+            timing: AnimationTiming(
+                delays: numbers("delay: "),
+                loops: numbers("loop: ").first ?? 0
+            ),
             hasColourProfile: has("icc-profile-data: ")
         )
     }

@@ -120,12 +120,10 @@ package final class Thumbnailer: Sendable {
         case .notInstalled: throw Failure.noProgram
         case .noSandbox: throw Failure.noSandbox
         }
-        // Cropped thumbnails are never animated, because the cropped area would jump between
-        // frames.
         let cacheKey = CacheKey(
             blob: blob,
             size: size,
-            isAnimated: isAnimated && kind.supportsAnimation && !size.isCropped
+            isAnimated: isAnimated && kind.supportsAnimation
         )
         let cached: CacheEntry
         if let lookUp = lookUp(cacheKey) {

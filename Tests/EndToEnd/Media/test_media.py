@@ -348,7 +348,7 @@ def test_thumbnails_are_generated_once_and_cached(context):
     still, kind = thumbnail(anna, animation_id, 300, 200)
     assert (kind, png_size(still)) == ("image/png", (320, 213))
     _, kind = thumbnail(anna, animation_id, 90, 90, "crop", animated=True)
-    assert kind == "image/png", "a cropped thumbnail should not be animated"
+    assert kind == "image/webp", "the cropped thumbnail is not animated"
 
     drawing = b'<svg xmlns="http://www.w3.org/2000/svg" width="9" height="9"/>'
     _refused(400, lambda: thumbnail(anna, upload(anna, drawing, "image/png"), 30, 30))

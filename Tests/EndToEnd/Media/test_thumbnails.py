@@ -2,6 +2,7 @@
 
 import json
 import os
+import re
 import subprocess
 import time
 
@@ -93,6 +94,39 @@ def test_thumbnail_parameters_and_headers_follow_the_specification(context, anna
         assert get(size + "&timeout_ms=1", place=reserved.removeprefix("mxc://")).status == 504
         connection.token = None
         assert (get(size).status, get(size, "media/v3").status) == (401, 404)
+
+
+@pytest.mark.parametrize(("width", "height"), [(80, 160), (200, 60), (80, 60)])
+def test_cropped_animation_keeps_the_centre_order_and_timing_of_its_frames(context, width, height):
+    def vips(*command):
+        return subprocess.run(command, cwd=context.scratch, check=True, capture_output=True, text=True).stdout
+
+    program("vips", "libvips-tools")
+    red, green, blue = (255, 0, 0), (0, 255, 0), (0, 0, 255)
+    rows = (
+        b"\0" + b"".join(bytes(colour if abs(x - width / 2) < 46 and abs(y - height / 2) < 36 else 3) for x in range(width))
+        for colour in (red, green, green, blue)
+        for y in range(height)
+    )
+    (context.scratch / "a.png").write_bytes(png_of(width, height * 4, b"".join(rows)))
+    vips("vips", "copy", "a.png", f"a.gif[page_height={height}]")
+    # Set the delay in each graphic control extension, in hundredths of a second.
+    delays, gif = iter([3, 20, 5, 70]), (context.scratch / "a.gif").read_bytes()
+    gif, count = re.subn(rb"(?s)(?<=\x21\xf9\x04.)..", lambda _: bytes([next(delays), 0]), gif)
+    assert count == 4
+    anna = Client.register(context.node(settings=FEW).start().port, "anna")
+
+    image, kind = thumbnail(anna, upload(anna, gif, "image/gif"), 40, 30, "crop", animated=True)
+
+    (context.scratch / "b.webp").write_bytes(image)
+    header = vips("vipsheader", "-a", "b.webp[n=-1]")
+    # The encoder merges the green frames, unless scaling has blended their edges with the adjacent frames.
+    colours, timing = ([red, green, blue], "30 250 700") if height > width else ([red, green, green, blue], "30 200 50 700")
+    assert kind == "image/webp" and f"40x{30 * len(colours)} " in header and f"delay: {timing}" in header, header
+    for frame, colour in enumerate(colours):
+        for corner in (("0", "2"), ("39", "27")):
+            pixel = vips("vips", "getpoint", f"b.webp[page={frame}]", *corner).split()
+            assert [int(value) for value in pixel[:3]] == pytest.approx(colour, abs=20)
 
 
 def test_failed_thumbnail_is_not_attempted_again(context):
