@@ -51,9 +51,8 @@ package enum ErrorCatalogue {
             its previous configuration.
             """,
             """
-            Correct the errors, and check the result with `warbler config check FILE`. That \
-            command does not check that the certificate files for syslog are readable, so check \
-            those files yourself. See `warbler guide ChangeConfiguration`.
+            Correct the errors, and check the result with `warbler config check FILE`. Run that \
+            command as the user that runs the server. See `warbler guide ChangeConfiguration`.
             """
         ),
         Entry(
