@@ -82,8 +82,8 @@ def test_message_from_slack_sdk_is_readable_and_reaches_an_outgoing_webhook(cont
         "msgtype": "m.text",
         "body": "Build 42\n\n@channel *failed*: log (https://ci.example.org/42)",
         "format": "org.matrix.custom.html",
-        "formatted_body": "<p><strong>Build 42</strong></p>\n"
-        '<p>@channel <strong>failed</strong>: <a href="https://ci.example.org/42">log</a></p>',
+        "formatted_body": "<strong>Build 42</strong><br />\n<br />\n"
+        '@channel <strong>failed</strong>: <a href="https://ci.example.org/42">log</a>',
         "m.mentions": {},
     }
 
@@ -115,7 +115,7 @@ def test_alertmanager_posts_a_readable_alert(context):
     (content,) = eventually(lambda: _messages(anna, room), "the alert arrives")
     context.note(content["body"])
     title, summary = content["body"].splitlines()[-2:]
-    assert title.startswith("[FIRING:1] DiskFull (db_1) (http://") and summary == "Only *2 %* is free."
+    assert title.startswith("🔴 [FIRING:1] DiskFull (db_1) (http://") and summary == "Only *2 %* is free."
     assert ">[FIRING:1] DiskFull (db_1)</a></strong><br />\nOnly <strong>2 %</strong> is free." in content["formatted_body"]
 
 
@@ -130,9 +130,9 @@ def test_apprise_posts_readable_markdown(context):
     subprocess.run([command, "--body", text, url], check=True)
 
     (content,) = _messages(anna, room)
-    assert content["body"].endswith(text)
+    assert content["body"].endswith("**Backup** finished: report (https://example.org/r)")
     assert content["formatted_body"].endswith(
-        '<p><strong>Backup</strong> finished: <a href="https://example.org/r">report</a></p>'
+        '<strong>Backup</strong> finished: <a href="https://example.org/r">report</a>'
     )
 
 
@@ -145,9 +145,25 @@ def test_incoming_webhook_accepts_forms_and_rejects_invalid_payloads(context):
     assert post(node, hook, {"text": "a"}, [f"Idempotency-Key: {'k' * 256}"]).status == 400
     assert [(one["body"], one["m.mentions"]) for one in _messages(anna, room)] == [("@here 1 + 1", {"room": True})]
 
-    for pattern in ("<", "[", "*a* ", "`", "> ", "![[]()", "<!--", "\\n"):
+    for pattern in ("<", "[", "*a* ", "`", "> ", "![[]()", "<!--", "\\n", " *a _b ~c", " :a", "://", "[a](", "\n>", "*"):
         for size in (15_000, 200_000):
             assert post(node, hook, {"text": "a" + pattern * (size // (len(pattern) + 1))}).status == 200, (pattern, size)
+
+
+def test_requests_of_shell_scripts_are_posted_although_the_matrix_api_refuses_them(context):
+    node, anna, room = _start(context)
+    url = node.url + add_incoming(node, "script", anna, room)["path"]
+    for option, body, text in [
+        ("-d", b'{"text": "a\n\tb"}', "a\n\tb"),
+        ("-d", '{"text": "Tools » nightly failed"}'.encode("latin-1"), "Tools » nightly failed"),
+        ("-d", b"{'text': 'from a script'}", "from a script"),
+        ("-F", b'payload={"text": "x"}', "x"),
+        ("--data-urlencode", b'payload={"text": "1 + 1\n& 2"}', "1 + 1\n& 2"),
+    ]:
+        assert subprocess.check_output(["curl", "-sS", option, body, url]) == b"ok"
+        assert _bodies(anna, room)[-1] == text
+        with node.connect() as connection:
+            assert connection.request("POST", "/_matrix/client/v3/login", body).json()["errcode"] == "M_NOT_JSON"
 
 
 def test_bot_posts_only_while_the_room_admits_it_and_is_unencrypted(context):

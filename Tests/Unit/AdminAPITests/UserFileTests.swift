@@ -1,3 +1,4 @@
+import Platform
 import MatrixModel
 import Primitives
 import Accounts
@@ -14,8 +15,8 @@ struct UserFileTests {
             [0xC5, 0xA0, 0xC3, 0xA9], [0x8A, 0xE9], [0xFF, 0xFE, 0x60, 1, 0xE9, 0],
             [0xFE, 0xFF, 1, 0x60, 0, 0xE9],
         ]
-        for bytes in files { #expect(CSVReader.text(of: bytes) == "Šé") }
-        #expect(CSVReader.text(of: [0x80, 0x9F]) == "€Ÿ")
+        for bytes in files { #expect(String(guessingEncodingOf: bytes) == "Šé") }
+        #expect(String(guessingEncodingOf: [0x80, 0x9F]) == "€Ÿ")
     }
 
     @Test(

@@ -11,7 +11,6 @@ import Primitives
 /// The path contains the secret. Logs and metrics therefore record only the route's template.
 package struct IncomingWebhooks: Sendable {
     private static let prefix = "/_warbler/hooks/"
-    private static let limits = JSONLimits(bytes: 256 << 10, depth: 16, values: 10_000)
     private static let unknownWebhook = MatrixError.notFound(
         "No webhook has this URL. Its secret may have been rotated, or the webhook removed."
     )
@@ -37,7 +36,7 @@ package struct IncomingWebhooks: Sendable {
             ),
             counts: .message,
             rate: .message,
-            body: .bytes(Self.limits.bytes),
+            body: .bytes(WebhookPayload.bytesMax),
             work: .raw { call, webhooks in
                 try await webhooks.post(call.request, as: call.credential(Integration.self))
                 let type = HTTPHeader("Content-Type", "text/plain")
@@ -76,7 +75,11 @@ package struct IncomingWebhooks: Sendable {
     private func post(_ request: HTTPRequest, as webhook: Integration) async throws {
         let settings = try IncomingWebhookSettings(webhook.settings)
         let id = try Self.commandID(of: request, for: webhook)
-        let content = try SlackMessage(Self.payload(of: request))
+        let payload = try WebhookPayload.parse(
+            request.body,
+            contentType: request.header("content-type")
+        )
+        let content = try SlackMessage(payload)
             .content(allowsRoomMention: settings.allowsRoomMention)
         let bytes = content.serialized().count + Command.entryOverheadBytes
         try gateway.limit(.bytesPerDay, webhook.row.account, cost: Double(bytes))
@@ -99,21 +102,5 @@ package struct IncomingWebhooks: Sendable {
             throw .invalidParam("The Idempotency-Key header must be 1 to 255 bytes long.")
         }
         return CommandID(of: Array("incoming webhook \(webhook.id) ".utf8) + key)
-    }
-
-    /// Parses a JSON body, or the field `payload` of a form.
-    private static func payload(of request: HTTPRequest) throws -> JSONView {
-        var json = request.body
-        // `curl -d` labels JSON as a form, so the content type does not determine the format.
-        if json.first(where: { $0 > UInt8(ascii: " ") }) != UInt8(ascii: "{"),
-            let field = try request.formItems.first(where: { $0.name == "payload" })
-        {
-            json = Array(field.value.utf8)
-        }
-        do throws(JSONError) {
-            return try JSONDocument(parsing: json, limits: limits).root
-        } catch {
-            throw MatrixError(error)
-        }
     }
 }

@@ -87,8 +87,8 @@ package final class ConsoleServer: Sendable {
         let request = try await call.base.receivingBody(upTo: uploadBytesMax ?? Self.formBytesMax)
         var form: [(name: String, value: String)]?
         if request.method == .post {
-            form =
-                request.formBoundary.map(request.multipartItems) ?? (try? request.formItems) ?? []
+            let multipart = MultipartForm(request.body, contentType: request.header("content-type"))
+            form = multipart?.items ?? (try? request.formItems) ?? []
         }
         if let form, !call.isConsoleForm(token: form.first { $0.name == "csrf" }?.value ?? "") {
             return call.response(.staleForm)

@@ -1,3 +1,4 @@
+import Platform
 import AdminProtocol
 import ArgumentParser
 
@@ -59,7 +60,7 @@ struct UserImport: ParsableCommand {
     func run() throws {
         let bytes = try bytesOfFile(file, byteLimit: UserImportRequest.encodedBytesMax)
         var request = UserImportRequest(
-            csv: CSVReader.text(of: bytes),
+            csv: String(guessingEncodingOf: bytes),
             provider: provider,
             dryRun: dryRun
         )

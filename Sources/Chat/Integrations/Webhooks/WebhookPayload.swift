@@ -1,0 +1,140 @@
+import Platform
+import HTTPService
+package import MatrixModel
+import Primitives
+
+/// A lenient reader of the body of an incoming webhook.
+///
+/// Scripts build their JSON by hand and seldom check the response, so Slack and Mattermost accept
+/// much that is not JSON. The reader repairs such a body in one pass, and then parses it strictly.
+package struct WebhookPayload {
+    static let bytesMax = 256 << 10
+
+    private static let limits = {
+        // The escape of a control character has six bytes.
+        var limits = JSONLimits(bytes: 6 * bytesMax, depth: 16, values: 10_000)
+        limits.rejectsDuplicateKeys = false
+        return limits
+    }()
+    private static let pythonWords = ["True": "true", "False": "false", "None": "null"]
+
+    private var rest: ArraySlice<UInt8>
+    private var json: [UInt8] = []
+
+    /// Parses a body that is a JSON object, or a form with that object in the field `payload`.
+    package static func parse(_ body: [UInt8], contentType: String?) throws(MatrixError) -> JSONView
+    {
+        var text = decoded(body)
+        // `curl -d` labels JSON as a form, so the content type does not determine the format.
+        if text.first != UInt8(ascii: "{") {
+            let parts = MultipartForm(body, contentType: contentType)?.parts
+            let part = parts?.first { $0.name == "payload" }.map { Array($0.content) }
+            text = (part ?? formField(in: text)).map(decoded) ?? text
+        }
+        var reader = WebhookPayload(rest: text)
+        reader.readObject()
+        do throws(JSONError) {
+            return try JSONDocument(parsing: reader.json, limits: limits).root
+        } catch {
+            throw MatrixError(error)
+        }
+    }
+
+    /// Returns the bytes in UTF-8, without a byte order mark and leading white space.
+    private static func decoded(_ bytes: [UInt8]) -> ArraySlice<UInt8> {
+        var text = String(decoding: bytes, as: UTF8.self)
+        // A script that cuts UTF-8 inside a character must damage only that character.
+        let isUTF8 = text.unicodeScalars.contains { !$0.isASCII && $0 != "\u{FFFD}" }
+        if !isUTF8 || bytes[0] >= 0xFE { text = String(guessingEncodingOf: bytes) }
+        return Array(text.utf8).trimmingPrefix("\u{FEFF}".utf8).drop(while: \.isSpace)
+    }
+
+    /// Decodes the field `payload` and all that follows, because `curl -d` does not encode `&`.
+    private static func formField(in form: ArraySlice<UInt8>) -> [UInt8]? {
+        let name = "payload=".utf8
+        let items = form.split(separator: UInt8(ascii: "&"))
+        guard let item = items.first(where: { $0.starts(with: name) }) else { return nil }
+        var (rest, value) = (form[(item.startIndex + name.count)...], [UInt8]())
+        let isEncoded = !rest.contains { " \"".utf8.contains($0) }
+        while let byte = rest.popFirst() {
+            if byte == UInt8(ascii: "%"), let escaped = rest.hexadecimalPrefix(digits: 2) {
+                value.append(UInt8(escaped))
+                rest.removeFirst(2)
+            } else {
+                value.append(isEncoded && byte == UInt8(ascii: "+") ? UInt8(ascii: " ") : byte)
+            }
+        }
+        return value
+    }
+
+    /// Copies the first object, and ignores what follows it.
+    private mutating func readObject() {
+        var depth = 0
+        while let byte = rest.first {
+            let word = rest.prefix { !$0.isSpace && !"{}[]:,\"'".utf8.contains($0) }
+            rest.removeFirst(max(1, word.count))
+            switch Unicode.Scalar(byte) {
+            case "\"", "'": readString(until: byte)
+            case "{", "[":
+                depth += 1
+                json.append(byte)
+            case "}", "]":
+                depth -= 1
+                json.append(byte)
+                if depth == 0 { return }
+            case "," where nextToken == "}" || nextToken == "]": break
+            case _ where word.isEmpty: json.append(byte)
+            default:
+                let word = String(decoding: word, as: UTF8.self)
+                json += (nextToken == ":" ? "\"\(word)\"" : Self.pythonWords[word] ?? word).utf8
+            }
+        }
+    }
+
+    private var nextToken: Unicode.Scalar? { rest.first { !$0.isSpace }.map { Unicode.Scalar($0) } }
+
+    private mutating func readString(until quote: UInt8) {
+        json += "\"".utf8
+        while let byte = rest.popFirst(), byte != quote {
+            switch Unicode.Scalar(byte) {
+            case "\\": readEscape()
+            case "\"": json += #"\""#.utf8
+            case ..<" ": json += (#"\u00"# + hexadecimal([byte])).utf8
+            default: json.append(byte)
+            }
+        }
+        json += "\"".utf8
+    }
+
+    /// Reads what follows a backslash. A backslash that begins no escape is text, as in `C:\Users`.
+    private mutating func readEscape() {
+        func codeUnit(after prefix: String) -> UInt16? {
+            guard rest.starts(with: prefix.utf8) else { return nil }
+            return rest.dropFirst(prefix.count).hexadecimalPrefix(digits: 4)
+        }
+        if let unit = codeUnit(after: "u") {
+            rest.removeFirst(5)
+            var units = [unit]
+            while let next = codeUnit(after: #"\u"#) {
+                units.append(next)
+                rest.removeFirst(6)
+            }
+            // Decoding replaces an unpaired surrogate.
+            let text = JSONValue.string(String(decoding: units, as: UTF16.self))
+            json += text.serialized().dropFirst().dropLast()
+        } else if rest.first == UInt8(ascii: "'") {
+            json.append(rest.removeFirst())
+        } else if let next = rest.first, #""\/bfnrt"#.utf8.contains(next) {
+            json += [UInt8(ascii: "\\"), rest.removeFirst()]
+        } else {
+            json += #"\\"#.utf8
+        }
+    }
+}
+
+extension ArraySlice<UInt8> {
+    fileprivate func hexadecimalPrefix(digits count: Int) -> UInt16? {
+        let digits = prefix(count).compactMap(hexDigit)
+        return digits.count == count ? digits.reduce(0) { $0 << 4 | UInt16($1) } : nil
+    }
+}
