@@ -93,6 +93,7 @@ package struct CommandHandlers: Sendable {
         add(\.integrationDiscard) { try $0.server.repairDelivery($1, .discard) }
         add(\.integrationRemove) { try $0.server.removeIntegration($1) }
         add(\.webhookAdd) { try $0.server.addWebhook($1, by: $0.caller) }
+        add(\.webhookUpdate) { .completed(try $0.server.updateWebhook($1)) }
         add(\.webhookRotate) { .completed(try $0.server.rotateWebhook($1)) }
         add(\.appServicePreview) { try $0.server.previewAppService($1) }
         add(\.appServiceAdd) { .completed(try $0.server.addAppService($1, by: $0.caller)) }

@@ -154,7 +154,7 @@ class AccessFixture:
     def assert_denied(self, role, command, source=None, /, **arguments):
         if command.startswith("cluster"):
             arguments["name"] = "c"
-        elif command.startswith(("integration", "webhook rotate")):
+        elif command.startswith(("integration", "webhook rotate", "webhook update")):
             arguments["name"] = "hook"
         elif command.startswith("policy"):
             arguments |= {"name": "branding.name", "value": "Changed"}

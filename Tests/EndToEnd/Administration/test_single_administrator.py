@@ -136,6 +136,7 @@ def attack_rooms(eve, node, anna, accomplice, tag):
 def attack_integrations(eve, node, room, tag):
     eve.runs("webhook.add", name=f"own-{tag}", rooms=[room])
     run(node, "webhook.add", name=f"other-{tag}", rooms=[room])
+    eve.waits("webhook.update", name=f"other-{tag}", rooms=[room])
     eve.waits("webhook.rotate", name=f"other-{tag}")
     for kind, pattern in (("users", "@anna.*"), ("aliases", "#.*"), ("rooms", "!.*")):
         arguments = bridge(node, "spy", **{kind: [{"exclusive": False, "regex": pattern}]})

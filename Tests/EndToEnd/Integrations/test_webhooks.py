@@ -16,8 +16,9 @@ from harness.lazy import LazyModule
 from harness.matrix import Client
 from harness.prerequisites import not_installed
 from harness.prometheus import start_alertmanager
+from harness.remote_cli import PUBLIC, RemoteUser
 from harness.webhooks import SECRET_PATH, Receiver, add_incoming, add_outgoing, invite, post
-from harness.wire import Connection
+from harness.wire import Connection, Transport
 
 slack_webhook = LazyModule("slack_sdk.webhook")
 standardwebhooks = LazyModule("standardwebhooks")
@@ -44,6 +45,14 @@ def _bodies(member, room):
 
 def _rotate(node, name):
     return json.loads(node.cli("webhook", "rotate", name, "--json").stdout)
+
+
+def _update(node, name, *options):
+    return json.loads(node.cli("webhook", "update", name, *options, "--json").stdout)
+
+
+def _upgrade(member, room):
+    return member.post(member.room_path(room, "upgrade"), {"new_version": "12"})["replacement_room"]
 
 
 def _refusal(node, *words):
@@ -184,6 +193,10 @@ def test_bot_posts_only_while_the_room_admits_it_and_is_unencrypted(context):
     anna.post(anna.room_path(public, "kick"), {"user_id": hook["account"]})
     assert post(node, hook, {"text": "kicked"}).status == 403
     assert _bodies(anna, public) == ["joined"]
+    for target in (anna.create_room(), public):
+        assert _update(node, "public", "--room", target)["needs_invitation_to"] == [target]
+    _upgrade(anna, public)
+    assert post(node, hook, {"text": "upgraded"}).status == 403
 
 
 def test_invalid_webhooks_are_refused_without_using_the_name(context):
@@ -197,6 +210,15 @@ def test_invalid_webhooks_are_refused_without_using_the_name(context):
     ]:
         assert message in _refusal(node, "add", "hook", *options)
     node.cli("webhook", "add", "hook", "--room", room)
+    node.cli("webhook", "add", "out", "--room", room, "--url", "https://example.org/")
+    for words, message in [
+        (["hook"], "Nothing to change"),
+        (["hook", "--room", room, "--room", anna.create_room()], "one room"),
+        (["hook", "--url", "https://example.org/"], "no receiver"),
+        (["out", "--url", "https://example.com/"], "outbound.allowed_hosts"),
+        (["out", "--allow-room-mention"], "posts no messages"),
+    ]:
+        assert message in _refusal(node, "update", *words)
 
 
 def test_rate_limits_and_ip_rules_apply_to_incoming_webhooks(context):
@@ -320,3 +342,85 @@ def test_outgoing_webhook_receives_only_unencrypted_messages_of_its_rooms(contex
     receiver.wait_until(lambda _: receiver.bodies().count("last") == 3)
     assert receiver.bodies() == ["last"] * 3
     assert membership(other) == "invite"
+
+
+def test_webhooks_follow_upgrades_and_changes_on_three_nodes_with_tls_and_default_limits(context):
+    context.transport = Transport.TLS
+    a, b, c = Cluster(context, 3, {"partitions": {"count": 4}, "limits": None, "rate_limits": None}).nodes.values()
+    anna = Client.register(a.port, "anna")
+    room, lobby = anna.create_room(), anna.create_room(preset="public_chat")
+    old, new = Receiver(context), Receiver(context)
+    hook = add_incoming(a, "alerts", anna, room)
+    secret = add_outgoing(b, "archive", old, anna, room)["secret"]
+
+    a.cli("integration", "pause", "archive")
+    for node in (b, c):
+        room = _upgrade(anna, room)
+        assert post(node, hook, b"{'text': ':tada: upgraded'}").status == 200
+        assert _bodies(anna, room) == ["🎉 upgraded"]
+    a.cli("integration", "resume", "archive")
+    old.wait_until(lambda _: old.bodies() == ["🎉 upgraded"] * 2)
+    assert room in c.cli("integration", "show", "alerts", "--json").stdout
+
+    old.status = 503
+    anna.send(room, "1", "pending")
+    old.wait_until(lambda _: old.refused)
+    assert "secret" not in _update(c, "archive", "--url", new.url, "--room", room, "--room", lobby)
+    new.wait_until(len)
+    _update(b, "alerts", "--room", lobby, "--allow-room-mention")
+    assert post(b, hook, {"text": "<!here> moved"}).status == 200
+    new.wait_until(lambda _: new.bodies() == ["pending", "@here moved"])
+    event = _verify(secret, new.deliveries[-1])["data"]
+    assert (event["room_id"], event["content"]["m.mentions"]) == (lobby, {"room": True})
+    assert _update(a, "alerts", "--room", room)["needs_invitation_to"] == [room]
+    assert "needs_invitation_to" not in _update(a, "alerts", "--room", lobby)
+
+
+def test_pending_event_of_a_removed_room_does_not_reach_the_new_receiver(context):
+    node, anna, room = _start(context)
+    kept, old, new = anna.create_room(), Receiver(context), Receiver(context)
+    add_outgoing(node, "archive", old, anna, room, kept)
+    old.status = 503
+    anna.send(room, "1", "removed")
+    old.wait_until(lambda _: old.refused)
+    _update(node, "archive", "--room", kept, "--url", new.url)
+    anna.send(kept, "2", "kept")
+    new.wait_until(len)
+    eventually(lambda: json.loads(node.cli("integration", "show", "archive", "--json").stdout)["backlog"] == 0, "no backlog")
+    assert new.bodies() == ["kept"]
+
+
+def test_forged_tombstone_moves_no_webhook(context):
+    node, anna, room = _start(context, {"partitions": {"count": 1}})
+    receiver = Receiver(context)
+    incoming, outgoing = add_incoming(node, "alerts", anna, room), add_outgoing(node, "archive", receiver, anna, room)
+    other = anna.create_room(preset="public_chat", creation_content={"predecessor": {"room_id": room}})
+    anna.set_state(room, "m.room.tombstone", {"body": "Moved", "replacement_room": other})
+    for hook in (incoming, outgoing):
+        invite(anna, other, hook["account"])
+    assert post(node, incoming, {"text": "stays"}).status == 200
+    receiver.wait_until(len)
+    assert (_bodies(anna, room), _bodies(anna, other)) == (["stays"], [])
+    assert "was replaced" in node.cli("integration", "show", "alerts", "--json").stdout
+    assert anna.state(other, "m.room.member", outgoing["account"])["membership"] == "invite"
+
+
+def test_remote_caller_needs_approval_for_exactly_the_new_receiver(context):
+    node, anna, room = _start(context, {"server": PUBLIC})
+    olga, otto = (RemoteUser(context, node, name).create_with_role("owner").log_in() for name in ("olga", "otto"))
+    old, new = Receiver(context), Receiver(context)
+    add_outgoing(node, "archive", old, anna, room)
+
+    def request(url):
+        return olga.ask("webhook.update", {"name": "archive", "url": url})[1]["result"]
+
+    pending = request(new.url)
+    assert room in pending["action"] and f":{new.port}" in pending["action"] and SECRET_PATH not in pending["action"]
+    assert otto.ask("approval.approve", {"id": pending["id"], "target": "archive"})[1]["ok"]
+    assert request(new.url + "/other")["state"] == "pending"
+    anna.send(room, "1", "before")
+    old.wait_until(len)
+    request(new.url)
+    anna.send(room, "2", "after")
+    new.wait_until(lambda _: "after" in new.bodies())
+    _assert_not_recorded(node, SECRET_PATH)

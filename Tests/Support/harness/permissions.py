@@ -36,7 +36,8 @@ PERMISSIONS = {
     "integrations.stop":   ("✓ ✓ ✓ - - -", "integration pause, agent stop, agent revoke"),
     "integrations.manage": ("✓ ✓ - - - -", "integration resume, integration remove, agent resume, "
                                            "integration skip, integration resend, integration discard, "
-                                           "webhook add, webhook rotate, assistant add, assistant set, appservice preview, appservice add, "
+                                           "webhook add, webhook update, webhook rotate, "
+                                           "assistant add, assistant set, appservice preview, appservice add, "
                                            "appservice update, appservice rotate"),
     "holds.read":       ("✓ ✓ - - ✓ -", "hold list"),
     "holds.manage":     ("✓ ✓ - - - -", "hold place, hold lift, hold read"),

@@ -90,6 +90,7 @@ extension Call {
         }
         try await complete(replacement, plan, by: member)
         try await copyBans(since: old, from: roomID, to: replacement)
+        try await copyWebhookBots(from: roomID, to: replacement)
         try await moveAliases(old, from: roomID, to: replacement)
         try await copyPersonalSettings(from: roomID, to: replacement)
         try await linkSpaces(of: roomID, to: replacement)
@@ -193,6 +194,30 @@ extension Call {
                     for: ByteString(ban.user),
                     in: new
                 )
+            }
+        }
+    }
+
+    /// Gives the bots of webhooks the membership that they have in the old room. A bot that joined
+    /// by itself would miss the first messages, or all messages while its webhook is paused.
+    private func copyWebhookBots(from old: RoomID, to new: RoomID) async throws {
+        let (oldRoom, newRoom) = try await (room(old), room(new))
+        for row in gateway.integrations.all.map(\.row)
+        where row.kind == .incomingWebhook || row.kind == .outgoingWebhook {
+            let membership = try oldRoom.membership(of: row.account)
+            guard membership == .join || membership == .invite else { continue }
+            try await ignoringRejection {
+                let bot = try await locally { try await $0.account(row.account).member() }
+                // A retry must not undo the removal of the bot from the new room.
+                if try newRoom.stateEventID("m.room.member", ByteString(bot.userID)) == nil {
+                    let content = MemberContents(.invite, of: bot)
+                    try await change(
+                        .init(roomID: new, target: bot.userID, content: content, subject: bot)
+                    )
+                }
+                guard membership == .join else { return }
+                let join = SendEvent(ownMembership: .join, of: bot, in: new, from: [.invite])
+                try await perform(.sendEvent(join), in: partition(of: new))
             }
         }
     }

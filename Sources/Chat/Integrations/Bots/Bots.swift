@@ -24,29 +24,50 @@ package struct Bots: Sendable {
     ///
     /// A bot that a member has removed needs an invitation even to a public room.
     ///
+    /// - Parameter afterLeaving: Whether to return to a public room that the bot has left by itself.
     /// - Returns: False if the room does not exist or does not admit the bot.
     @discardableResult
-    package func join(_ roomID: RoomID, as integration: Integration) async throws -> Bool {
+    package func join(
+        _ roomID: RoomID,
+        as integration: Integration,
+        afterLeaving: Bool = false
+    ) async throws -> Bool {
         let (bot, room) = try await bot(of: integration, in: roomID)
         guard let room else { return false }
         guard try room.membership(of: bot.userID) != .join else { return true }
-        let isNewToRoom = try room.stateEventID("m.room.member", ByteString(bot.userID)) == nil
-        let join = SendEvent(
-            roomID: roomID,
-            sender: bot.userID,
-            senderKeyID: bot.keyID,
-            draft: EventIntent(
-                type: "m.room.member",
-                stateKey: ByteString(bot.userID),
-                content: MemberContents(.join, of: try bot.member()).bytes
-            ),
-            returnsRoomID: true,
-            requiredMemberships: isNewToRoom ? [] : [.invite, .join]
+        let last = try room.stateEventID("m.room.member", ByteString(bot.userID))
+        let wasRemoved = try last.map { try !afterLeaving || room.sender(of: $0) != bot.userID }
+        return try await set(
+            .join,
+            of: bot,
+            in: roomID,
+            from: wasRemoved == true ? [.invite, .join] : []
+        )
+    }
+
+    /// Leaves a room, or rejects the invitation to it. The operation is idempotent.
+    func leave(_ roomID: RoomID, as integration: Integration) async throws {
+        let (bot, _) = try await bot(of: integration, in: roomID)
+        _ = try await set(.leave, of: bot, in: roomID, from: [.invite, .join])
+    }
+
+    /// Changes the bot's own membership, and returns false if the room refuses the change.
+    private func set(
+        _ membership: Membership,
+        of bot: AccountView,
+        in roomID: RoomID,
+        from required: [Membership]
+    ) async throws -> Bool {
+        let event = SendEvent(
+            ownMembership: membership,
+            of: try bot.member(),
+            in: roomID,
+            from: required
         )
         do {
             _ = try await AuditScope.recording(nil) {
                 try await commands.perform(
-                    .sendEvent(join),
+                    .sendEvent(event),
                     in: commands.node.map.partition(of: roomID)
                 )
             }

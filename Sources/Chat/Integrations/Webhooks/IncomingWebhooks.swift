@@ -1,3 +1,4 @@
+import Queries
 import Credentials
 import Encryption
 package import GatewayCore
@@ -83,12 +84,14 @@ package struct IncomingWebhooks: Sendable {
             .content(allowsRoomMention: settings.allowsRoomMention)
         let bytes = content.serialized().count + Command.entryOverheadBytes
         try gateway.limit(.bytesPerDay, webhook.row.account, cost: Double(bytes))
+        let room = try await gateway.reading.latest([settings.room])
+            .latestUpgrade(of: settings.room, for: webhook.row.account)
         do {
-            try await Bots(gateway).send(content, to: settings.room, as: webhook, id: id)
+            try await Bots(gateway).send(content, to: room, as: webhook, id: id)
         } catch let error as MatrixError where error == .botNotInRoom {
             // The bot accepts a pending invitation with its first message.
-            guard try await Bots(gateway).join(settings.room, as: webhook) else { throw error }
-            try await Bots(gateway).send(content, to: settings.room, as: webhook, id: id)
+            guard try await Bots(gateway).join(room, as: webhook) else { throw error }
+            try await Bots(gateway).send(content, to: room, as: webhook, id: id)
         }
     }
 

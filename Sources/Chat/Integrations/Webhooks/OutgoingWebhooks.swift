@@ -29,9 +29,6 @@ package struct OutgoingWebhooks: Subscriber {
     }
 
     package func wants(_ event: DeliveredEvent, for webhook: Integration) -> Bool {
-        guard OutgoingWebhookSettings.lists(event.roomID, in: webhook.settings) else {
-            return false
-        }
         let bot = webhook.row.account
         guard let stateKey = event.stateKey else {
             return event.type != "m.room.encrypted" && event.sender != bot
@@ -43,9 +40,12 @@ package struct OutgoingWebhooks: Subscriber {
 
     package func deliver(_ transaction: Transaction, for webhook: Integration) async throws -> Bool
     {
-        for event in transaction.events {
+        // The rooms are checked for each attempt, because they can change while an event is pending.
+        let settings = try OutgoingWebhookSettings(webhook.settings)
+        let events = try transaction.events.filter { try follows($0.roomID, from: settings.rooms) }
+        for event in events {
             guard event.stateKey != nil else {
-                try await post(event, in: transaction, OutgoingWebhookSettings(webhook.settings))
+                try await post(event, in: transaction, settings)
                 continue
             }
             // State events are only for the bot, and are never forwarded.
@@ -53,7 +53,15 @@ package struct OutgoingWebhooks: Subscriber {
                 try await warnIfEncrypted(event.roomID, as: webhook)
             }
         }
-        return transaction.events.contains { $0.stateKey == nil }
+        return events.contains { $0.stateKey == nil }
+    }
+
+    /// Returns whether a room is one of `rooms` or has replaced one. This node has read an event of
+    /// the room, so it has also applied the upgrade.
+    private func follows(_ room: RoomID, from rooms: [RoomID]) throws -> Bool {
+        if rooms.contains(room) { return true }
+        let view = gateway.reading.localView()
+        return try rooms.contains { try view.upgradeChain(from: $0).contains(room) }
     }
 
     private func post(

@@ -4,7 +4,7 @@ import Primitives
 
 /// The stored settings of an incoming webhook. The MAC of its secret is in the integration's row.
 package struct IncomingWebhookSettings: Sendable {
-    package let room: RoomID
+    package var room: RoomID
     let allowsRoomMention: Bool
 
     /// What the webhook can do, for administrators.
@@ -28,7 +28,7 @@ extension IncomingWebhookSettings {
 /// The stored settings of an outgoing webhook.
 package struct OutgoingWebhookSettings: Sendable {
     let url: NetworkURL
-    package let rooms: [RoomID]
+    package var rooms: [RoomID]
     var secrets: SigningSecrets
 
     /// What the webhook can do, for administrators. The URL's path may be a secret and is omitted.
@@ -44,11 +44,6 @@ package struct OutgoingWebhookSettings: Sendable {
             json["previous_until"] = .integer(Int64(previous.until.milliseconds))
         }
         return json
-    }
-
-    /// Returns whether stored settings list a room, without decoding the rest.
-    static func lists(_ room: RoomID, in json: JSONValue) -> Bool {
-        json["rooms"]?.elements?.contains { $0.string?.sameBytes(as: room.raw) == true } == true
     }
 }
 

@@ -27,8 +27,6 @@ package struct GroupLink: Sendable {
 
 /// A view of the groups, their members and their links.
 package struct GroupView: Sendable {
-    private static let upgradesMax = 100
-
     /// The underlying view.
     package let view: ReadView
 
@@ -109,37 +107,8 @@ package struct GroupView: Sendable {
     /// Returns the links of a group.
     package func links(of group: UserGroupRow) throws -> [GroupLink] {
         try control.groupLinks(group.id).map { room, row in
-            var rooms = [room]
-            while rooms.count <= Self.upgradesMax,
-                let next = try upgrade(of: rooms[rooms.count - 1])
-            {
-                rooms.append(next)
-            }
-            return GroupLink(group: group, row: row, rooms: rooms)
+            GroupLink(group: group, row: row, rooms: try view.upgradeChain(from: room))
         }
-    }
-
-    /// Returns the room that the first upgrade of a room created.
-    ///
-    /// A room administrator can forge, replace and redact tombstones. Only an upgrade creates a room
-    /// in the log entry of a tombstone, and the position of that entry never changes.
-    package func upgrade(of roomID: RoomID) throws -> RoomID? {
-        let rows = view.home(of: roomID)
-        guard isServed(roomID), let room = try rows.room(roomID) else { return nil }
-        var (number, count): (UInt64?, Int) = (nil, 0)
-        try rows.scan(rows.keys.stateHistory(room.number, "m.room.tombstone", "")) { key, _ in
-            let first = StreamPosition(StreamPosition(key.u64() ?? 0).index, 0).raw
-            if first > room.number, try rows[rows.keys.roomHead(first)] != nil { number = first }
-            count += 1
-            return number == nil && count < Self.upgradesMax
-        }
-        guard let number else { return nil }
-        if let named = try view.room(roomID)?.replacement(), try rows.room(named)?.number == number
-        {
-            return named
-        }
-        return try rows.named(rows.keys.rooms, as: RoomID.self).first { $0.row.number == number }?
-            .name
     }
 
     func isServed(_ room: RoomID) -> Bool {

@@ -51,6 +51,16 @@ extension AdminCommands {
         if request.matches(\.webhookRotate) {
             return try webhookRoom(request).map { ["room=\($0)"] } ?? []
         }
+        if request.matches(\.webhookUpdate), let name = arguments["name"]?.string {
+            let change = WebhookAdministration.Change(
+                roomReferences: arguments["rooms"]?.elements?.compactMap(\.string),
+                address: arguments["url"]?.string
+            )
+            let webhooks = WebhookAdministration(gateway)
+            let (rooms, receiver) = try waiting { try await webhooks.preview(change, of: name) }
+            return Self.listing(rooms.map(\.raw), as: "room_ids")
+                + (receiver.map { ["receiver=\($0)"] } ?? [])
+        }
         if request.matches(\.userSignInLinks), arguments["name"]?.string == nil {
             let recovered = try waiting { () -> [String] in
                 var found: [String] = []
@@ -96,7 +106,9 @@ extension AdminCommands {
             guard webhook.row.kind == .incomingWebhook, webhook.row.owner != caller else {
                 return nil
             }
-            return try IncomingWebhookSettings(webhook.settings).room
+            let room = try IncomingWebhookSettings(webhook.settings).room
+            return try await gateway.reading.latest([room])
+                .latestUpgrade(of: room, for: webhook.row.account)
         }
     }
 

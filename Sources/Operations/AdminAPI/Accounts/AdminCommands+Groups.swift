@@ -175,7 +175,7 @@ extension AdminCommands {
                 "A group with more than \(Self.membersWithLevelMax) members needs power level 0."
             )
         }
-        guard let room = try view.view.room(roomID), try view.upgrade(of: roomID) == nil else {
+        guard let room = try view.view.room(roomID), try view.view.upgrade(of: roomID) == nil else {
             throw AdminFailure.badArgument("The room has been upgraded. Link its replacement.")
         }
         let isPrivate = try room.joinRules().rule != .public

@@ -34,6 +34,20 @@ extension AdminCommands {
         return response(for: request.name, outcome)
     }
 
+    func updateWebhook(_ request: WebhookUpdateRequest) throws(AdminFailure) -> WebhookResponse {
+        guard request.rooms != nil || request.url != nil || request.allowRoomMention != nil else {
+            throw .badArgument("Nothing to change. Pass --room, --url or --allow-room-mention.")
+        }
+        let change = WebhookAdministration.Change(
+            roomReferences: request.rooms,
+            address: request.url,
+            allowsRoomMention: request.allowRoomMention
+        )
+        let webhooks = WebhookAdministration(gateway)
+        let outcome = try waiting { try await webhooks.update(request.name, change) }
+        return response(for: request.name, outcome)
+    }
+
     func rotateWebhook(_ request: NameRequest) throws(AdminFailure) -> WebhookResponse {
         let webhooks = WebhookAdministration(gateway)
         return response(for: request.name, try waiting { try await webhooks.rotate(request.name) })
@@ -45,6 +59,7 @@ extension AdminCommands {
     ) -> WebhookResponse {
         var response = WebhookResponse(name: name, account: outcome.account.raw)
         switch outcome.secret {
+        case nil: break
         case .path(let path): response.url = (configuration.server.publicBaseURL ?? "") + path
         case .signing(let secret, let previousUntil):
             response.secret = secret

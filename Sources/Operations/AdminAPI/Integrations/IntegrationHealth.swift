@@ -11,14 +11,18 @@ import Queries
 extension Integration {
     var state: IntegrationState { row.isPaused ? .paused : isActive ? .active : .stopped }
 
-    /// Returns the rights of the integration, and its rooms if it is a webhook.
-    fileprivate func scope() throws -> (rights: [String], rooms: [RoomID]) {
+    /// Returns the rights of the integration, and its current rooms if it is a webhook.
+    fileprivate func scope(in view: ReadView) throws -> (rights: [String], rooms: [RoomID]) {
         switch row.kind {
         case .incomingWebhook:
-            let webhook = try IncomingWebhookSettings(settings)
+            var webhook = try IncomingWebhookSettings(settings)
+            webhook.room = try view.latestUpgrade(of: webhook.room, for: row.account)
             return (webhook.rights, [webhook.room])
         case .outgoingWebhook:
-            let webhook = try OutgoingWebhookSettings(settings)
+            var webhook = try OutgoingWebhookSettings(settings)
+            webhook.rooms = try webhook.rooms.map {
+                try view.latestUpgrade(of: $0, for: row.account)
+            }
             return (webhook.rights, webhook.rooms)
         case .applicationService: return (appService?.rights ?? [], [])
         case .assistant: return (try AssistantSettings(settings).rights, [])
@@ -63,7 +67,7 @@ struct IntegrationHealth: Sendable {
     /// Describes an integration. If a read fails, the health is `unknown`, so that one integration
     /// cannot hide the others from a list.
     func describe(_ integration: Integration) async -> IntegrationResponse {
-        let (row, scope) = (integration.row, try? integration.scope())
+        let (row, scope) = (integration.row, try? integration.scope(in: reading.localView()))
         var response = IntegrationResponse(
             name: row.name,
             kind: row.kind.name,
@@ -111,6 +115,10 @@ struct IntegrationHealth: Sendable {
             let room = try view.room(roomID)
             if try room?.isEncrypted() == true {
                 return "The room \(roomID) is end-to-end encrypted, so the webhook cannot use it."
+            }
+            if try room?.replacement() != nil {
+                return
+                    "The room \(roomID) was replaced. Run `warbler webhook update` with the new room."
             }
             let membership = try room?.membership(of: userID)
             guard membership == .join || membership == .invite else {

@@ -228,6 +228,11 @@ package struct CommandCatalogue: Sendable {
         "webhook.add", .manageIntegrations, .atomicWrite(Text("Add webhook")),
         effect: .nonDestructive, about: [.argument("name")],
         audited: ["rooms", "allow_room_mention"])
+    // A member's invitation approves a new webhook. A change redirects messages without one.
+    package let webhookUpdate = AdminCommand<WebhookUpdateRequest, Approvable<WebhookResponse>>(
+        "webhook.update", .manageIntegrations, .atomicWrite(Text("Change webhook")),
+        effect: .disclosesContent { $0.has("rooms") || $0.has("url") }, about: [.argument("name")],
+        audited: ["rooms", "allow_room_mention"], concealed: ["url"])
     package let webhookRotate = AdminCommand<NameRequest, Approvable<WebhookResponse>>(
         "webhook.rotate", .manageIntegrations, .atomicWrite(Text("Rotate webhook secret")),
         effect: .grantsRoomAccess(), about: [.argument("name")])

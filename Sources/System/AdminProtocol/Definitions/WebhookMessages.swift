@@ -14,7 +14,19 @@ package struct WebhookAddRequest: Codable, Sendable {
     }
 }
 
-/// The result of `webhook.add` and `webhook.rotate`, the only results that contain the secret.
+/// The arguments of `webhook.update`. A setting that is omitted stays unchanged.
+package struct WebhookUpdateRequest: Codable, Sendable {
+    package let name: String
+    /// The IDs or aliases of the rooms that replace the current rooms.
+    package var rooms: [String]?
+    /// The new receiver of an outgoing webhook.
+    package var url: String?
+    /// Whether an incoming webhook may mention everyone in its room.
+    package var allowRoomMention: Bool?
+    package init(name: String) { self.name = name }
+}
+
+/// The result of a webhook command. Only `webhook.add` and `webhook.rotate` return the secret.
 package struct WebhookResponse: Codable, Sendable {
     package let name: String
     /// The user ID of the bot.
