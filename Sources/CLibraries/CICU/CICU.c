@@ -2,8 +2,9 @@
 #include "CICU.h"
 
 #include <string.h>
-#include <unicode/uchar.h>
+#include <unicode/ubrk.h>
 #include <unicode/unorm2.h>
+#include <unicode/uset.h>
 #include <unicode/ustring.h>
 #include <unicode/utf16.h>
 #include <unicode/utrans.h>
@@ -60,11 +61,33 @@ int32_t WICU_transliterate(void *transliterator, uint16_t *text, int32_t count, 
     return U_FAILURE(status) ? -1 : count;
 }
 
-bool WICU_is_alphanumeric(uint32_t scalar) {
-    return U_GET_GC_MASK((UChar32)scalar) & (U_GC_L_MASK | U_GC_M_MASK | U_GC_N_MASK);
+int32_t WICU_set_members(const char *pattern, uint32_t *members, int32_t capacity) {
+    UChar units[256];
+    int32_t length = 0, count = 0;
+    UErrorCode status = U_ZERO_ERROR;
+    u_strFromUTF8(units, 256, &length, pattern, -1, &status);
+    if (U_FAILURE(status)) return -1;
+    USet *set = uset_openPattern(units, length, &status);
+    if (U_FAILURE(status)) return -1;
+    UChar32 next, last;
+    for (int32_t range = 0; uset_getItem(set, range, &next, &last, NULL, 0, &status) == 0; range++) {
+        for (; next <= last; next++, count++) {
+            if (count < capacity) members[count] = (uint32_t)next;
+        }
+    }
+    uset_close(set);
+    return count;
 }
 
-bool WICU_is_symbol(uint32_t scalar) { return u_charType((UChar32)scalar) == U_OTHER_SYMBOL; }
+int32_t WICU_word_ends(const uint16_t *text, int32_t count, int32_t *ends) {
+    UErrorCode status = U_ZERO_ERROR;
+    UBreakIterator *words = ubrk_open(UBRK_WORD, "", text, count, &status);
+    if (U_FAILURE(status)) return -1;
+    int32_t found = 0;
+    for (int32_t end; found < count && (end = ubrk_next(words)) != UBRK_DONE;) ends[found++] = end;
+    ubrk_close(words);
+    return found;
+}
 
 uint32_t WICU_version(void) {
     UVersionInfo version;

@@ -8,145 +8,140 @@ package struct MessageQuery: Sendable {
     /// The number of code points at the start of each field that can be highlighted.
     package static let highlightedMax = 4_096
 
-    private let terms: [Term]
+    /// The terms of each spelling of the query. One spelling must match.
+    private let spellings: [[MessageTerm]]
 
-    /// Index tokens in ascending order, all of which are among the tokens of every matching text.
+    /// The index tokens of each spelling, in ascending order. Every matching text has all tokens of
+    /// at least one spelling.
     ///
-    /// A query with terms can have no tokens, for example a single kana.
-    package let tokens: [UInt64]
+    /// A spelling can have no tokens, for example a single kana.
+    package let tokens: [[UInt64]]
 
     /// Parses the first 255 code points of `text`, and keeps the first 16 terms.
     ///
     /// - Parameter languages: The names of the stemmers to apply, from ``Stemming/languages``.
     package init(_ text: String, languages: [String]) {
-        var terms: [Term] = []
-        for (text, isQuoted) in FoldedQuery(text).sections {
-            let parts = isQuoted ? Self.phrase(in: text) : Self.runs(in: text)
-            terms += parts.prefix(FoldedQuery.termLimit - terms.count).map {
-                isQuoted || CharacterClass($0[0]) == .unspaced
-                    ? Term(literal: $0) : Term(word: $0, languages: languages)
+        let query = FoldedQuery(text)
+        let isASCII = query.text.unicodeScalars.allSatisfy(\.isASCII)
+        func stems(of word: [Unicode.Scalar]) -> [Stem] {
+            languages.compactMap {
+                Stem(of: word, language: $0, mainLanguage: languages[0], isASCIIQuery: isASCII)
             }
         }
-        self.terms = terms
-        tokens = Set(terms.flatMap(\.tokens)).sorted()
+        spellings = query.spellings.compactMap { sections in
+            var terms: [MessageTerm] = []
+            for (text, isQuoted) in sections {
+                let parts = isQuoted ? Self.phrase(in: text) : Self.terms(in: text)
+                terms += parts.prefix(FoldedQuery.termLimit - terms.count).map {
+                    isQuoted ? MessageTerm(phrase: $0) : MessageTerm($0, stems: stems)
+                }
+            }
+            return terms.isEmpty ? nil : terms
+        }
+        tokens = spellings.map { Set($0.flatMap(\.tokens)).sorted() }
     }
 
     /// Whether the query has no terms. An empty query matches no text.
-    package var isEmpty: Bool { terms.isEmpty }
+    package var isEmpty: Bool { spellings.isEmpty }
 
-    /// Returns whether `text` matches all terms, in time that is linear in the length of `text`.
-    package func matches(_ text: MessageText) -> Bool {
-        !isEmpty && terms.allSatisfy { $0.patterns.contains { text.bytes.offset(of: $0) != nil } }
-    }
-
-    /// Returns the rank of a matching text, from 1 to 4. Whole words and short texts rank higher.
+    /// Compares `text` with all terms, in time that is linear in the length of `text`.
     ///
-    /// The rank depends on no other message, so it reveals nothing about hidden history.
-    package func score(_ text: MessageText) -> Double {
-        let points = terms.reduce(0) { sum, term in
-            if text.bytes.offset(of: term.exact) != nil { return sum + 3 }
-            return sum + (text.bytes.offset(of: term.patterns[0]) != nil ? 2 : 1)
+    /// - Returns: The rank from 1 to 4, or nil if the text does not match, and the number of words
+    ///   that had to be stemmed. Whole words and short texts rank higher. The rank depends on no
+    ///   other message, so it reveals nothing about hidden history.
+    package func match(_ text: MessageText) -> (score: Double?, stemmedWords: Int) {
+        var stemmedWords = 0
+        let scores = spellings.compactMap { terms -> Double? in
+            var sum = 0
+            for term in terms {
+                var points = 0
+                term.forEachMatch(in: text, stemmedWords: &stemmedWords) {
+                    points = $0.points
+                    return points == 1
+                }
+                guard points > 0 else { return nil }
+                sum += points
+            }
+            return Double(sum) / Double(terms.count) + 1 / Double(1 + text.length)
         }
-        return Double(points) / Double(max(terms.count, 1)) + 1 / Double(1 + text.length)
+        return (scores.max(), stemmedWords)
     }
 
     /// Returns up to 32 distinct words and substrings that match a term, as `fields` spell them.
     ///
     /// Only the start of each field is considered (``highlightedMax``). This function is much slower
-    /// than ``matches(_:)``, because it folds each character separately to know its origin.
+    /// than ``match(_:)``, because it folds each character separately to know its origin.
     package func highlights(in fields: [String]) -> [String] {
         var highlights: [String] = []
         for field in fields {
             let characters = String(field.unicodeScalars.prefix(Self.highlightedMax)).map(
                 String.init
             )
+            let respelled = characters.indices.map { index in
+                Normalization.secondSpelling(
+                    of: characters[index],
+                    after: characters[..<index].last?.unicodeScalars.last,
+                    before: characters[(index + 1)...].first?.unicodeScalars.first
+                ) ?? characters[index]
+            }
             var text = MessageText(fields: [])
             // For each byte of the text, the index of the character from which it comes.
             var origins: [Int] = []
-            for (index, character) in characters.enumerated() {
-                text.append(folding: character)
-                origins += repeatElement(index, count: text.bytes.count - origins.count)
+            for spelling in respelled == characters ? [characters] : [characters, respelled] {
+                for (index, character) in spelling.enumerated() {
+                    text.append(folding: character)
+                    if index == spelling.count - 1 { text.endField() }
+                    origins += repeatElement(index, count: text.bytes.count - origins.count)
+                }
             }
-            text.endWord()
-            var seen = Set<Range<Int>>()
-            for range in terms.flatMap({ $0.ranges(in: text) }) where seen.insert(range).inserted {
-                let source = origins[range.lowerBound]...origins[range.upperBound - 1]
-                let highlight = characters[source].joined()
-                if !highlights.contains(highlight) { highlights.append(highlight) }
-                if highlights.count == 32 { return highlights }
+            var covered = [Bool](repeating: false, count: characters.count)
+            var stemmedWords = 0
+            for term in spellings.joined() where highlights.count < 32 {
+                term.forEachMatch(in: text, stemmedWords: &stemmedWords) { match in
+                    let source =
+                        origins[match.range.lowerBound]...origins[match.range.upperBound - 1]
+                    guard !covered[source].contains(true) else { return true }
+                    for index in source { covered[index] = true }
+                    let highlight = characters[source].joined()
+                    if !highlights.contains(highlight) { highlights.append(highlight) }
+                    return highlights.count < 32
+                }
             }
         }
         return highlights
     }
 
     /// Returns `text` without white space at its ends, unless nothing remains.
-    private static func phrase(in text: Substring.UnicodeScalarView) -> [[Unicode.Scalar]] {
+    private static func phrase(in text: [Unicode.Scalar]) -> [[Unicode.Scalar]] {
         let parts = text.split { CharacterClass($0) == .space }
         return parts.isEmpty ? [] : [Array(parts.joined(separator: [" "]))]
     }
 
-    /// Returns the words and the unspaced runs of `text`.
-    private static func runs(in text: Substring.UnicodeScalarView) -> [[Unicode.Scalar]] {
+    /// Divides `text` at white space and around unspaced runs.
+    private static func terms(in text: [Unicode.Scalar]) -> [[Unicode.Scalar]] {
+        let classes = text.map { CharacterClass($0) } + [.space]
         var runs: [[Unicode.Scalar]] = []
-        var previous = CharacterClass.separator
-        for scalar in text {
-            let current = CharacterClass(scalar)
-            if current == .word || current == .unspaced {
-                if current != previous { runs.append([]) }
-                runs[runs.count - 1].append(scalar)
+        for (index, current) in classes.enumerated() where current != .space {
+            let previous = index == 0 ? .space : classes[index - 1]
+            // A unit belongs to its number, as in 3月4日.
+            let isUnit = previous == .digit && !classes[index + 1].isUnspaced
+            if previous == .space || current.isUnspaced != previous.isUnspaced && !isUnit {
+                runs.append([])
             }
-            previous = current
+            runs[runs.count - 1].append(text[index])
         }
-        return runs
-    }
-}
-
-/// One term of a query, as byte strings to find in ``MessageText/bytes``.
-private struct Term {
-    /// The whole term, with the marks around its words.
-    let exact: [UInt8]
-    /// The alternatives that make a text match. For a word, the first one is the start of a word.
-    let patterns: [[UInt8]]
-    let tokens: Set<UInt64>
-    private let isWord: Bool
-
-    /// Creates a term for a phrase or an unspaced run.
-    init(literal: [Unicode.Scalar]) {
-        let text = MessageText(folded: literal)
-        (exact, patterns, tokens, isWord) = (text.bytes, [text.bytes], text.tokens, false)
+        return runs.compactMap(trimmed)
     }
 
-    init(word: [Unicode.Scalar], languages: [String]) {
-        guard word.count >= 3 else {
-            self.init(literal: word)
-            return
-        }
-        self.init(word: word, root: Stemming.root(of: word, languages: languages))
-    }
-
-    private init(word: [Unicode.Scalar], root: ArraySlice<Unicode.Scalar>) {
-        let text = MessageText(folded: root)
-        let inside = (root.count >= 5 ? root : word[...]).flatMap(\.utf8)
-        exact = MessageText(folded: word).bytes
-        patterns = [Array(text.bytes.dropLast())] + (word.count >= 5 ? [inside] : [])
-        tokens = text.tokens
-        isWord = true
-    }
-
-    /// Returns the byte ranges to highlight. No range starts or ends with a word mark.
-    func ranges(in text: MessageText) -> [Range<Int>] {
-        let (bytes, mark) = (text.bytes, MessageText.wordMark)
-        var ranges: [Range<Int>] = []
-        for pattern in patterns {
-            var end = 0
-            while let offset = bytes.offset(of: pattern, from: end) {
-                var start = pattern.first == mark ? offset + 1 : offset
-                end = offset + pattern.count - (pattern.last == mark ? 1 : 0)
-                while isWord && bytes[start - 1] != mark { start -= 1 }
-                while isWord && bytes[end] != mark { end += 1 }
-                ranges.append(start..<end)
-            }
-        }
-        return ranges
+    /// Removes the punctuation of a sentence from the ends of a term, but not that of `--force`,
+    /// `.NET` or `C++`. Returns nil if the term has only punctuation.
+    private static func trimmed(_ run: [Unicode.Scalar]) -> [Unicode.Scalar]? {
+        guard let first = run.firstIndex(where: { CharacterClass($0) != .separator }),
+            let last = run.lastIndex(where: { CharacterClass($0) != .separator })
+        else { return nil }
+        let leading = run[..<first].reversed().prefix { ".-/_#$".unicodeScalars.contains($0) }
+        let trailing = run[(last + 1)...].prefix { "+#%_".unicodeScalars.contains($0) }
+        let start = leading.starts(with: [".", "."]) ? first : first - leading.count
+        return Array(run[start...(last + trailing.count)])
     }
 }

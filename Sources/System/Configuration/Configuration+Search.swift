@@ -22,8 +22,9 @@ extension ConfigurationSchema {
                 path: "search.languages",
                 documentation: """
                     The languages in which a search also finds other forms of a word, such as
-                    "houses" for "housing". Write the English names in lower case. Messages in all
-                    other languages are searched too. A change does not require a new index.
+                    "houses" for "housing". Write the English names in lower case. Name the main
+                    language first. Messages in all other languages are searched too. A change does
+                    not require a new index.
                     """
             ) { root, raw throws(SettingProblem) in
                 let languages = try scalars(raw)

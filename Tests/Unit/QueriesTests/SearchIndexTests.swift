@@ -362,6 +362,53 @@ final class SearchIndexTests {
         #expect(try contents(of: store) == rebuiltContents())
     }
 
+    @Test(
+        "Results are correct at each step of the rebuild after the rules or ICU have changed",
+        arguments: [UInt64(1) << 32, 1 << 24]
+    )
+    func otherTokenizer(versionDifference: UInt64) async throws {
+        let rooms = [room, "!second:t"]
+        world.room(rooms[1], by: alice)
+        var expected = Set(rooms.map { world.send($0, alice, "Müller") })
+        try settle()
+        func changeRows(
+            _ change: (_ isProgress: Bool, _ value: inout [UInt8]) throws -> Void
+        ) throws {
+            var batch = WriteBatch()
+            for row in try store.rows(in: .default) {
+                var value = row.value
+                try change(row.key[0] == 1, &value)
+                batch.put(row.key, value, in: .default)
+            }
+            try store.write(batch, sync: false)
+            writer.use(try SearchIndex(store))
+        }
+        // Filters from other rules lack the query's tokens, so using them loses messages.
+        try changeRows { isProgress, value in
+            if !isProgress { for index in (5 + Int(value[4]))..<value.count { value[index] = 0 } }
+        }
+        try #require(try await search("Mueller").hits.isEmpty)
+        try changeRows { isProgress, value in
+            guard isProgress else { return }
+            var (old, new) = (ByteReader(value), ByteWriter())
+            new.u8(try old.u8())
+            new.varint(try old.varint() - versionDifference)
+            value = new.bytes + old.rest()
+        }
+        for _ in 0..<4 {
+            #expect(try await Set(search("Mueller").hits) == expected)
+            var turns = 0
+            _ = try writer.work(now: now) {
+                turns += 1
+                return turns > 1
+            }
+            expected.insert(world.send(room, alice, "Mueller"))
+        }
+        try settle()
+        #expect(try await Set(search("Müller").hits) == expected)
+        #expect(try contents(of: store) == rebuiltContents())
+    }
+
     @Test("A block that cannot be decoded loses no hit, and the writer reports it")
     func corruptBlock() async throws {
         let event = world.send(room, alice, "needle")

@@ -6,6 +6,10 @@ private func query(_ text: String) -> MessageQuery {
     MessageQuery(text, languages: ["english", "german", "french", "russian"])
 }
 
+extension MessageQuery {
+    fileprivate func matches(_ text: MessageText) -> Bool { match(text).score != nil }
+}
+
 private func finds(_ term: String, in fields: String...) -> Bool {
     query(term).matches(MessageText(fields: fields))
 }
@@ -19,7 +23,7 @@ private func finds(_ term: String, in fields: String...) -> Bool {
             ("错误", "資料庫錯誤", ["錯誤"]),
             ("鈴虫", "バッタと鈴虫", ["鈴虫"]),
             ("번역", "번역을 부탁해", ["번역"]),
-            ("gen-itgc", "重跑gen-itgc后", ["gen", "itgc"]),
+            ("gen-itgc", "重跑gen-itgc后", ["gen-itgc"]),
             ("to be", "to be or not to be", ["to", "be"]),
             ("cafe", "Treffen im Café um drei", ["Café"]),
             ("deplo", "the deployment is running", ["deployment"]),
@@ -38,12 +42,13 @@ private func finds(_ term: String, in fields: String...) -> Bool {
             ("\"跑gen\"", "重跑gen-itgc", ["跑gen"]),
             ("\"be to", "to be", ["be", "to"]),
             ("id", "room_id", ["id"]),
+            ("email mueller", "E-Mail an Müller", ["E-Mail", "Müller"]),
         ]
     )
     func examples(term: String, message: String, highlights: [String]) {
         let (query, text) = (query(term), MessageText(fields: [message]))
         #expect(query.matches(text))
-        #expect(!query.tokens.isEmpty && text.tokens.isSuperset(of: query.tokens))
+        #expect(!query.tokens.contains([]) && text.tokens.isSuperset(of: query.tokens[0]))
         #expect(query.highlights(in: [message]) == highlights)
     }
 
@@ -70,7 +75,7 @@ private func finds(_ term: String, in fields: String...) -> Bool {
 
     @Test("A term that is too short for a token still matches", arguments: ["と", "역", "\"->\""])
     func withoutTokens(term: String) {
-        #expect(query(term).tokens.isEmpty)
+        #expect(query(term).tokens == [[]])
         #expect(finds(term, in: "バッタと 번역 a->b"))
     }
 
@@ -94,23 +99,37 @@ private func finds(_ term: String, in fields: String...) -> Bool {
         let text = MessageText(fields: ["книги"])
         #expect(MessageQuery("книга", languages: ["russian"]).matches(text))
         #expect(!MessageQuery("книга", languages: ["english", "klingon"]).matches(text))
+        let child = MessageText(fields: ["Kind"])
+        #expect(MessageQuery("Kinder", languages: ["german", "english"]).matches(child))
+        #expect(!MessageQuery("Kinder", languages: ["english", "german"]).matches(child))
         #expect(Stemming.languages.contains("russian") && !Stemming.languages.contains("klingon"))
     }
 
     @Test("A whole word ranks above a prefix and an infix, and a short text above a long one")
     func score() {
         let scores = ["Datei", "die  Datei", "Dateiname", "Logdatei"].map {
-            query("datei").score(MessageText(fields: [$0]))
+            query("datei").match(MessageText(fields: [$0])).score
         }
-        let expected: [Double] = [3 + 1.0 / 6, 3.1, 2.1, 1 + 1.0 / 9]
+        let expected: [Double?] = [3 + 1.0 / 6, 3.1, 2.1, 1 + 1.0 / 9]
         #expect(scores == expected)
     }
 
     @Test("A message is searched in full, and gives at most 32 highlights")
     func longMessage() {
-        let message = (0..<6_000).map { "word\($0)" }.joined(separator: " ")
+        let words = (1...40).map { "word" + String(repeating: "x", count: $0) }
+        let message = (words + (0..<6_000).map { "word\($0)" }).joined(separator: " ")
         #expect(finds("word5999", in: message))
-        #expect(query("word").highlights(in: [message]) == (0..<32).map { "word\($0)" })
+        #expect(query("wor").highlights(in: [message]) == Array(words.prefix(32)))
+    }
+
+    @Test("The stemming of a long message is limited and reported, and hides no exact match")
+    func stemmingCost() {
+        let message = String(repeating: "data ", count: 10_000)
+        let match = MessageQuery("date", languages: ["english"]).match(
+            MessageText(fields: [message])
+        )
+        #expect(match.score == nil && match.stemmedWords == 256)
+        #expect(finds("date", in: message + "dates"))
     }
 
     @Test("A repetitive phrase does not match a text in which only its word boundaries differ")
@@ -123,12 +142,13 @@ private func finds(_ term: String, in fields: String...) -> Bool {
 
     @Test("The tokens are fixed for a tokenizer version")
     func goldenTokens() {
-        #expect(MessageText.tokenizerVersion >> 32 == 1)
+        #expect(MessageText.tokenizerVersion >> 32 == 2)
         #expect(MessageText.tokenizerVersion >> 24 & 0xFF >= 60)
-        let expected = ["a", "to", "caf", "afe", "错", "误", "错误", "误か", "🎉"].map {
+        let expected = ["a", "to", "caf", "afe", "toc", "oca", "42", "错", "误", "错误", "误か", "🎉"].map
+        {
             $0.unicodeScalars.reduce(UInt64(0)) { $0 << 21 | UInt64($1.value) }
         }
-        #expect(MessageText(fields: ["A to-Café錯誤カ", "🎉"]).tokens == Set(expected))
+        #expect(MessageText(fields: ["A to-Café錯誤カ", "🎉a42"]).tokens == Set(expected))
     }
 
     @Test("Every token of a query is a token of each text that it matches", arguments: 1...4)
@@ -138,6 +158,7 @@ private func finds(_ term: String, in fields: String...) -> Bool {
             "a", "b", "ing", "es", "Run", "häus", "er", "книг", "а", "ß", "1", "ﬁ", "㎏", "½", "𐐀",
             " ", " ", "\t", "\n", "-", "\"", "\0", "\u{301}", "\u{200D}", "\u{3099}", "\u{FDFA}",
             "錯", "误", "𠀀", "カ", "ﾊﾞ", "번", "ㄱ", "ㅏ", "ก", "\u{E49}", "。", "🎉", "\u{FFFD}",
+            "ال", "حق", "ה", "בן", "ü", "ue", ".", "+", "٢", "abc123",
         ]
         var (matches, highlighted) = (0, 0)
         for _ in 0..<1_500 {
@@ -149,7 +170,7 @@ private func finds(_ term: String, in fields: String...) -> Bool {
             guard query.matches(text) else { continue }
             matches += 1
             highlighted += query.highlights(in: [parts.joined()]).isEmpty ? 0 : 1
-            #expect(text.tokens.isSuperset(of: query.tokens), "\(term) in \(parts)")
+            #expect(query.tokens.contains { text.tokens.isSuperset(of: $0) }, "\(term) in \(parts)")
         }
         #expect(matches > 300)
         #expect(highlighted > 300)

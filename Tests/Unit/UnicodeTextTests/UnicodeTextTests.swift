@@ -7,6 +7,7 @@ import UnicodeText
         arguments: [
             ("tre\u{300}s Pa\u{308}ss", "tr\u{E8}s P\u{E4}ss"), ("ＡＢ１２", "AB12"), ("ﬁ", "fi"),
             ("\u{1112}\u{1161}\u{11AB}", "\u{D55C}"), ("a\u{A0}b\0c", "a b\0c"), ("", ""),
+            ("أَیة٢ךü-ё", "أَیة٢ךü-ё"),
         ]
     )
     func nfkc(text: String, expected: String) {

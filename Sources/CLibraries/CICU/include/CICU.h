@@ -20,11 +20,13 @@ void WICU_close_transliterator(void *transliterator);
 /// Transliterates `text` in place. Returns the new length, or -1 if it exceeds `capacity`.
 int32_t WICU_transliterate(void *transliterator, uint16_t *text, int32_t count, int32_t capacity);
 
-/// Returns whether a code point is a letter, a mark or a number.
-bool WICU_is_alphanumeric(uint32_t scalar);
+/// Writes up to `capacity` code points of a UnicodeSet pattern, in ascending order. Returns the size
+/// of the set, or -1 if the pattern is invalid.
+int32_t WICU_set_members(const char *pattern, uint32_t *members, int32_t capacity);
 
-/// Returns whether a code point has the general category So, which includes emoji.
-bool WICU_is_symbol(uint32_t scalar);
+/// Writes the offset after each word and each separator (UAX #29, with dictionaries) to `ends`,
+/// which must have room for `count` offsets. Returns their number, or -1 if ICU fails.
+int32_t WICU_word_ends(const uint16_t *text, int32_t count, int32_t *ends);
 
 /// Returns the version of the loaded library, with one byte for each of its four parts.
 uint32_t WICU_version(void);

@@ -10,6 +10,8 @@ import UnicodeText
 struct SearchWork {
     /// The text that counts as one more event.
     static let eventBytes = 256
+    /// The cost of stemming a word, in equivalent bytes of text.
+    static let stemmedWordBytes = 32
     /// The cost of testing the filter of one block.
     static let blockCost = 4
     /// The additional cost of a block that contains a hit, for reading its other events.
@@ -87,7 +89,7 @@ final class RoomSearch {
         self.ignored = ignored
         edits = try view.aggregation(access, requester)
         reached = start
-        blockBatch = query.tokens.isEmpty ? 0 : 4
+        blockBatch = query.tokens.contains([]) ? 0 : 4
     }
 
     /// The point below which all remaining hits lie. It derives from visible events only.
@@ -216,9 +218,9 @@ final class RoomSearch {
             let text = MessageText(fields: fields.all)
             // Folding can turn one character into 18.
             bytes = max(bytes, text.length)
-            if query.matches(text) {
-                pending = SearchRank(score: query.score(text), point: reached)
-            }
+            let match = query.match(text)
+            bytes += match.stemmedWords * SearchWork.stemmedWordBytes
+            if let score = match.score { pending = SearchRank(score: score, point: reached) }
         }
         return 1 + bytes / SearchWork.eventBytes
     }

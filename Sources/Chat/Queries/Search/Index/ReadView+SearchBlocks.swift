@@ -39,20 +39,22 @@ extension ReadView {
     /// omitted, because the work that they cause would reveal which words the text contained.
     func searchBlocks(
         of rows: RoomRows,
-        tokens: [UInt64],
+        tokens: [[UInt64]],
         before: StreamPosition,
         _ body: (SearchCandidates) throws -> Bool
     ) throws {
         guard let index = service.searchIndex.withLock({ $0 }) else { return }
         let stored = index.snapshot()
         let keys = SearchIndexKeys(rows.roomID, in: rows.reader.partition)
-        let tested = Array(tokens.prefix(Self.testedTokensMax))
-        var known: [ContentKeyID: [UInt64]?] = [:]
-        func hashes(under id: ContentKeyID) -> [UInt64]? {
+        let tested = tokens.map { Array($0.prefix(Self.testedTokensMax)) }
+        var known: [ContentKeyID: [[UInt64]]?] = [:]
+        func hashes(under id: ContentKeyID) -> [[UInt64]]? {
             if let hashes = known[id] { return hashes }
-            var hashes: [UInt64]?
+            var hashes: [[UInt64]]?
             // A key that has not reached this node excludes no user.
-            do { hashes = try decryptor.searchKey(id)?.hashes(of: tested) } catch { hashes = [] }
+            do { hashes = try decryptor.searchKey(id).map { tested.map($0.hashes) } } catch {
+                hashes = [[]]
+            }
             known[id] = .some(hashes)
             return hashes
         }

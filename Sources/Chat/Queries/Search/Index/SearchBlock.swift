@@ -37,12 +37,12 @@ struct SearchBlock {
         filter = UnsafeRawBufferPointer(rebasing: value[split...])
     }
 
-    /// Returns the senders for whom the filter contains all tokens of a query.
+    /// Returns the senders for whom the filter contains all tokens of a spelling of a query.
     ///
     /// - Parameter hashes: Returns the query's tokens, hashed under the given keys, or nil if these
     ///   keys no longer exist.
     func candidates(
-        _ hashes: (ContentKeyID) -> [UInt64]?
+        _ hashes: (ContentKeyID) -> [[UInt64]]?
     ) throws(DecodeError) -> SearchCandidates {
         var senders: Set<UserID> = []
         var reader = ByteReader(entries)
@@ -53,7 +53,7 @@ struct SearchBlock {
                 user: KeyID(try reader.varint()),
                 epoch: UInt32(truncatingIfNeeded: try reader.varint())
             )
-            if keys == .none || hashes(keys)?.allSatisfy(contains) == true {
+            if keys == .none || hashes(keys)?.contains(where: { $0.allSatisfy(contains) }) == true {
                 senders.insert(UserID(trusted: String(decoding: sender, as: UTF8.self)))
             }
         }
