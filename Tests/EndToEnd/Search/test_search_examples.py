@@ -5,7 +5,9 @@ import json
 import pytest
 
 from harness import element_web, search
+from harness.cluster import Cluster
 from harness.matrix import Client
+from harness.wire import Transport
 
 #: Query → the only message that it finds.
 EXAMPLES = {
@@ -22,6 +24,12 @@ EXAMPLES = {
     "datei": "Konfigurationsdatei fehlt",
     "книга": "купил новые книги",
     "warbler": "see https://git.example.org/team/warbler/issues/42",
+    "commit": "two commits",
+    "command": "a command with a comma",
+    "10.0.1.2": "ping 10.0.1.2",
+    "10.2.0.1": "ping 10.2.0.1",
+    "Müller": "Frau Mueller",
+    "عقد": "العَقد",
 }
 
 
@@ -49,3 +57,31 @@ def test_each_example_query_finds_its_message_by_http_and_with_the_element_web_s
         assert found[term]["results"] == [{"event_id": event_id, "timeline": timeline[position - 1 : position + 2]}]
         # Element Web marks the highlights by looking for them in the message.
         assert found[term]["highlights"] and all(text in EXAMPLES[term] for text in found[term]["highlights"]), term
+
+
+def test_polls_and_other_spellings_are_found_on_three_nodes_with_tls_and_default_limits(context):
+    context.transport = Transport.TLS
+    nodes = Cluster(context, 3, dict.fromkeys(("limits", "rate_limits"))).running()
+    anna = Client.register(nodes[0].port, "anna")
+    anna.put(f"/_matrix/client/v3/profile/{anna.user}/displayname", {"displayname": "أحمد Müller"})
+    room = anna.create_room()
+    start, text = "org.matrix.msc3381.poll.start", "org.matrix.msc1767.text"
+
+    def send(event_type, transaction, content):
+        return anna.put(anna.room_path(room, f"send/{event_type}/{transaction}"), content)["event_id"]
+
+    def poll(answer):
+        return {start: {"question": {text: "Lunch?"}, "answers": [{"id": "a", text: answer}]}, text: f"Lunch?\n1. {answer}"}
+
+    edited = send(start, 1, poll("Pizza"))
+    send(start, 2, {"m.new_content": poll("Döner"), "m.relates_to": {"rel_type": "m.replace", "event_id": edited}})
+    question, answer = ({"m.text": [{"body": body}]} for body in ("Lunch?", "Pizza"))
+    stable = send("m.poll.start", 3, {"m.poll": {"question": question, "answers": [{"m.id": "a", **answer}]}})
+    for node in nodes:
+        client = anna.clone(node.port)
+        assert search.event_ids(client, "pizza") == [stable]
+        search.await_index(node)
+        assert search.event_ids(client, "lunch", order_by="recent") == [stable, edited]
+        assert search.event_ids(client, "doener") == [edited]
+        users = client.post("/_matrix/client/v3/user_directory/search", {"search_term": "mueller احمد"})["results"]
+        assert [user["user_id"] for user in users] == [anna.user]
