@@ -1,12 +1,14 @@
 """Application services with unmodified programs: heisenbridge with ngIRCd, and mautrix-python."""
 
 import asyncio
+import contextlib
 import json
 from urllib.parse import quote
 
 import pytest
+import yaml
 
-from harness.appservices import add_file, add_service, registration
+from harness.appservices import add_file, generate_mautrix_registration, update_file
 from harness.cluster import Cluster
 from harness.eventually import eventually, eventually_async
 from harness.haproxy import Balancer
@@ -14,6 +16,7 @@ from harness.irc import Heisenbridge, IRCUser, start_irc_server
 from harness.lazy import LazyModule
 from harness.matrix import Client, Refused
 from harness.node import SERVER_NAME, free_port
+from harness.wire import Transport
 
 appservice = LazyModule("mautrix.appservice")
 types = LazyModule("mautrix.types")
@@ -97,35 +100,55 @@ def test_heisenbridge_carries_a_conversation_between_irc_and_three_nodes(context
 
 
 @pytest.mark.ci
-def test_mautrix_service_passes_ping_queries_timestamps_and_ephemeral_events(context):
+def test_mautrix_service_exchanges_events_and_keeps_its_users_after_a_move_to_another_port(context):
     asyncio.run(_check_mautrix(context, [context.node().start()] * 3))
 
 
 def test_mautrix_service_works_when_it_and_its_user_use_different_nodes(context):
-    asyncio.run(_check_mautrix(context, list(Cluster(context, 3, {"partitions": {"count": 4}}).nodes.values())))
+    context.transport = Transport.TLS
+    settings = {"partitions": {"count": 4}, "rate_limits": None, "limits": None, "detection": None}
+    asyncio.run(_check_mautrix(context, list(Cluster(context, 3, settings).nodes.values())))
 
 
-async def _check_mautrix(context, nodes):
-    port = free_port()
-    service = registration("bridge", f"http://127.0.0.1:{port}", receive_ephemeral=True)
-    add_service(context, nodes[0], service)
+@contextlib.asynccontextmanager
+async def _running_mautrix(context, node, path, port):
+    service = yaml.safe_load(path.read_text())
     bridge = appservice.AppService(
-        server=nodes[1].url, domain=SERVER_NAME, as_token=service["as_token"], hs_token=service["hs_token"],
-        bot_localpart="bridge", id="bridge", ephemeral_events=True,
+        server=node.url, domain=SERVER_NAME, as_token=service["as_token"], hs_token=service["hs_token"],
+        bot_localpart="bridgebot", id=service["id"], ephemeral_events=True,
         state_store=state_store.FileASStateStore(path=str(context.scratch / "state.json"), binary=False),
     )  # fmt: skip
     await bridge.start("127.0.0.1", port)
     try:
-        await _exercise(bridge, nodes)
+        yield bridge
     finally:
         await bridge.stop()
+
+
+async def _check_mautrix(context, nodes):
+    path = generate_mautrix_registration(context, port := free_port())
+    add_file(nodes[0], path)
+    async with _running_mautrix(context, nodes[1], path, port) as bridge:
+        alice, ghost, room = await _exercise(bridge, nodes)
+
+    missed, received = alice.send(room, "2", "during the move"), asyncio.Queue()
+    path = generate_mautrix_registration(context, port := free_port())
+    async with _running_mautrix(context, nodes[1], path, port) as bridge:
+        bridge.matrix_event_handler(received.put)
+        updated = await asyncio.to_thread(update_file, nodes[0], "bridge", path)
+        assert json.loads(updated.stdout)["changes"] == ["sender_localpart", "url", "tokens"]
+        async with asyncio.timeout(20):
+            while (await received.get()).serialize().get("event_id") != missed:
+                pass
+        reply = await bridge.intent.user(ghost).send_text(room, "after the move")
+        assert alice.get(alice.room_path(room, f"event/{quote(reply)}"))["sender"] == ghost
 
 
 async def _exercise(bridge, nodes):
     # The service must keep responding while a request waits for it, so blocking calls run on other threads.
     call = asyncio.to_thread
     received, queries = [], []
-    ghost = bridge.intent.user(f"@bridge_carol:{SERVER_NAME}")
+    ghost = bridge.intent.user(f"@bridge_U01Carol:{SERVER_NAME}")
 
     async def record(event):
         received.append(event.serialize())
@@ -171,3 +194,4 @@ async def _exercise(bridge, nodes):
     await call(alice.post, alice.room_path(room, f"receipt/m.read/{quote(old)}"), {})
     await arrival("m.receipt", lambda event: alice.user in event["content"].get(old, {}).get("m.read", {}))
     assert "m.read.private" not in str(received)
+    return alice, ghost.mxid, room

@@ -6,7 +6,11 @@ from urllib.parse import quote
 
 import yaml
 
+from .lazy import LazyModule
 from .matrix import Client
+from .node import SERVER_NAME
+
+mautrix_config = LazyModule("mautrix.bridge.config")
 
 
 def registration(name, url=None, users=None, aliases=None, **fields):
@@ -18,6 +22,29 @@ def registration(name, url=None, users=None, aliases=None, **fields):
     }
     tokens = {"as_token": secrets.token_hex(32), "hs_token": secrets.token_hex(32)}
     return {"id": name, "url": url, "sender_localpart": name, "namespaces": namespaces, **tokens, **fields}
+
+
+def generate_mautrix_registration(context, port):
+    """Runs the generator of mautrix-python for a bridge with the bot `bridgebot` and the prefix `bridge_`, and returns
+    the path of the file. Each run chooses new tokens and a new sender."""
+    source, path = context.scratch / "mautrix.yaml", context.scratch / "mautrix-registration.yaml"
+    settings = {
+        "homeserver": {"domain": SERVER_NAME},
+        "appservice": {"id": "bridge", "address": f"http://127.0.0.1:{port}", "bot_username": "bridgebot", "ephemeral_events": True},
+        "bridge": {"username_template": "bridge_{userid}", "alias_template": "bridge_{groupname}"},
+    }
+    source.write_text(yaml.safe_dump(settings))
+    config = mautrix_config.BaseBridgeConfig(str(source), str(path), str(source))
+    config.load()
+    config.generate_registration()
+    config.save()
+    return path
+
+
+def update_file(node, name, path, **options):
+    """Runs `warbler appservice update` without a confirmation, and returns the finished process."""
+    path.chmod(0o600)
+    return node.cli("appservice", "update", name, str(path), "--yes", "--json", **options)
 
 
 def add_file(node, path, **options):
