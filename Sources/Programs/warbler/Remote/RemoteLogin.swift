@@ -4,6 +4,7 @@ import Egress
 import Glibc
 import MatrixModel
 import Platform
+import Primitives
 
 /// The saved login of this Unix user at one remote server, which lasts until `warbler logout`.
 ///
