@@ -1,15 +1,15 @@
 """What `warbler config check` or an add command accepts also works."""
 
 from harness.agents import ENDPOINT, PASSWORD
-from harness.appservices import add_service, registration
+from harness.appservices import add_file, add_service, registration, write_registration
 from harness.browser import Browser
-from harness.sites import Certificate
 from harness.cluster import Cluster
 from harness.defaults import FEW
 from harness.eventually import eventually
 from harness.internet import Internet, page
 from harness.matrix import Client
 from harness.oauth import App
+from harness.sites import Certificate
 
 
 def test_container_names_and_a_default_port_work_on_three_nodes(context):
@@ -35,6 +35,15 @@ def test_container_names_and_a_default_port_work_on_three_nodes(context):
     assert "code=" in Browser(ports).log_in(app.address().replace(":443", ""), anna.user, PASSWORD)
     for port in ("", ":443"):
         assert Browser(ports).open(app.address(scope="chat:read", resource=base + port + ENDPOINT)).status == 200
+
+
+def test_add_commands_refuse_a_url_that_the_server_cannot_call(context):
+    node = context.node(settings={"outbound": {"allowed_hosts": ["a"]}}).start()
+    for url, named in {"http://b": "outbound.allowed_hosts", "http://a:70000": "URL", "http://a?x": "URL"}.items():
+        service = add_file(node, write_registration(context, registration("irc", url)), check=False)
+        assistant = node.cli("assistant", "add", "helper", "--url", url, "--model", "small", check=False)
+        for result in (service, assistant):
+            assert result.returncode == 1 and named in result.stdout + result.stderr
 
 
 def test_config_check_refuses_a_key_of_another_certificate(context):

@@ -1,6 +1,5 @@
 import AuditLog
 import Commands
-import Egress
 package import GatewayCore
 import Homeserver
 package import MatrixModel
@@ -77,7 +76,7 @@ package struct WebhookAdministration: Sendable {
         to address: String,
         owner: ByteString
     ) async throws -> Outcome {
-        let url = try receiver(address)
+        let url = try gateway.settings.receiver(address)
         let rooms = try await resolve(roomReferences, for: .outgoingWebhook)
         let secrets = SigningSecrets(key: gateway.node.random(Self.keyBytes))
         let settings = OutgoingWebhookSettings(url: url, rooms: rooms, secrets: secrets)
@@ -142,7 +141,7 @@ package struct WebhookAdministration: Sendable {
             )
         }
         let old = try OutgoingWebhookSettings(webhook.settings)
-        let url = try change.address.map(receiver) ?? old.url
+        let url = try change.address.map(gateway.settings.receiver) ?? old.url
         let new = OutgoingWebhookSettings(url: url, rooms: rooms ?? old.rooms, secrets: old.secrets)
         return Plan(oldRooms: old.rooms, rooms: new.rooms, url: url, settings: new.json)
     }
@@ -175,20 +174,6 @@ package struct WebhookAdministration: Sendable {
             throw MatrixError.invalidParam("The integration \(name) is not a webhook.")
         }
         return webhook
-    }
-
-    private func receiver(_ address: String) throws -> NetworkURL {
-        guard let url = NetworkURL(address) else {
-            throw MatrixError.invalidParam(
-                "The URL is invalid. Use the form https://HOST[:PORT]/PATH, without a user name."
-            )
-        }
-        guard gateway.settings.outbound.allows(url.host) else {
-            throw MatrixError.invalidParam(
-                "The host \(url.host) is not allowed. Add it to `outbound.allowed_hosts` on all nodes."
-            )
-        }
-        return url
     }
 
     /// Adds the receiver to the command's audit event, without the path, which may be a secret.

@@ -105,6 +105,7 @@ extension AdminCommands {
                         + "or run `warbler appservice update`."
                 )
             }
+            if let url = registration.url { try gateway.settings.receiver(url) }
             let sender = try gateway.bridgedUserID(registration.senderLocalpart)
             let adopts = try await checkNames(of: registration, sender, replacing: service, others)
             var (broad, reach) = (registration.isBroad, registration.reach)

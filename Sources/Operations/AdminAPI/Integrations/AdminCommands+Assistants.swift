@@ -16,6 +16,7 @@ extension AdminCommands {
         }
         let settings = AssistantSettings(url: url, model: model).changed(by: request)
         return try waiting { [gateway] in
+            try gateway.settings.receiver(url)
             let integration = try await BotAccounts(gateway).addIntegration(
                 .assistant,
                 id: BotAccounts(gateway).newIntegrationID(),
