@@ -89,7 +89,7 @@ final class RoomSearch {
         self.ignored = ignored
         edits = try view.aggregation(access, requester)
         reached = start
-        blockBatch = query.tokens.contains([]) ? 0 : 4
+        blockBatch = query.tokens.contains([]) ? 0 : 2
     }
 
     /// The point below which all remaining hits lie. It derives from visible events only.
@@ -135,7 +135,7 @@ final class RoomSearch {
                 return found.count < blockBatch
             }
             blocks = found[...]
-            blockBatch = found.count < blockBatch ? 0 : 128
+            blockBatch = found.count < blockBatch ? 0 : min(8 * blockBatch, 128)
         }
         guard let block = blocks.first else { return nil }
         return access.permitsAll(from: block.range.lowerBound, to: .end) ? block : nil
