@@ -424,3 +424,19 @@ def test_remote_caller_needs_approval_for_exactly_the_new_receiver(context):
     anna.send(room, "2", "after")
     new.wait_until(lambda _: "after" in new.bodies())
     _assert_not_recorded(node, SECRET_PATH)
+
+
+def test_update_to_a_replacement_without_the_bot_asks_for_an_invitation(context):
+    node, anna, room = _start(context)
+    hook = add_incoming(node, "alerts", anna, room)
+    anna.post(anna.room_path(room, "kick"), {"user_id": hook["account"]})
+    room = _upgrade(anna, room)
+    assert _update(node, "alerts", "--room", room)["needs_invitation_to"] == [room]
+
+
+def test_long_run_of_combining_marks_outside_a_string_is_refused_quickly(context):
+    node, anna, room = _start(context)
+    body = "{text: a" + "\u0301" * 65_000 + "\u0316" * 65_000 + "}"
+    hook, start = add_incoming(node, "alerts", anna, room), time.monotonic()
+    assert post(node, hook, body.encode()).status == 400
+    assert time.monotonic() - start < 10

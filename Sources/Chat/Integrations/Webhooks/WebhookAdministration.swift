@@ -116,7 +116,8 @@ package struct WebhookAdministration: Sendable {
             // A bot that cannot leave, such as a suspended one, still no longer uses the room.
             try? await Bots(gateway).leave(room, as: webhook)
         }
-        return await join(plan.rooms.filter { !old.contains($0) }, as: webhook, returning: nil)
+        let added = plan.rooms.filter { !plan.oldRooms.contains($0) }
+        return await join(added, as: webhook, returning: nil)
     }
 
     private func plan(_ change: Change, of webhook: Integration) async throws -> Plan {

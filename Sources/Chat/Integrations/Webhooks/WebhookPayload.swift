@@ -16,7 +16,10 @@ package struct WebhookPayload {
         limits.rejectsDuplicateKeys = false
         return limits
     }()
-    private static let pythonWords = ["True": "true", "False": "false", "None": "null"]
+    /// The keys are compared as bytes, because `CombiningMarks` has not checked the body yet.
+    private static let pythonWords: [ByteString: String] = [
+        "True": "true", "False": "false", "None": "null",
+    ]
 
     private var rest: ArraySlice<UInt8>
     private var json: [UInt8] = []
@@ -86,7 +89,8 @@ package struct WebhookPayload {
             case _ where word.isEmpty: json.append(byte)
             default:
                 let word = String(decoding: word, as: UTF8.self)
-                json += (nextToken == ":" ? "\"\(word)\"" : Self.pythonWords[word] ?? word).utf8
+                let value = Self.pythonWords[ByteString(word)] ?? word
+                json += (nextToken == ":" ? "\"\(word)\"" : value).utf8
             }
         }
     }
