@@ -108,3 +108,21 @@ def test_mistake_can_be_undone_but_names_of_others_cannot_be_taken(context):
     assert refusal(ghost.send, room, "1", "outside").status == 403
     assert "takes over" in _update(context, node, irc).stdout
     ghost.send(room, "2", "inside")
+
+
+def test_lock_of_a_later_sender_disables_the_service(context):
+    node, irc = context.node(settings=FEW).start(), registration("irc")
+    add_service(context, node, irc)
+    ghost = as_user(node, irc).register_user("irc_carol")
+    _update(context, node, irc | {"sender_localpart": "Second"})
+    node.cli("user", "lock", "Second")
+    assert refusal(ghost.get, f"{V3}/account/whoami").status == 403
+    assert f"@Second:{SERVER_NAME}" in node.cli("integration", "show", "irc").stdout
+
+
+def test_login_of_a_service_cannot_deactivate_an_ordinary_user(context):
+    node = context.node(settings=FEW | {"permissions": {"close_own_account": "all"}}).start()
+    service = _with_users(registration("irc"), "@.*", False)
+    add_service(context, node, service)
+    puppet = _log_in(node, service, Client.register(node.port, "anna").user)
+    assert refusal(puppet.post, f"{V3}/account/deactivate", {}).status == 403

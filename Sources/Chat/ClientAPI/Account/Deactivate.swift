@@ -20,12 +20,11 @@ extension Endpoint {
         counts: .request,
         options: .whileSuspended,
         work: .account { call in
-            if let service = call.base.appService,
-                !service.owns(call.user) || service.isSender(call.user)
-            {
+            let isOwn = call.base.appService.map { $0.owns(call.user) && !$0.isSender(call.user) }
+            if call.base.isFromAppService, isOwn != true {
                 throw MatrixError.forbidden(
                     "An application service can deactivate only the users of its exclusive "
-                        + "namespaces, other than its sender."
+                        + "namespaces, other than its sender, and only with its as_token."
                 )
             }
             // The user should not enter a password for a request that must fail.

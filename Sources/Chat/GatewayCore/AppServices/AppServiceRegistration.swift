@@ -112,6 +112,11 @@ extension Integration {
         return UserID(trusted: "@\(appService.senderLocalpart):\(row.account.serverName)")
     }
 
+    /// The bot account, followed by the current sender of a service if that is another account.
+    package var accounts: [UserID] {
+        sender == row.account ? [row.account] : [row.account, sender]
+    }
+
     /// Returns whether a local user is the first or the current sender of this service.
     package func isSender(_ user: UserID) -> Bool {
         user == row.account

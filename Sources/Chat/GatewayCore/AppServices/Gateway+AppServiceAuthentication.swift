@@ -61,9 +61,8 @@ extension Gateway {
         guard service.isActive else {
             throw MatrixError.forbidden("An administrator has paused this application service.")
         }
-        if let sender = try reading.localView().account(service.row.account),
-            sender.isDeactivated || sender.isSuspended || !sender.locks.isEmpty
-        {
+        for sender in try service.accounts.compactMap(reading.localView().account)
+        where sender.isDeactivated || sender.isSuspended || !sender.locks.isEmpty {
             throw MatrixError.forbidden("An administrator has disabled the sender of this service.")
         }
         return service

@@ -196,7 +196,7 @@ package struct BotAccounts: Sendable {
             throw MatrixError.noSuchIntegration
         }
         // The row is deleted after the account, so that an interrupted removal can be repeated.
-        for bot in Set([integration.row.account, integration.sender]) {
+        for bot in integration.accounts {
             // After a restore, a later sender can be missing, or its name can belong to a user.
             if bot != integration.row.account, try await gateway.account(bot)?.isBridged != true {
                 continue

@@ -71,7 +71,7 @@ struct IntegrationHealth: Sendable {
         var response = IntegrationResponse(
             name: row.name,
             kind: row.kind.name,
-            account: row.account.raw,
+            account: integration.sender.raw,
             owner: row.owner.raw,
             createdAt: Int64(row.createdAt.milliseconds),
             state: integration.state,
@@ -92,8 +92,9 @@ struct IntegrationHealth: Sendable {
                     response.setAsideEvents = status.setAsideEvents.map(\.response)
                 }
             }
-            if let problem = try await problem(ofBot: row.account, in: scope?.rooms ?? []) {
-                response.failure = problem
+            for bot in integration.accounts {
+                let problem = try await problem(ofBot: bot, in: scope?.rooms ?? [])
+                response.failure = problem ?? response.failure
             }
             if scope == nil { response.failure = "The settings of the integration are invalid." }
             if response.failure != nil { response.health = .failing }
@@ -110,7 +111,7 @@ struct IntegrationHealth: Sendable {
         let view = try await reading.latest([ByteString(userID)] + rooms.map { ByteString($0) })
         guard let bot = try view.account(userID), !bot.isDeactivated, !bot.isSuspended,
             bot.locks.subtracting(.integration).isEmpty
-        else { return "The bot account is locked, suspended or deactivated." }
+        else { return "The bot account is locked, suspended or deactivated: \(userID)" }
         for roomID in rooms {
             let room = try view.room(roomID)
             if try room?.isEncrypted() == true {
