@@ -46,16 +46,16 @@ package struct MessageQuery: Sendable {
 
     /// Compares `text` with all terms, in time that is linear in the length of `text`.
     ///
-    /// - Returns: The rank from 1 to 4, or nil if the text does not match, and the number of words
-    ///   that had to be stemmed. Whole words and short texts rank higher. The rank depends on no
+    /// - Returns: The rank from 1 to 4, or nil if the text does not match, and the cost in
+    ///   equivalent bytes of text. Whole words and short texts rank higher. The rank depends on no
     ///   other message, so it reveals nothing about hidden history.
-    package func match(_ text: MessageText) -> (score: Double?, stemmedWords: Int) {
-        var stemmedWords = 0
+    package func match(_ text: MessageText) -> (score: Double?, cost: Int) {
+        var cost = 0
         let scores = spellings.compactMap { terms -> Double? in
             var sum = 0
             for term in terms {
                 var points = 0
-                term.forEachMatch(in: text, stemmedWords: &stemmedWords) {
+                term.forEachMatch(in: text, cost: &cost) {
                     points = $0.points
                     return points == 1
                 }
@@ -64,7 +64,7 @@ package struct MessageQuery: Sendable {
             }
             return Double(sum) / Double(terms.count) + 1 / Double(1 + text.length)
         }
-        return (scores.max(), stemmedWords)
+        return (scores.max(), cost)
     }
 
     /// Returns up to 32 distinct words and substrings that match a term, as `fields` spell them.
@@ -95,9 +95,9 @@ package struct MessageQuery: Sendable {
                 }
             }
             var covered = [Bool](repeating: false, count: characters.count)
-            var stemmedWords = 0
+            var cost = 0
             for term in spellings.joined() where highlights.count < 32 {
-                term.forEachMatch(in: text, stemmedWords: &stemmedWords) { match in
+                term.forEachMatch(in: text, cost: &cost) { match in
                     let source =
                         origins[match.range.lowerBound]...origins[match.range.upperBound - 1]
                     guard !covered[source].contains(true) else { return true }

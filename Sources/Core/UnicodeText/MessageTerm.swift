@@ -23,6 +23,8 @@ struct MessageTerm {
         let rule: Rule
     }
 
+    /// The cost of examining or stemming the word around an occurrence, in bytes of text.
+    private static let candidateCost = 32
     /// The number of words of a text that are compared with one stem.
     private static let stemmedWordsMax = 256
     /// The size of the longest ending that is passed to a stemmer.
@@ -70,8 +72,8 @@ struct MessageTerm {
 
     /// Visits the matches until `body` returns false. Matches with 3 points come first.
     ///
-    /// - Parameter stemmedWords: A counter of the calls of a stemmer.
-    func forEachMatch(in text: MessageText, stemmedWords: inout Int, _ body: (Match) -> Bool) {
+    /// - Parameter cost: A counter of the work, in equivalent bytes of text.
+    func forEachMatch(in text: MessageText, cost: inout Int, _ body: (Match) -> Bool) {
         let (bytes, mark) = (text.bytes, MessageText.wordMark)
         for pattern in patterns {
             var end = 0
@@ -81,17 +83,17 @@ struct MessageTerm {
                 let start = bytes.offset(of: pattern.bytes, from: end)
             {
                 end = start + pattern.bytes.count
+                if pattern.length > 0 || isDottedNumber { cost += Self.candidateCost }
                 guard let points = points(for: pattern, after: bytes[..<start]) else { continue }
                 switch pattern.rule {
                 case .literal, .wordStart: break
                 case .wholeWord: guard bytes[end] == mark else { continue }
                 case .sameStem(let stem):
                     stemsLeft -= 1
-                    stemmedWords += 1
                     guard let last = bytes[end...].prefix(Self.endingBytesMax).firstIndex(of: mark),
                         stem.isStem(of: Array(bytes[start..<last]))
                     else { continue }
-                    isInLanguage = isInLanguage ?? stem.applies(to: text)
+                    isInLanguage = isInLanguage ?? stem.applies(to: text, cost: &cost)
                     guard isInLanguage == true else { continue }
                 }
                 var lower = bytes[start] == mark ? start + 1 : start

@@ -83,10 +83,12 @@ struct Stem {
     }
 
     /// Returns whether `text` may be in the stem's language. Without this test, the French stemmer
-    /// would equate the English words "date" and "data".
-    func applies(to text: MessageText) -> Bool {
+    /// would equate the English words "date" and "data". Adds the bytes searched to `cost`.
+    func applies(to text: MessageText, cost: inout Int) -> Bool {
         func hasCommonWord(of language: String) -> Bool? {
-            Self.commonWords[language]?.contains { text.bytes.offset(of: $0) != nil }
+            guard let words = Self.commonWords[language] else { return nil }
+            cost += text.bytes.count
+            return words.contains { text.bytes.offset(of: $0) != nil }
         }
         return language == mainLanguage || hasCommonWord(of: language) != false
             || isDistinctive && hasCommonWord(of: mainLanguage) != true

@@ -128,8 +128,18 @@ private func finds(_ term: String, in fields: String...) -> Bool {
         let match = MessageQuery("date", languages: ["english"]).match(
             MessageText(fields: [message])
         )
-        #expect(match.score == nil && match.stemmedWords == 256)
+        #expect(match.score == nil && match.cost == 256 * 32)
         #expect(finds("date", in: message + "dates"))
+    }
+
+    @Test(
+        "The cost includes each term's rejected occurrences and tests of the language",
+        arguments: [("ببب", "تبببت ", "بببت"), ("kinder", "x ", "das Kind")]
+    )
+    func repeatedTermCost(term: String, filler: String, end: String) {
+        let text = MessageText(fields: [String(repeating: filler, count: 200) + end])
+        let match = query(String(repeating: term + " ", count: 16)).match(text)
+        #expect(match.score != nil && match.cost > 16 * text.length)
     }
 
     @Test("A repetitive phrase does not match a text in which only its word boundaries differ")

@@ -10,8 +10,6 @@ import UnicodeText
 struct SearchWork {
     /// The text that counts as one more event.
     static let eventBytes = 256
-    /// The cost of stemming a word, in equivalent bytes of text.
-    static let stemmedWordBytes = 32
     /// The cost of testing the filter of one block.
     static let blockCost = 4
     /// The additional cost of a block that contains a hit, for reading its other events.
@@ -219,7 +217,7 @@ final class RoomSearch {
             // Folding can turn one character into 18.
             bytes = max(bytes, text.length)
             let match = query.match(text)
-            bytes += match.stemmedWords * SearchWork.stemmedWordBytes
+            bytes += match.cost
             if let score = match.score { pending = SearchRank(score: score, point: reached) }
         }
         return 1 + bytes / SearchWork.eventBytes
