@@ -85,8 +85,16 @@ def test_backdated_history_is_found_by_date_exported_and_expired(context, transp
     assert "10 messages" in node.cli("retention", "set", "--default", "30m", "--yes").stderr
     eventually(lambda: message_bodies(anna, room) == {"live", "reply"}, "only the backdated messages have expired")
     assert not search.event_ids(anna, "old")
+    last = search.send(ghost, room, "old", IN_2020)
+    eventually(lambda: "old" not in message_bodies(anna, room), "the room's last event has expired")
+    anna.post(anna.room_path(room, f"receipt/m.read/{quote(last)}"), {})
     replies.append(search.send(anna, room, "reply", **thread))
     found = anna.get(f"{V1}/{quote(room)}/relations/{quote(old[0])}/m.thread?dir=f")["chunk"]
     assert [event["event_id"] for event in found] == replies
     (root,) = anna.get(f"{V1}/{quote(room)}/threads")["chunk"]
     assert (root["event_id"], root["content"], root["unsigned"]["m.relations"]["m.thread"]["count"]) == (old[0], {}, 2)
+
+    node.cli("hold", "place", room)
+    node.cli("hold", "export", room, str(context.scratch / "later"))
+    exported = exported_events(context.scratch / "later")[old[0]]
+    assert exported["expired"] and "redacted_by" not in exported

@@ -297,6 +297,20 @@ final class SearchIndexTests {
         }
     }
 
+    @Test("The index stays in use when its last event expires early and another event follows")
+    func lastIndexedEventExpiresEarly() async throws {
+        fill(600)
+        (world.recordsArrivals, world.backdatedTo) = (true, 5)
+        let old = world.send(room, alice, "needle")
+        try settle()
+        try world.expireEarly(old, in: room)
+        let new = world.send(room, alice, "needle")
+        let found = try await search("needle")
+        #expect(found.hits == [new] && found.reads < 400)
+        try settle()
+        #expect(try await search("needle").hits == [new])
+    }
+
     @Test("The index becomes complete when the last message expires before it is indexed")
     func expiredBeforeIndexing() throws {
         try settle()

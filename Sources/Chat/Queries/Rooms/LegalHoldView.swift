@@ -167,7 +167,11 @@ extension ReadView {
                     $0.member("room_id", roomID.raw)
                     $0.member("received_ts", Int64(clamping: event.receivedAt.milliseconds))
                     if event.timestamp < event.receivedAt { $0.member("backdated", true) }
-                    if let redactedBy { $0.member("redacted_by", redactedBy.raw) }
+                    if redactedBy == event.eventID {
+                        $0.member("expired", true)
+                    } else if let redactedBy {
+                        $0.member("redacted_by", redactedBy.raw)
+                    }
                     if event.isErased { $0.member("erased", true) }
                 }
                 page.lines += writer.finish().dropLast()

@@ -72,8 +72,7 @@ extension ReadView {
                 // Clients keep a room's last event after it has expired, and still mark it as read.
                 guard thread.isEmpty || thread == "main",
                     let head = try rows.reader.head(rows.room),
-                    head.lastEventID == eventID, head.lastPosition < head.expiredEnd,
-                    try permits(head.lastPosition)
+                    head.lastEventID == eventID, try permits(head.lastPosition)
                 else { throw MatrixError.notFound("Event not found") }
                 return head.lastPosition.raw
             }

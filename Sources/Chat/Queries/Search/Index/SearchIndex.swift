@@ -242,7 +242,9 @@ extension ReadView {
         let last =
             head.lastEventID == progress.lastEventID
             ? head.lastPosition : try rows.position(of: progress.lastEventID)
-        return last?.next == progress.end
+        if let last { return last.next == progress.end }
+        // The event can have expired early, which leaves the blocks of earlier events valid.
+        return head.lastEarlyExpiry > progress.end.index
     }
 }
 
