@@ -63,7 +63,7 @@ def test_plain_text_mentions_and_polls_are_pushed(context, users):
     assert _counts(ben, room) == (1, 0)
 
     ben.put(f"{RULES}/room/{quote(room)}", {"actions": []})
-    bodies = ["a benchmark", "@room look", f"cc {ben.user}", "DR. MÜLLER: hello"]
+    bodies = ["Benchmark benötigt", "@room look", f"cc {ben.user}", "DR. MÜLLER: hello"]
     _, *mentions = (anna.send(room, f"t{number}", body) for number, body in enumerate(bodies))
     gateway.wait_until(lambda _: gateway.events() == [poll, *mentions])
     assert _counts(ben, room) == (3, 3)

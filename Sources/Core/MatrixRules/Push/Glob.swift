@@ -24,6 +24,8 @@ package struct Glob: Sendable {
     private let nonASCII: [UInt64]
     /// The offset in `nonASCII` of the row for each non-ASCII character in the pattern.
     private let nonASCIIOffsets: [Unicode.Scalar: Int]
+    /// Whether non-ASCII letters of alphabetic scripts continue a word.
+    private var isName = false
 
     package init(_ pattern: String) {
         var tokens: [Unicode.Scalar?] = []
@@ -38,9 +40,11 @@ package struct Glob: Sendable {
         self.init(tokens, loopsAt)
     }
 
-    /// Creates a pattern in which `*` and `?` match only themselves.
-    package init(literal text: String) {
-        self.init(text.unicodeScalars.map { caseFolded($0) }, [])
+    /// Creates a pattern for a name, in which `*` and `?` match only themselves. Unlike other
+    /// patterns, the name "Ben" does not match a part of the word "benötigt".
+    package init(name: String) {
+        self.init(name.unicodeScalars.map { caseFolded($0) }, [])
+        isName = true
     }
 
     package static func hasWildcards(_ pattern: String) -> Bool {
@@ -126,7 +130,10 @@ package struct Glob: Sendable {
                 var position = 0
                 while position < text.count {
                     let byte = text[position]
-                    let isWord = isWordCharacter(byte)
+                    let isWord =
+                        isWordCharacter(byte)
+                        || byte >= 0x80 && isName
+                            && continuesWord(decode(text, at: position).scalar)
                     if wholeText {
                         if states.isDead { return false }
                     } else if !isWord || !previousIsWord {
@@ -228,6 +235,12 @@ func isWordCharacter(_ byte: UInt8) -> Bool {
     let letters: UInt64 = 0x07FF_FFFE_87FF_FFFE
     guard byte < 0x80 else { return false }
     return (byte < 64 ? digits >> UInt64(byte) : letters >> UInt64(byte & 63)) & 1 == 1
+}
+
+/// Returns whether a non-ASCII character is a cased letter or a combining accent. Scripts without
+/// case are excluded, because many of them attach other words to a name without a space.
+private func continuesWord(_ scalar: Unicode.Scalar) -> Bool {
+    scalar.properties.isCased || (0x300...0x36F).contains(scalar.value)
 }
 
 /// Returns the lower case of one character. A letter whose lower case has several characters is

@@ -73,7 +73,7 @@ package struct PushEvent: Sendable {
     /// Returns whether the body contains the literal `phrase` at word boundaries, ignoring case.
     func bodyContains(_ phrase: String) -> Bool {
         guard let body, words?.mayContain(phrase) == true else { return false }
-        return Glob(literal: phrase).matchesWord(in: body)
+        return Glob(name: phrase).matchesWord(in: body)
     }
 
     /// Returns the string at `path`, or nil if the value is absent or is not a string.

@@ -102,12 +102,25 @@ struct DefaultPushRulesTests {
         for start in characters.indices {
             for end in start..<characters.count {
                 let phrase = String(characters[start...end])
-                #expect(filter.mayContain(phrase) || !Glob(literal: phrase).matchesWord(in: text))
+                #expect(filter.mayContain(phrase) || !Glob(name: phrase).matchesWord(in: text))
             }
         }
         let long = WordFilter((0..<5_000).map { "word\($0)" }.joined(separator: " "))
         #expect((0..<1_000).filter { long.mayContain("user\($0)") }.count < 10)
         #expect(!filter.mayContain("Наталья"))
+    }
+
+    @Test(
+        "A name matches as a word, but not inside a word with non-ASCII letters",
+        arguments: [
+            ("Ben", "«Ben»", "benötigt"), ("Ян", "ЯН, привет", "январь"),
+            ("Оля", "это Оля", "контроля"), ("Rene", "Reneさん", "Rene\u{301}e"),
+            ("王伟", "请王伟看", "王小伟"),
+        ]
+    )
+    func nameBoundaries(name: String, hit: String, miss: String) {
+        #expect(Glob(name: name).matchesWord(in: hit) && WordFilter(hit).mayContain(name))
+        #expect(!Glob(name: name).matchesWord(in: miss))
     }
 
     struct Case: Sendable, CustomTestStringConvertible {
