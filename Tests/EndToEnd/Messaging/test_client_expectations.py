@@ -173,6 +173,21 @@ def test_manual_upgrade_copies_settings_in_either_order_of_join_and_tombstone(us
         assert list(user.get(f"{API}/user/{quote(user.user)}/rooms/{quote(new)}/tags")["tags"]) == [f"u.{user.device}"]
 
 
+def test_copied_settings_count_against_the_write_limit_of_their_owner(context):
+    node = context.node(settings={"limits": {"written_mebibytes_per_user_per_day": 1}}).start()
+    names = ("anna", "ben", "cleo", "dora")
+    anna, *members = (context.cleanup.enter_context(Client.register(node.port, name)) for name in names)
+    old = _room(anna, *members)
+    new = _room(anna, *members, creation_content={"predecessor": {"room_id": old}})
+    items, content = list(itertools.product(members, range(7))), {"text": "x" * 60_000}
+    for user, number in items:
+        user.put(f"{API}/user/{quote(user.user)}/rooms/{quote(old)}/account_data/a.{number}", content)
+    anna.set_state(old, "m.room.tombstone", {"body": "Moved", "replacement_room": new})
+    anna.send(new, "1", content["text"])
+    for user, number in items:
+        assert user.get(f"{API}/user/{quote(user.user)}/rooms/{quote(new)}/account_data/a.{number}") == content
+
+
 def test_removed_state_is_absent_from_typed_fields(users):
     anna, ben, _ = users
     room = _room(anna, ben, visibility="public", creation_content={"type": ""})

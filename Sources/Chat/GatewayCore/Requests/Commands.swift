@@ -189,6 +189,8 @@ extension Command.Action {
         case .addDevice, .changePassword, .revokeCredentials, .changeFactors, .removeDevices,
             .resetPassword, .deactivateAccount, .spendOnce:
             "access of \(user)"
+        // A tombstone copies the settings of other users, whose size its sender cannot control.
+        case .setAccountData(let item): ByteString(item.userID)
         default: ByteString(user)
         }
     }
