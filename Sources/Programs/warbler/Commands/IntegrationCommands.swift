@@ -161,7 +161,7 @@ struct IntegrationRemove: ParsableCommand {
     static let configuration = CommandConfiguration(
         commandName: "remove",
         abstract: "Remove an integration permanently, and deactivate its bot account.",
-        discussion: "The messages of the bot stay in their rooms. The name cannot be used again."
+        discussion: "The messages of the bot stay in their rooms. Its user name cannot be reused."
     )
 
     @Argument(help: "The name of the integration.") var name: String
@@ -171,7 +171,7 @@ struct IntegrationRemove: ParsableCommand {
     func run() throws {
         if !yes {
             try Terminal.confirm(
-                "Remove the integration \(name)? Its name cannot be used again.",
+                "Remove the integration \(name)? Its bot's user name cannot be used again.",
                 cancelled: "Cancelled. The integration was not removed."
             )
         }
