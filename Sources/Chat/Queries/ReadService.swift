@@ -42,6 +42,8 @@ package final class ReadService: Sendable {
     let now: @Sendable () -> WallTime
     let caches: DecryptedCaches
     let roomAccessCache: RoomAccessCache
+    /// The replacements of upgraded rooms whose tombstones no longer name them.
+    let unnamedUpgrades = Mutex(GenerationalCache<RoomID, RoomID>(max: 20_000))
     let syncMemory: SyncMemory
     private let makeStoreView: @Sendable () -> StoreView
     let barrier: Barrier

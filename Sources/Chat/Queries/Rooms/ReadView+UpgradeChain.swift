@@ -2,6 +2,7 @@ import Homeserver
 package import MatrixModel
 import Primitives
 import Projections
+import Synchronization
 
 /// The upgrades that group links and webhooks follow. An upgrade stays in the room's partition.
 extension ReadView {
@@ -41,11 +42,15 @@ extension ReadView {
             return number == nil && count < Self.upgradesMax
         }
         guard let number else { return nil }
-        if let named = try self.room(roomID)?.replacement(), try rows.room(named)?.number == number
+        let cached = service.unnamedUpgrades.withLock { $0.find(roomID) }
+        if let known = try cached ?? self.room(roomID)?.replacement(),
+            try rows.room(known)?.number == number
         {
-            return named
+            return known
         }
-        return try rows.named(rows.keys.rooms, as: RoomID.self).first { $0.row.number == number }?
-            .name
+        let all = try rows.named(rows.keys.rooms, as: RoomID.self)
+        guard let found = all.first(where: { $0.row.number == number })?.name else { return nil }
+        service.unnamedUpgrades.withLock { $0.keep(found, roomID) }
+        return found
     }
 }
