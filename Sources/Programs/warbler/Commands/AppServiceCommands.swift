@@ -88,6 +88,11 @@ struct AppServiceUpdate: ParsableCommand {
             let changes = (preview.changes ?? []).joined(separator: ", ")
             Terminal.note("Changes: \(changes.isEmpty ? "none" : changes)\n")
             preview.showRights()
+            if preview.broad {
+                Terminal.note(
+                    "Warning: this update extends these rights, or changes who can use them.\n"
+                )
+            }
             try Terminal.confirm("Update it?", cancelled: "Cancelled. The service was not changed.")
         }
         switch try node.call(\.appServiceUpdate, .init(text, previewedAs: preview)) {
