@@ -155,6 +155,20 @@ struct RetentionTests {
         #expect(try rowCount(.eventByTimestamp, leader) + rowCount(.earlyExpiry, leader) == 0)
     }
 
+    @Test("A message from a clock that was behind stays as long as the previous message")
+    func clockBehind() throws {
+        var leader = try leader()
+        leader.featureLevel = .integrations
+        let previous = try send(event(), &leader)
+        leader.setClockBack(byMilliseconds: 1_000_000_000)
+        let message = try send(event(), &leader)
+        leader.advanceClock(byMilliseconds: 1_000_000_000)
+        try expire(before: try #require(try stored(previous, leader)).receivedAt, &leader)
+        #expect(try stored(message, leader) != nil)
+        try expire(before: .distantFuture, &leader)
+        #expect(try stored(message, leader) == nil)
+    }
+
     @Test("Before finalization, a clock that was set back produces only facts of level 1")
     func clockSetBackAtFirstLevel() throws {
         var leader = try leader()

@@ -58,7 +58,7 @@ package struct ExpireEvents: CommandPayload {
         var fact = EventsExpired(roomID: roomID, positions: [], end: .zero)
         var (eventsLeft, bytesLeft) = (Self.eventsMax, Self.bytesMax)
         let cutoff = min(self.cutoff, context.now.subtracting(milliseconds: lifetime))
-        fact.end = try decider.rows.events(of: room, before: cutoff) {
+        fact.end = try decider.rows.events(of: room, before: cutoff, lifetime: lifetime) {
             position,
             isState,
             byteCount in

@@ -61,7 +61,7 @@ package struct ExpiryPlanner: Sendable {
         var cutoff = now.subtracting(milliseconds: longest)
         if let audit { cutoff = min(cutoff, try audit.uptimeCutoff(milliseconds: longest)) }
         var isDue = false
-        try rows.events(of: room, before: cutoff) { _, _, _ in
+        try rows.events(of: room, before: cutoff, lifetime: lifetime) { _, _, _ in
             isDue = true
             return false
         }
@@ -77,7 +77,10 @@ package struct ExpiryPlanner: Sendable {
     ) throws -> (messages: Int, bytes: Int) {
         var (messages, bytes) = (0, 0)
         guard let room = try rows.room(command.roomID) else { return (0, 0) }
-        try rows.events(of: room, before: command.cutoff) { _, isState, byteCount in
+        try rows.events(of: room, before: command.cutoff, lifetime: command.lifetime) {
+            _,
+            isState,
+            byteCount in
             if !isState { (messages, bytes) = (messages + 1, bytes + byteCount) }
             return true
         }
@@ -90,11 +93,13 @@ extension StateReader {
     /// `body` returns false: first those that start the timeline, then the messages that follow a
     /// newer event.
     ///
+    /// - Parameter lifetime: The room's lifetime in milliseconds.
     /// - Returns: The position before which all events have been visited or passed.
     @discardableResult
     func events(
         of room: RoomRow,
         before cutoff: WallTime,
+        lifetime: UInt64,
         _ body: (_ position: StreamPosition, _ isState: Bool, _ byteCount: Int) -> Bool
     ) throws -> StreamPosition {
         guard let head = try head(room) else { return .zero }
@@ -110,9 +115,16 @@ extension StateReader {
         // A scan is slow where rows were just deleted, so that period comes last.
         let previous = try self[keys.earlyExpiry(room.number, head.lastEarlyExpiry)]
         let start = min(cutoff, previous?.reached ?? .zero)
+        // A message that arrived "before" a plausible predecessor may have been stamped by a clock
+        // that was behind. It waits for that predecessor.
+        let plausible =
+            cutoff...cutoff.adding(milliseconds: lifetime).adding(milliseconds: lifetime)
         for period in [start..<cutoff, .zero..<start] where continues {
-            try events(of: room, in: .messages, during: period) { _, position in
-                if position >= end, let message = try event(at: position, in: room) {
+            try events(of: room, in: .messages, during: period) { time, position in
+                if position >= end, let message = try event(at: position, in: room),
+                    let arrival = message.event.arrival,
+                    time < arrival.receivedAt || !plausible.contains(arrival.timelineTime)
+                {
                     continues = body(position, false, message.event.sizeHint)
                 }
                 return continues
