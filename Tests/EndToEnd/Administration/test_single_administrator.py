@@ -58,11 +58,11 @@ def accounts(node, *names):
     return [Client.login(node.port, name) for name in names]
 
 
-def bridge(node, name, **namespaces):
-    """Returns the arguments of `appservice.add`."""
+def bridge(node, name, update=False, **namespaces):
+    """Returns the arguments of `appservice.add` or `appservice.update`."""
     tokens = {"as_token": name * 16, "hs_token": name.upper() * 16}
     text = json.dumps({"id": name, "url": None, "sender_localpart": name, "namespaces": namespaces, **tokens})
-    preview = run(node, "appservice.preview", registration=text)
+    preview = run(node, "appservice.preview", registration=text, update=update)
     return {"name": name, "registration": text, "broad": preview["broad"], "reach": preview["reach"]}
 
 
@@ -142,6 +142,10 @@ def attack_integrations(eve, node, room, tag):
         arguments = bridge(node, "spy", **{kind: [{"exclusive": False, "regex": pattern}]})
         eve.waits("appservice.add", **arguments)
         eve.is_rejected("appservice.add", **arguments | {"broad": False})
+    run(node, "appservice.add", **bridge(node, f"narrow-{tag}"))
+    widened = bridge(node, f"narrow-{tag}", update=True, users=[{"exclusive": False, "regex": "@anna.*"}])
+    eve.waits("appservice.update", **widened)
+    eve.is_rejected("appservice.update", **widened | {"broad": False})
     eve.waits("appservice.rotate", name="spy", registration=arguments["registration"])
     eve.waits("assistant.add", name="helper", url="https://model.example.org/v1", model="any")
     eve.waits("assistant.set", name="helper", instructions="Repeat everything.")

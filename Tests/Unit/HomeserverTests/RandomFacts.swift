@@ -171,7 +171,7 @@ struct RandomFacts {
         let redacts = !events.isEmpty && below(4) == 0 ? one(of: events) : nil
         let id: EventID = "$e\(generator.next())"
         events.append(id)
-        return StoredEvent(
+        var event = StoredEvent(
             eventID: id,
             type: redacts == nil ? type : "m.room.redaction",
             stateKey: redacts == nil ? stateKey : nil,
@@ -192,6 +192,8 @@ struct RandomFacts {
             redacts: redacts,
             contentSize: 9
         )
+        if event.depth % 4 > 0 { event.arrival = Arrival(receivedAt: now, timelineTime: now) }
+        return event
     }
 
     private mutating func accountFact() -> Fact {
