@@ -234,8 +234,8 @@ def test_endless_and_slow_responses_end_within_their_bounds(context):
         closed.put(0)
 
     streams = {
-        "/endless": stream(head(), b"<p>text" * 8_192),
-        "/endless-chunks": stream(head(Transfer_Encoding="chunked"), b"1\r\na\r\n" * 8_192),
+        "/endless": stream(head() + b"<p>text", b" " * 65_536),
+        "/endless-chunks": stream(head(Transfer_Encoding="chunked"), b"1\r\n \r\n" * 8_192),
         "/endless-headers": stream(b"HTTP/1.1 200 OK\r\n", b"A: b\r\n" * 8_192),
         "/endless-redirect": stream(head(302, Location="/missing"), b"a" * 65_536),
         "/endless-image": stream(head(kind="image/png") + png(8, 8), b"\0" * 65_536),

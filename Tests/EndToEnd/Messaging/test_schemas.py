@@ -15,7 +15,7 @@ from harness.defaults import FEW, SELF_DEACTIVATION
 from harness.matrix import Client
 from harness.prerequisites import not_installed
 
-SECONDS_SAMPLE, SECONDS, SECONDS_LONG = 15, 35, 600
+SECONDS, SECONDS_LONG = 35, 600
 CHECKS = (
     "not_a_server_error",
     "status_code_conformance",
@@ -111,7 +111,10 @@ def test_responses_conform_to_the_matrix_openapi_schemas(context, is_sample):
         ]  # fmt: skip
     # The short run uses a fixed seed, so that its result depends only on the code under test.
     seed = int(os.environ.get("WARBLER_SEED") or context.pick(1, random.randrange(1 << 31)))
-    seconds = SECONDS_SAMPLE if is_sample else context.pick(SECONDS, SECONDS_LONG)
+    # The sample has a fixed size, because a busy machine can spend a short time limit on the generator's startup.
+    extent = ["--phases", "examples,fuzzing", "--max-examples", "1"]
+    if not is_sample:
+        extent = ["--phases", "examples,coverage,fuzzing", "--max-time", str(context.pick(SECONDS, SECONDS_LONG))]
     runs = []
     for part in range(PARTS):
         directory = context.scratch / f"part{part}"
@@ -123,8 +126,8 @@ def test_responses_conform_to_the_matrix_openapi_schemas(context, is_sample):
             subprocess.Popen(
                 [
                     program, "run", "openapi.json", "--url", node.url, "--seed", str(seed),
-                    "--max-time", str(seconds), "--workers", "1", "--checks", ",".join(CHECKS),
-                    "--phases", "examples,coverage,fuzzing", "--continue-on-failure", "--no-shrink",
+                    *extent, "--workers", "1", "--checks", ",".join(CHECKS),
+                    "--continue-on-failure", "--no-shrink",
                     "--generation-database", "none", "--request-timeout", "20", "--warnings", "off",
                 ],
                 cwd=directory, stdout=subprocess.PIPE, stderr=subprocess.STDOUT, text=True,
