@@ -71,8 +71,9 @@ extension RoomRows: DeliveryTimeline {
         return found.map { StreamPosition($0) }
     }
 
-    func sender(at position: StreamPosition) throws -> UserID? {
-        try reader.event(at: position, in: room)?.event.sender ?? deviceList(at: position)
+    func identity(at position: StreamPosition) throws -> (eventID: EventID, sender: UserID)? {
+        try reader.event(at: position, in: room).map { ($0.event.eventID, $0.event.sender) }
+            ?? deviceList(at: position).map { (DeliveredEvent.Kind.deviceList.label, $0) }
     }
 
     /// Returns the member whose devices changed at a position, unless they have changed again since.

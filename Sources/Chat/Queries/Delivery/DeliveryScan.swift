@@ -320,7 +320,7 @@ package struct DeliveryScan: Sendable {
                     let roomRows = rows as? RoomRows
                     if try roomRows.flatMap({ try filter?.selects(position, in: $0, view) })
                         == false
-                        || onlySender != nil && rows.sender(at: position) != onlySender
+                        || onlySender != nil && rows.identity(at: position)?.sender != onlySender
                     {
                         rejectedCount += 1
                         if position > limit { ownPositions[room]? = position.next }
@@ -385,7 +385,8 @@ package struct DeliveryScan: Sendable {
         guard canStorePosition(of: room) else { return false }
         var cause: UserID?
         if !postponed.rooms.contains(room), !keyOrder.holdsBack(room) {
-            guard !postponed.senders.isEmpty, let first = try rows.sender(at: bound.position),
+            guard !postponed.senders.isEmpty,
+                let first = try rows.identity(at: bound.position)?.sender,
                 postponed.senders.contains(first)
             else { return false }
             let start = max(runEnds[room] ?? .zero, bound.position.next)
@@ -393,7 +394,7 @@ package struct DeliveryScan: Sendable {
                 let later = try rows.nextDeliverable(to: bot, from: start, isJoined: true)
             {
                 // The sender can provoke events of the integration's own users.
-                guard let other = try rows.sender(at: later),
+                guard let other = try rows.identity(at: later)?.sender,
                     other == first || other == bot || filter?.namespaces.reservesUser(other) == true
                 else { return false }
                 runEnds[room] = later.next

@@ -15,7 +15,8 @@ protocol DeliveryTimeline {
         isJoined: Bool
     ) throws -> StreamPosition?
 
-    func sender(at position: StreamPosition) throws -> UserID?
+    /// Returns the ID and sender of an event. An event without an ID has the label of its kind.
+    func identity(at position: StreamPosition) throws -> (eventID: EventID, sender: UserID)?
 
     /// Renders an event for `bot`. Returns nil if the event no longer exists.
     func deliveredEvent(
@@ -74,8 +75,8 @@ private struct Inbox: DeliveryTimeline {
         return first
     }
 
-    func sender(at position: StreamPosition) throws -> UserID? {
-        try copies(at: position).first?.row.sender
+    func identity(at position: StreamPosition) throws -> (eventID: EventID, sender: UserID)? {
+        try copies(at: position).first.map { (DeliveredEvent.Kind.toDevice.label, $0.row.sender) }
     }
 
     func deliveredEvent(

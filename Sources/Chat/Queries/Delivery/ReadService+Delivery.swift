@@ -136,15 +136,8 @@ extension ReadView {
     package func identity(
         of location: DeliveryCursor.PendingEvent
     ) throws -> (eventID: EventID, sender: UserID)? {
-        guard !store.withheld.contains(store.map.partition(of: location.roomID)),
-            let rows = try deliveryTimeline(location.roomID),
-            let sender = try rows.sender(at: location.position)
-        else { return nil }
-        guard let rows = rows as? RoomRows else {
-            return (DeliveredEvent.Kind.toDevice.label, sender)
-        }
-        let event = try rows.reader.event(at: location.position, in: rows.room)?.event
-        return (event?.eventID ?? DeliveredEvent.Kind.deviceList.label, sender)
+        guard !store.withheld.contains(store.map.partition(of: location.roomID)) else { return nil }
+        return try deliveryTimeline(location.roomID)?.identity(at: location.position)
     }
 
     /// Returns whether the delivery to a bot is failing or has events that are set aside.
