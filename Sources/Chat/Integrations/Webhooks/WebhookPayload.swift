@@ -57,17 +57,9 @@ package struct WebhookPayload {
         let name = "payload=".utf8
         let items = form.split(separator: UInt8(ascii: "&"))
         guard let item = items.first(where: { $0.starts(with: name) }) else { return nil }
-        var (rest, value) = (form[(item.startIndex + name.count)...], [UInt8]())
-        let isEncoded = !rest.contains { " \"".utf8.contains($0) }
-        while let byte = rest.popFirst() {
-            if byte == UInt8(ascii: "%"), let escaped = rest.hexadecimalPrefix(digits: 2) {
-                value.append(UInt8(escaped))
-                rest.removeFirst(2)
-            } else {
-                value.append(isEncoded && byte == UInt8(ascii: "+") ? UInt8(ascii: " ") : byte)
-            }
-        }
-        return value
+        let value = form[(item.startIndex + name.count)...]
+        let isEncoded = !value.contains { " \"".utf8.contains($0) }
+        return PercentCoding.decodeBytes(value, plusIsSpace: isEncoded, isLenient: true)
     }
 
     /// Copies the first object, and ignores what follows it.
@@ -114,7 +106,8 @@ package struct WebhookPayload {
     private mutating func readEscape() {
         func codeUnit(after prefix: String) -> UInt16? {
             guard rest.starts(with: prefix.utf8) else { return nil }
-            return rest.dropFirst(prefix.count).hexadecimalPrefix(digits: 4)
+            let digits = rest.dropFirst(prefix.count).prefix(4).compactMap(hexDigit)
+            return digits.count == 4 ? digits.reduce(0) { $0 << 4 | UInt16($1) } : nil
         }
         if let unit = codeUnit(after: "u") {
             rest.removeFirst(5)
@@ -133,12 +126,5 @@ package struct WebhookPayload {
         } else {
             json += #"\\"#.utf8
         }
-    }
-}
-
-extension ArraySlice<UInt8> {
-    fileprivate func hexadecimalPrefix(digits count: Int) -> UInt16? {
-        let digits = prefix(count).compactMap(hexDigit)
-        return digits.count == count ? digits.reduce(0) { $0 << 4 | UInt16($1) } : nil
     }
 }

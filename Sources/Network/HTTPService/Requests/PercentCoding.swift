@@ -22,19 +22,24 @@ package enum PercentCoding {
         return String(validating: decoded, as: UTF8.self)
     }
 
-    static func decodeBytes(_ bytes: ArraySlice<UInt8>, plusIsSpace: Bool) -> [UInt8]? {
+    /// Decodes bytes of any encoding. Returns nil for a malformed escape, unless `isLenient` is set.
+    package static func decodeBytes(
+        _ bytes: ArraySlice<UInt8>,
+        plusIsSpace: Bool,
+        isLenient: Bool = false
+    ) -> [UInt8]? {
         var result: [UInt8] = []
         result.reserveCapacity(bytes.count)
         var index = bytes.startIndex
         while index < bytes.endIndex {
             let byte = bytes[index]
-            if byte == 0x25 {
-                guard bytes.endIndex - index > 2, let high = hexDigit(bytes[index + 1]),
-                    let low = hexDigit(bytes[index + 2])
-                else { return nil }
+            if byte == 0x25, bytes.endIndex - index > 2, let high = hexDigit(bytes[index + 1]),
+                let low = hexDigit(bytes[index + 2])
+            {
                 result.append(high << 4 | low)
                 index += 3
             } else {
+                guard byte != 0x25 || isLenient else { return nil }
                 result.append(plusIsSpace && byte == 0x2b ? 0x20 : byte)
                 index += 1
             }
