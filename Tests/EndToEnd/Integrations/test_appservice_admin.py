@@ -34,6 +34,7 @@ def test_registration_is_shown_confirmed_and_audited_without_its_tokens(context)
     assert declined.returncode == 1 and "@irc_.*" in declined.stderr and "Warning" not in declined.stderr
     assert _names(node) == []
     added = node.cli("appservice", "add", path, input="yes\n")
+    assert "@irc_.*" in added.stdout and "\nbroad" not in added.stdout and "\nreach" not in added.stdout
     assert _names(node) == ["irc"]
     assert node.cli("appservice", "ping", "irc", check=False).returncode == 1
     assert "@irc_.*" in audit_log.line(node, "appservice.add", outcome="succeeded")["arg_reach"]

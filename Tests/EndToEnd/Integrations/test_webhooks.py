@@ -383,7 +383,7 @@ def test_pending_event_of_a_removed_room_does_not_reach_the_new_receiver(context
     old.status = 503
     anna.send(room, "1", "removed")
     old.wait_until(lambda _: old.refused)
-    _update(node, "archive", "--room", kept, "--url", new.url)
+    assert _update(node, "archive", "--room", kept, "--url", new.url)["receiver"] == f"http://127.0.0.1:{new.port}"
     anna.send(kept, "2", "kept")
     new.wait_until(len)
     eventually(lambda: json.loads(node.cli("integration", "show", "archive", "--json").stdout)["backlog"] == 0, "no backlog")

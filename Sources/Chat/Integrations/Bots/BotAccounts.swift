@@ -150,11 +150,7 @@ package struct BotAccounts: Sendable {
         }
         let logEnds = try await commands.reading.latestIntegrations().logEnds
         try await store.updateIntegration(service.id) { row, settings in
-            guard settings == service.settings else {
-                throw MatrixError.invalidParam(
-                    "Another command has just changed the registration. Repeat this command."
-                )
-            }
+            guard settings == service.settings else { throw MatrixError.changedMeanwhile }
             // A service that gets its first URL must not receive all events since it was added.
             if service.appService?.url == nil { row.start = logEnds }
             row.tokenMAC = tokenMAC

@@ -23,6 +23,8 @@ package struct WebhookAdministration: Sendable {
         package let secret: Secret?
         /// The rooms that the bot could not join.
         package var needsInvitationTo: [RoomID] = []
+        /// The origin of the receiver after an update.
+        package var receiver: String?
     }
 
     /// The new settings of a webhook. A setting that is nil stays unchanged.
@@ -117,7 +119,9 @@ package struct WebhookAdministration: Sendable {
             try? await Bots(gateway).leave(room, as: webhook)
         }
         let added = plan.rooms.filter { !plan.oldRooms.contains($0) }
-        return await join(added, as: webhook, returning: nil)
+        var outcome = await join(added, as: webhook, returning: nil)
+        outcome.receiver = plan.url?.origin
+        return outcome
     }
 
     private func plan(_ change: Change, of webhook: Integration) async throws -> Plan {

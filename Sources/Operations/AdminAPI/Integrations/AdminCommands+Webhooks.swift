@@ -58,6 +58,7 @@ extension AdminCommands {
         _ outcome: WebhookAdministration.Outcome
     ) -> WebhookResponse {
         var response = WebhookResponse(name: name, account: outcome.account.raw)
+        response.receiver = outcome.receiver
         switch outcome.secret {
         case nil: break
         case .path(let path): response.url = (configuration.server.publicBaseURL ?? "") + path

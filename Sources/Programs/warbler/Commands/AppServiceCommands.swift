@@ -44,7 +44,7 @@ struct AppServiceAdd: ParsableCommand {
         if !yes { try confirm(preview) }
         switch try node.call(\.appServiceAdd, .init(text, previewedAs: preview)) {
         case .pending(let approval): node.show(approval)
-        case .completed(let response): node.show(response)
+        case .completed(let response): response.show(with: node)
         }
     }
 
@@ -97,7 +97,7 @@ struct AppServiceUpdate: ParsableCommand {
         }
         switch try node.call(\.appServiceUpdate, .init(text, previewedAs: preview)) {
         case .pending(let approval): node.show(approval)
-        case .completed(let response): node.show(response)
+        case .completed(let response): response.show(with: node)
         }
     }
 }
@@ -122,10 +122,7 @@ struct AppServiceRotate: ParsableCommand {
 
     func run() throws {
         let text = try textOfFile(file, byteLimit: AppServiceCommands.fileBytesMax)
-        switch try node.call(\.appServiceRotate, .init(name: name, registration: text)) {
-        case .pending(let approval): node.show(approval)
-        case .completed(let response): node.show(response)
-        }
+        node.show(try node.call(\.appServiceRotate, .init(name: name, registration: text)))
     }
 }
 
@@ -142,6 +139,13 @@ struct AppServicePing: ParsableCommand {
 }
 
 extension AppServiceResponse {
+    /// Prints the result. Only JSON has the fields that exist for the approval request.
+    fileprivate func show(with node: NodeOptions) {
+        var value = JSONValue(encoding: self)
+        if !node.json { for key in ["broad", "reach"] { value[key] = nil } }
+        node.show(value)
+    }
+
     fileprivate func showRights() {
         let lines = rights.map { "  \(Report.oneLine(.string($0)))\n" }.joined()
         Terminal.note("The application service will have these rights:\n\(lines)")

@@ -35,8 +35,7 @@ package struct AppServiceResponse: Codable, Sendable {
     /// The user ID of the service's sender.
     package let account: String
     package let rights: [String]
-    /// Whether the service can act as ordinary users or read rooms without an invitation. For an
-    /// update, whether the reach grows. A remote caller then needs two-person approval.
+    /// Whether the command needs two-person approval if the caller is remote.
     package let broad: Bool
     /// The receiver and the namespaces on one line, for approvers and for the audit log.
     package let reach: String

@@ -33,6 +33,8 @@ package struct WebhookResponse: Codable, Sendable {
     package let account: String
     /// The secret URL of an incoming webhook. It is only a path if the server has no public URL.
     package var url: String?
+    /// The origin of the receiver after an update. The rest of its URL can contain a secret.
+    package var receiver: String?
     /// The signing secret of an outgoing webhook.
     package var secret: String?
     /// The time until which the previous secret also signs, in milliseconds since the Unix epoch.
