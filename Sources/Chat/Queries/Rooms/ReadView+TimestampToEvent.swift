@@ -75,7 +75,7 @@ private struct TimestampSearch {
             }
         }
         if rowsLeft <= 0 {
-            // The time lies in a long hidden history, which only a scan of the timeline can skip.
+            // Many events near the timestamp are hidden. Only a timeline scan can skip them.
             let start = try rows.boundary(of: limit, before: end)
             for reverse in [false, true] {
                 try scan(from: start, reverse: reverse, rowsMax: rowsMax)

@@ -50,7 +50,7 @@ extension ConsoleAction {
         let name = try c.required("name")
         return ActionForm(
             summary: c.t(
-                "“\(name)” will be removed permanently, and its bot account will be deactivated. Its messages stay in their rooms. The name cannot be used again."
+                "“\(name)” will be removed permanently, and its bot account will be deactivated. Its messages stay in their rooms. The bot’s username cannot be used again."
             ),
             typedConfirmation: name
         )
