@@ -80,6 +80,7 @@ extension Endpoint {
                 }
                 let content = try await call.content(view, in: roomID)
                 try await call.checkEncryption(of: type, in: roomID)
+                try await call.reconfirmIfLate()
                 call.sendMessage(content, delay: UInt64(delay), responder)
                 return nil
             }
