@@ -225,7 +225,8 @@ final class PushEventCache: Sendable {
             eventID: event.eventID,
             content: content
         )
-        cache.withLock { $0.keep(made, key, cost: parsedCost(event.content.count)) }
+        let cost = parsedCost(event.content.count) + made.indexCost
+        cache.withLock { $0.keep(made, key, cost: cost) }
         return made
     }
 

@@ -239,7 +239,7 @@ func isWordCharacter(_ byte: UInt8) -> Bool {
 
 /// Returns whether a non-ASCII character is a cased letter or a combining accent. Scripts without
 /// case are excluded, because many of them attach other words to a name without a space.
-private func continuesWord(_ scalar: Unicode.Scalar) -> Bool {
+func continuesWord(_ scalar: Unicode.Scalar) -> Bool {
     scalar.properties.isCased || (0x300...0x36F).contains(scalar.value)
 }
 

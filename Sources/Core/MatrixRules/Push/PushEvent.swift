@@ -16,6 +16,8 @@ package struct PushEvent: Sendable {
     let longestFieldBytes: Int
     let body: String?
     private let words: WordFilter?
+    /// The index of a long body in which the default rules look for every member's names.
+    private var names: NameIndex?
     private(set) var bodyMentionsRoom = false
     let messageType: String?
     let membership: String?
@@ -63,7 +65,13 @@ package struct PushEvent: Sendable {
         mentionsRoom = mentions?["room"]?.bool ?? false
         words = body.map(WordFilter.init)
         bodyMentionsRoom = bodyContains("@room")
+        if let body, body.utf8.count > NameIndex.workMax, mentionedUsers == nil {
+            names = NameIndex(body)
+        }
     }
+
+    /// The approximate memory size of the body's index in bytes.
+    package var indexCost: Int { names?.cost ?? 0 }
 
     /// The words in which the default rules look for a user's names, or nil if they do not.
     package var legacyMentionWords: WordFilter? {
@@ -73,7 +81,7 @@ package struct PushEvent: Sendable {
     /// Returns whether the body contains the literal `phrase` at word boundaries, ignoring case.
     func bodyContains(_ phrase: String) -> Bool {
         guard let body, words?.mayContain(phrase) == true else { return false }
-        return Glob(name: phrase).matchesWord(in: body)
+        return names?.contains(phrase) ?? Glob(name: phrase).matchesWord(in: body)
     }
 
     /// Returns the string at `path`, or nil if the value is absent or is not a string.

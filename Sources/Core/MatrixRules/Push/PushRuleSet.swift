@@ -217,7 +217,7 @@ package struct PushRuleSet: Sendable {
     ) -> PushOutcome {
         guard event.sender != recipient.user else { return .nothing }
         var workLeft = Self.workMax
-        let hasDisplayName = event.bodyContains(recipient.displayName)
+        let hasDisplayName = needsNames(for: event) && event.bodyContains(recipient.displayName)
         var outcome = PushOutcome.nothing
         var isPushed = false
         // Use indexes, because copying a rule out of the array would add reference counting.

@@ -23,12 +23,14 @@ package struct WordFilter: Sendable {
         !phrase.isEmpty && Self.allWords(of: phrase) { blocks[$0 % blocks.count] & $1 == $1 }
     }
 
+    /// Returns `hash` extended by one character.
+    static func mixed(_ hash: UInt64, _ value: UInt64) -> UInt64 {
+        let product = (hash ^ value) &* 0x9E37_79B9_7F4A_7C15
+        return product ^ (product >> 32)
+    }
+
     /// Returns whether `predicate` accepts the hash of every word, as a block number and four bits.
     private static func allWords(of text: String, _ predicate: (Int, UInt64) -> Bool) -> Bool {
-        func mixed(_ hash: UInt64, _ value: UInt64) -> UInt64 {
-            let product = (hash ^ value) &* 0x9E37_79B9_7F4A_7C15
-            return product ^ (product >> 32)
-        }
         func accepts(_ hash: UInt64) -> Bool {
             var bits: UInt64 = 0
             for index: UInt64 in 0..<4 { bits |= 1 &<< (hash >> (6 * index)) }

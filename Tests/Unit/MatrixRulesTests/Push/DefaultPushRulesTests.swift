@@ -103,6 +103,9 @@ struct DefaultPushRulesTests {
             for end in start..<characters.count {
                 let phrase = String(characters[start...end])
                 #expect(filter.mayContain(phrase) || !Glob(name: phrase).matchesWord(in: text))
+                #expect(
+                    NameIndex(text).contains(phrase) == Glob(name: phrase).matchesWord(in: text)
+                )
             }
         }
         let long = WordFilter((0..<5_000).map { "word\($0)" }.joined(separator: " "))
@@ -121,6 +124,28 @@ struct DefaultPushRulesTests {
     func nameBoundaries(name: String, hit: String, miss: String) {
         #expect(Glob(name: name).matchesWord(in: hit) && WordFilter(hit).mayContain(name))
         #expect(!Glob(name: name).matchesWord(in: miss))
+        #expect(NameIndex(hit).contains(name) && !NameIndex(miss).contains(name))
+    }
+
+    @Test("A long body mentions every member that it names, and the search for one name is bounded")
+    func manyNames() throws {
+        let names = (0..<3_000).map { "Ann Lee\($0)" }
+        let body = String(repeating: "x-y ", count: 3_000) + "x y, " + names.joined(separator: ", ")
+        let event = PushEvent(
+            type: "m.room.message",
+            sender: UserID(trusted: "@sender:t"),
+            roomID: RoomID(trusted: "!r:t"),
+            content: try JSONDocument(parsing: Array(#"{"body":"\#(body)"}"#.utf8)).root
+        )
+        func isMentioned(_ name: String) -> Bool {
+            let recipient = PushRecipient(UserID(trusted: "@reader:t"), displayName: name)
+            let room = PushRoom(memberCount: 3_000, power: nil)
+            return PushRuleSet.defaults.evaluate(event, in: room, for: recipient).highlights
+        }
+        #expect((names + ["ann", "x-y"]).allSatisfy(isMentioned))
+        #expect(!isMentioned("Lee7 Ann"))
+        // Only a search without a limit gets past the 3,000 near matches.
+        #expect(!isMentioned("x y"))
     }
 
     struct Case: Sendable, CustomTestStringConvertible {
