@@ -23,7 +23,8 @@ struct RecipientTests {
     private func send(
         _ content: String = "{}",
         to devices: DeviceID...,
-        count: Int = 1
+        count: Int = 1,
+        from sender: UserID = "@b:t"
     ) -> Command.Action {
         let messages = devices.flatMap {
             Array(
@@ -32,7 +33,7 @@ struct RecipientTests {
             )
         }
         return .sendToDevice(
-            SendToDevice(sender: "@b:t", target: alice, type: "t", messages: messages)
+            SendToDevice(sender: sender, target: alice, type: "t", messages: messages)
         )
     }
 
@@ -117,6 +118,35 @@ struct RecipientTests {
         #expect(try run() == 350)
         #expect(try leader.reader.deviceCounts(alice, "D").waiting == 50)
         #expect(try run() == 0)
+    }
+
+    @Test(
+        "A flood displaces no other sender's messages, in a full inbox or in that of a bridge",
+        arguments: [(1, 1_000), (60_000, 35)]
+    )
+    func flood(bytes: Int, count: Int) throws {
+        var leader = try Leader(withAccount: alice)
+        _ = try leader.run(login("D"))
+        _ = try leader.run(send(to: "D", count: 3, from: "@keys:t"))
+        #expect(try leader.reader.surplusToDevice(alice, "D", before: .end) == [])
+        let content = #"{"a":"\#(String(repeating: "x", count: bytes))"}"#
+        func keys() throws -> [StreamPosition] {
+            var found: [StreamPosition] = []
+            try leader.reader.toDevice(alice, "D") { position, row in
+                if row.sender == "@keys:t" { found.append(position) }
+                return true
+            }
+            return found
+        }
+        let end = try #require(try keys().last).next
+        for _ in 0..<6 { _ = try leader.run(send(content, to: "D", count: count)) }
+        let surplus = try leader.reader.surplusToDevice(alice, "D", before: .end)
+        #expect(try #require(surplus.min()) >= end)
+        // The keys also stay while they are the only delivered messages.
+        #expect(try leader.reader.surplusToDevice(alice, "D", before: end) == [])
+        for _ in 0..<6 { _ = try leader.run(send(content, to: "D", count: count)) }
+        #expect(try leader.reader.deviceCounts(alice, "D").dropped > 0)
+        #expect(try keys().count == 3)
     }
 
     @Test("Acknowledging to-device messages deletes each once and keeps the messages between them")

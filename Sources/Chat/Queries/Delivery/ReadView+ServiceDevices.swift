@@ -54,7 +54,7 @@ extension ReadView {
         }
     }
 
-    /// Deletes the oldest delivered messages of the recipients of an accepted transaction, until
+    /// Deletes delivered messages of the recipients of an accepted transaction, until
     /// their inboxes are half empty.
     ///
     /// The newer messages remain, because a registration does not show whether the service ignores
@@ -67,20 +67,8 @@ extension ReadView {
             let end = pending.filter { $0.roomID.inboxOwner == user }.map(\.position).min() ?? .zero
             let reader = home(of: user)
             for (device, _) in try reader.devices(user) {
-                let counts = try reader.deviceCounts(user, device)
-                let excess = Int(counts.waiting) - Int(SendToDevice.waitingMax / 2)
-                var excessBytes = Int(counts.waitingBytes) - Int(SendToDevice.waitingBytesMax / 2)
-                var oldest: [StreamPosition] = []
-                try reader.toDevice(user, device) { position, row in
-                    guard position < end, oldest.count < excess || excessBytes > 0 else {
-                        return false
-                    }
-                    oldest.append(position)
-                    excessBytes -= row.sealed.count
-                    return oldest.count < AcknowledgeToDevice.positionsMax
-                }
                 service.toDeviceCleaner.remove(
-                    oldest,
+                    try reader.surplusToDevice(user, device, before: end),
                     of: Requester(userID: user, deviceID: device)
                 )
             }

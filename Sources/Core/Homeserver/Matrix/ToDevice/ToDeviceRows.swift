@@ -62,6 +62,47 @@ extension StateReader {
         }
     }
 
+    /// Returns the messages to delete from a bridge's inbox if it is more than half full.
+    ///
+    /// Each is the oldest message of the sender that then occupies most of the inbox, so a flood
+    /// displaces only itself.
+    ///
+    /// - Parameter end: The first undelivered position. Messages from there on count towards their
+    ///   sender's share, but are not returned.
+    package func surplusToDevice(
+        _ user: UserID,
+        _ device: DeviceID,
+        before end: StreamPosition
+    ) throws -> [StreamPosition] {
+        let counts = try deviceCounts(user, device)
+        var total = RecipientCache.Load(
+            messages: Int(counts.waiting),
+            bytes: Int(counts.waitingBytes)
+        )
+        let half = Int(SendToDevice.waitingBytesMax / 2)
+        guard total.share > half else { return [] }
+        var messages: [(position: StreamPosition, sender: UserID, bytes: Int, share: Int)] = []
+        try toDevice(user, device) { position, row in
+            messages.append((position, row.sender, row.sealed.count, 0))
+            return true
+        }
+        // A message's share is what its sender occupies once the older messages are deleted.
+        var loads: [UserID: RecipientCache.Load] = [:]
+        for (index, message) in messages.enumerated().reversed() {
+            loads[message.sender, default: RecipientCache.Load()].add(message.bytes)
+            messages[index].share = loads[message.sender]?.share ?? 0
+        }
+        var surplus: [StreamPosition] = []
+        // A tenth more is freed, so that the next message does not cause another scan.
+        for message in messages.sorted(by: { $0.share > $1.share })
+        where total.share > half / 10 * 9 && surplus.count < AcknowledgeToDevice.positionsMax {
+            total.messages -= 1
+            total.bytes -= message.bytes
+            if message.position < end { surplus.append(message.position) }
+        }
+        return surplus.sorted()
+    }
+
     /// Returns the size in bytes of each of the given messages that is still stored. The messages
     /// are adjacent or nearly so, so one scan is much cheaper than individual lookups.
     func toDeviceBytes(
