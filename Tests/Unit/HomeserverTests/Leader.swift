@@ -37,6 +37,7 @@ struct Leader {
     private var projector: Projector
     private var index = LogIndex.zero
     private var milliseconds: UInt64 = 1_700_000_000_000
+    private var logTime = WallTime.zero
     private var commands: UInt64 = 0
 
     init(seed: UInt8, of partition: PartitionID = Self.partition) throws {
@@ -134,9 +135,10 @@ struct Leader {
             resultLifetime: Command.clientLifetime,
             action: action
         )
+        logTime = max(logTime, WallTime(milliseconds: milliseconds))
         let context = DecisionContext(
             now: WallTime(milliseconds: milliseconds),
-            logTime: WallTime(milliseconds: milliseconds),
+            logTime: logTime,
             nextIndex: index.next,
             visible: index
         )

@@ -169,6 +169,31 @@ struct RetentionTests {
         #expect(try stored(message, leader) == nil)
     }
 
+    @Test(
+        "In a quiet room, a message from behind the log expires by the log's time if that is plausible",
+        arguments: [10, 40] as [UInt64]
+    )
+    func clockBehindLog(days: UInt64) throws {
+        let day: UInt64 = 86_400_000
+        var leader = try leader()
+        leader.featureLevel = .integrations
+        leader.advanceClock(byMilliseconds: 30 * day)
+        _ = try leader.run(.setLegalHold(SetLegalHold(roomID: Self.room, isHeld: false)))
+        leader.setClockBack(byMilliseconds: days * day)
+        let message = try send(event(), &leader)
+        let sent = try #require(try stored(message, leader)).receivedAt
+        func isDue(afterDays elapsed: UInt64) throws -> Bool {
+            let now = sent.adding(milliseconds: elapsed * day)
+            return try plan(RetentionPolicy(defaultLifetime: 2 * day), at: now, leader).contains {
+                try ExpiryPlanner.measure($0, in: leader.reader).messages > 0
+            }
+        }
+        // The clock was behind, and is corrected.
+        #expect(try [days, days + 1, days + 3].map(isDue) == [false, false, true])
+        // The clock is right, and the log is far ahead.
+        #expect(try isDue(afterDays: 3))
+    }
+
     @Test("Before finalization, a clock that was set back produces only facts of level 1")
     func clockSetBackAtFirstLevel() throws {
         var leader = try leader()

@@ -103,10 +103,21 @@ extension StateReader {
         _ body: (_ position: StreamPosition, _ isState: Bool, _ byteCount: Int) -> Bool
     ) throws -> StreamPosition {
         guard let head = try head(room) else { return .zero }
+        // An event that arrived "before" its predecessor or the log may have been stamped by a
+        // clock that was behind. It expires by their time, unless that is too far in the future.
+        let plausible =
+            cutoff...cutoff.adding(milliseconds: lifetime).adding(milliseconds: lifetime)
+        func mustWait(_ event: StoredEvent) -> Bool {
+            guard let arrival = event.arrival, event.originServerTimestamp >= arrival.receivedAt
+            else { return false }
+            return plausible.contains(arrival.timelineTime)
+                || arrival.logTime.map(plausible.contains) == true
+        }
         var (end, continues) = (head.expiredEnd, true)
         try scan(keys.timeline(room.number), from: keys.timeline(room.number, end)) { key, value in
             guard let position = key.u64(), let event = TimelineRow.event(in: value),
-                let header = EventHeaderView(event), let time = header.timestamp, time < cutoff
+                let header = EventHeaderView(event), let time = header.timestamp, time < cutoff,
+                try !header.hasArrival || !mustWait(StoredEvent(Array(event)[...]))
             else { return false }
             end = StreamPosition(position).next
             continues = body(StreamPosition(position), header.isState, value.count)
@@ -115,15 +126,10 @@ extension StateReader {
         // A scan is slow where rows were just deleted, so that period comes last.
         let previous = try self[keys.earlyExpiry(room.number, head.lastEarlyExpiry)]
         let start = min(cutoff, previous?.reached ?? .zero)
-        // A message that arrived "before" a plausible predecessor may have been stamped by a clock
-        // that was behind. It waits for that predecessor.
-        let plausible =
-            cutoff...cutoff.adding(milliseconds: lifetime).adding(milliseconds: lifetime)
         for period in [start..<cutoff, .zero..<start] where continues {
             try events(of: room, in: .messages, during: period) { time, position in
                 if position >= end, let message = try event(at: position, in: room),
-                    let arrival = message.event.arrival,
-                    time < arrival.receivedAt || !plausible.contains(arrival.timelineTime)
+                    !mustWait(message.event)
                 {
                     continues = body(position, false, message.event.sizeHint)
                 }

@@ -174,7 +174,11 @@ struct RestoredRooms {
             func appendEvent(_ original: StoredEvent) throws -> LogIndex {
                 // The events are not appended in their original order.
                 var event = original
-                let arrival = clock.arrival(of: event, receivedAt: event.receivedAt)
+                let arrival = clock.arrival(
+                    of: event,
+                    receivedAt: event.receivedAt,
+                    logTime: event.arrival?.logTime
+                )
                 event.arrival = level >= .integrations ? arrival : nil
                 clock.observe(event)
                 return try append(

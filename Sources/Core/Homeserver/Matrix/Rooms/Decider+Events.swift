@@ -122,7 +122,11 @@ extension Decider {
         case .success(let sealed): event = sealed
         }
         if featureLevel >= .integrations {
-            event.arrival = head.clock.arrival(of: event, receivedAt: context.now)
+            event.arrival = head.clock.arrival(
+                of: event,
+                receivedAt: context.now,
+                logTime: context.logTime
+            )
         }
         head.advance(event, at: context.nextIndex)
         var inFlight = InFlightEvent(event, in: head.roomID, at: context.nextIndex)

@@ -129,7 +129,7 @@ package struct EventHeaderView {
     /// are malformed.
     package var relationStatus: RelationStatus? {
         var cursor = rest
-        cursor.skipNumbers(hasArrival ? 4 : 2)  // times, depth
+        cursor.skipNumbers(hasArrival ? 5 : 2)  // times, depth
         for _ in 0..<2 {  // previous and auth events
             guard let count = cursor.number(), count <= 20 else { return nil }
             cursor.skipTexts(count)

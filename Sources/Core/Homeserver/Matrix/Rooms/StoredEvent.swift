@@ -116,6 +116,7 @@ package struct StoredEvent: Hashable, Sendable {
         if let arrival {
             writer.varint(arrival.receivedAt)
             writer.varint(arrival.timelineTime)
+            writer.varint(arrival.logTime ?? .zero)
         }
         writer.varint(depth)
         for ids in [previousEvents, authEvents] {

@@ -9,25 +9,33 @@ package struct Arrival: Hashable, Sendable {
     package var receivedAt: WallTime
     /// A time that never decreases along the room's timeline, and is not before `receivedAt`.
     package var timelineTime: WallTime
+    /// The time that the partition's log had reached, if the leader's clock was behind that time.
+    package var logTime: WallTime?
 
-    package init(receivedAt: WallTime, timelineTime: WallTime) {
+    package init(receivedAt: WallTime, timelineTime: WallTime, logTime: WallTime? = nil) {
         self.receivedAt = receivedAt
         self.timelineTime = timelineTime
+        self.logTime = logTime
     }
 
     /// Reads the times that follow the timestamp in a stored event, if its version has them.
     init?(version: UInt8, from reader: inout ByteReader) throws(DecodeError) {
         guard version == StoredEvent.versions.upperBound else { return nil }
         self.init(receivedAt: try reader.wallTime(), timelineTime: try reader.wallTime())
+        let time = try reader.wallTime()
+        logTime = time == .zero ? nil : time
     }
 }
 
 /// The clock of one room's timeline, which determines the `Arrival` of the next event.
 ///
-/// Events need no arrival while their timestamps ascend and none is backdated. After the first
-/// exception, every event has one. A timeline thus consists of a part that is sorted by timestamp,
-/// followed by a part that is indexed by timestamp.
+/// Events need no arrival while their timestamps ascend, keep up with the log and are not
+/// backdated. After the first exception, every event has one. A timeline thus consists of a part
+/// that is sorted by timestamp, followed by a part that is indexed by timestamp.
 package struct TimelineClock: Sendable {
+    /// The lead of the log over the leader's clock that ordinary skew between nodes can explain.
+    private static let skewMaxMilliseconds: UInt64 = 5_000
+
     private var last = WallTime.zero
     private var isSorted = true
 
@@ -40,11 +48,20 @@ package struct TimelineClock: Sendable {
     }
 
     /// Returns the arrival of the next event, whose timestamp must not be later than `receivedAt`.
-    package func arrival(of event: StoredEvent, receivedAt: WallTime) -> Arrival? {
+    package func arrival(
+        of event: StoredEvent,
+        receivedAt: WallTime,
+        logTime: WallTime? = nil
+    ) -> Arrival? {
         // Paging scans events with equal times, so the time advances while the clock is behind.
         let time = receivedAt < last ? last.adding(milliseconds: 1) : receivedAt
-        if isSorted, time == event.originServerTimestamp { return nil }
-        return Arrival(receivedAt: receivedAt, timelineTime: time)
+        let isBehind = logTime ?? .zero > receivedAt.adding(milliseconds: Self.skewMaxMilliseconds)
+        if isSorted, !isBehind, time == event.originServerTimestamp { return nil }
+        return Arrival(
+            receivedAt: receivedAt,
+            timelineTime: time,
+            logTime: isBehind ? logTime : nil
+        )
     }
 }
 
