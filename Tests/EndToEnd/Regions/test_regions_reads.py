@@ -7,7 +7,9 @@ from urllib.parse import quote
 import pytest
 
 from harness.eventually import eventually
-from harness.matrix import Client
+from harness.matrix import Client, Refused
+from harness.media import MANY_TRANSFERS, download, png, thumbnail, upload
+from harness.prerequisites import program
 from harness.regions import RegionalCluster
 
 CLIENT = "/_matrix/client/v3"
@@ -93,6 +95,33 @@ def test_reads_are_local_and_contain_the_users_own_writes(context):
         eventually(lambda: _fastest(read) < round_trip, f"{name} is served locally", 20)
     assert _fastest(lambda: mei.post(f"{CLIENT}/keys/query", {"device_keys": {anna.user: []}})) > round_trip
     assert _fastest(lambda: mei.get(f"{CLIENT}/devices")) > round_trip
+
+
+@pytest.mark.timeout(400)
+def test_downloads_are_local_and_follow_uploads_and_quarantines_in_other_regions(context):
+    program("vipsthumbnail", "libvips-tools")
+    round_trip = 0.2
+    cluster = RegionalCluster(context, ONE_NODE_EACH, round_trip_ms=20, settings=MANY_TRANSFERS)
+    cluster.set_policy("eu", "region")
+    home = cluster.nodes["eu1"]
+    anna, mei = Client.register(home.port, "anna"), Client.register(cluster.nodes["asia1"].port, "mei")
+    cluster.network.set_conditions(round_trip * 1000)
+    image = png(400, 300)
+
+    for uploader in (anna, mei):
+        media = upload(uploader, image, "image/png")
+        # The node in Asia has not applied an upload in Europe yet.
+        assert download(mei, media) == image
+        for read in (lambda: download(mei, media), lambda: thumbnail(mei, media, 96, 96)):
+            eventually(lambda: _fastest(read) < round_trip, "the file is served locally", 20)
+            home.cli("media", "quarantine", f"mxc://{media}")
+            # This is the bound for local reads.
+            time.sleep(1)
+            with pytest.raises(Refused) as refusal:
+                read()
+            assert refusal.value.status == 404
+            home.cli("media", "release", f"mxc://{media}")
+            read()
 
 
 @pytest.mark.timeout(600)

@@ -1,3 +1,5 @@
+import Encryption
+import Homeserver
 import MatrixModel
 import Primitives
 import Projections
@@ -78,7 +80,7 @@ struct LocalReadPolicyTests {
     }
 }
 
-@Suite("Sync in a multi-region cluster")
+@Suite("Syncs and downloads in a multi-region cluster")
 struct LocalSyncTests {
     private let world = SyncWorld()
     private let user: Requester
@@ -108,6 +110,47 @@ struct LocalSyncTests {
         #expect(try bodies(node.sync(user, since: since)) == [])
         node.service.recordWrite(by: alice, confinedTo: nil)
         #expect(try bodies(node.sync(user, since: since)) == ["one"])
+    }
+
+    @Test(
+        "A download sees an upload or a release at once, and a quarantine within a second",
+        arguments: [false, true]
+    )
+    func download(isReserved: Bool) async throws {
+        let id = MediaID(in: world.map.partition(of: alice), random: .init(repeating: 1, count: 16))
+        func apply(_ fact: Fact) { _ = world.apply([fact], in: id.partition) }
+        func isServed() async throws -> Bool {
+            let row = try await node.service.mediaRow(id, downloadedBy: bob)
+            guard let row, case .stored = row.content else { return false }
+            return !row.isQuarantined
+        }
+        if isReserved {
+            apply(
+                .mediaAwaited(
+                    .init(userID: alice, mediaID: id.text, createdAt: 0, until: 9, expired: [])
+                )
+            )
+        }
+        #expect(try await !isServed())
+        apply(
+            .mediaStored(
+                .init(
+                    userID: alice,
+                    mediaID: id.text,
+                    storedAt: 0,
+                    blob: .zero,
+                    size: 1,
+                    sealed: [1]
+                )
+            )
+        )
+        #expect(try await isServed())
+        apply(.mediaQuarantined(.init(mediaID: id.text, isQuarantined: true)))
+        #expect(try await isServed(), "the download ran a read barrier")
+        node.now = at(11_001)
+        #expect(try await !isServed())
+        apply(.mediaQuarantined(.init(mediaID: id.text, isQuarantined: false)))
+        #expect(try await isServed())
     }
 
     @Test("A sync does not wait for an unreachable partition, even if its token is ahead")

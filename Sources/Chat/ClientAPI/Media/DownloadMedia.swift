@@ -53,7 +53,8 @@ extension Call {
             for: user,
             withinMilliseconds: min(wanted, settings.limits.uploadWaitMilliseconds)
         ) { () async throws -> MediaView? in
-            guard let row = try await reading.mediaRow(id), !row.isQuarantined else {
+            guard let row = try await reading.mediaRow(id, downloadedBy: user), !row.isQuarantined
+            else {
                 throw MatrixError.noMedia
             }
             if case .awaited = row.content { return nil }

@@ -24,12 +24,32 @@ extension ReadService {
         }
     }
 
-    /// Returns the row of a file after a read barrier, so that a quarantine or a purge takes effect
-    /// on all nodes at once. A region that is cut off serves its local row.
-    package func mediaRow(_ id: MediaID) async throws -> MediaRow? {
+    /// Returns the row of a file, or nil if there is none.
+    package func mediaRow(
+        _ id: MediaID,
+        _ consistency: ReadConsistency = .confirmedIfReachable
+    ) async throws -> MediaRow? {
         guard map.isShared(id.partition) else { return nil }
-        let newest = try await latest(in: [id.partition], .confirmedIfReachable)
+        let newest = try await latest(in: [id.partition], consistency)
         return try mappingErrors { try newest.reader(id.partition).media(id.text) }
+    }
+
+    /// Returns the row of a file for a download. In a multi-region cluster, a local read suffices to
+    /// serve the file. A refusal needs a read barrier, because the file may just have been uploaded
+    /// or released through another node.
+    package func mediaRow(_ id: MediaID, downloadedBy user: UserID) async throws -> MediaRow? {
+        if readsLocally, let row = try await mediaRow(id, .local(user)), !row.isQuarantined,
+            case .stored = row.content
+        {
+            return row
+        }
+        return try await mediaRow(id)
+    }
+
+    /// Returns whether the local replica has applied the upload of a file.
+    package func hasAppliedUpload(_ id: MediaID) throws(MatrixError) -> Bool {
+        let row = try mappingErrors { try view().reader(id.partition).media(id.text) }
+        return if case .stored? = row?.content { true } else { false }
     }
 
     /// Returns the IDs of the files that have the same abbreviation as `first`.

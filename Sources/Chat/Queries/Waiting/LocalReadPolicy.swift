@@ -151,6 +151,7 @@ extension Command.Action {
         switch self {
         case .sendEvent(let send): send.draft.type != "m.room.member"
         case .setAccountData, .storeFilter, .sendToDevice, .claimKeys, .backUpKeys: true
+        case .awaitMedia, .storeMedia: true
         default: false
         }
     }
