@@ -60,7 +60,7 @@ package final class BlobExchange: @unchecked Sendable {
         var holders: Set<NodeID>
         let isQuorum: IsQuorum
         var lastProgressAt: MonotonicTime
-        var waiting: [@Sendable (Bool) -> Void]
+        var waiting: [@Sendable (Set<NodeID>?) -> Void]
     }
 
     private struct FetchRequest {
@@ -118,14 +118,14 @@ package final class BlobExchange: @unchecked Sendable {
 
     // MARK: Operations
 
-    /// Replicates a local blob. Calls `done` with true once a quorum has stored it, or with false
-    /// on failure.
+    /// Replicates a local blob. Calls `done` with the nodes that have stored it once they are a
+    /// quorum, or with nil on failure.
     package func replicate(
         _ blob: Digest,
         until isQuorum: @escaping IsQuorum,
-        _ done: @escaping @Sendable (Bool) -> Void
+        _ done: @escaping @Sendable (Set<NodeID>?) -> Void
     ) {
-        guard !isQuorum([own]) else { return done(true) }
+        guard !isQuorum([own]) else { return done([own]) }
         queue.async { [self] in
             var offer =
                 offers[blob]
@@ -367,7 +367,7 @@ package final class BlobExchange: @unchecked Sendable {
 
     private func end(_ blob: Digest, isReplicated: Bool) {
         guard let offer = offers.removeValue(forKey: blob) else { return }
-        for done in offer.waiting { done(isReplicated) }
+        for done in offer.waiting { done(isReplicated ? offer.holders : nil) }
     }
 
     // MARK: Retries

@@ -62,15 +62,28 @@ package final class MediaLibrary: Sendable {
     }
 
     /// Returns once a locally written file is durable on a majority of the partition's voters.
-    package func replicate(_ blob: Digest, for partition: PartitionID) async throws(NotReplicated) {
+    ///
+    /// The voters can change before the upload is recorded. Call this function again after this node
+    /// has applied the upload's log entry, and only then acknowledge the upload.
+    ///
+    /// - Parameter known: The result of the first call.
+    /// - Returns: The nodes that have the file.
+    @discardableResult
+    package func replicate(
+        _ blob: Digest,
+        for partition: PartitionID,
+        heldBy known: Set<NodeID>? = nil
+    ) async throws(NotReplicated) -> Set<NodeID> {
+        if let known, isQuorum(partition, known) { return known }
         let trace = RequestTrace.beginSpan(.commit)
         defer { trace?.endSpan() }
-        let isReplicated = await withCheckedContinuation { continuation in
+        let holders = await withCheckedContinuation { continuation in
             exchange.replicate(blob, until: { [isQuorum] in isQuorum(partition, $0) }) {
                 continuation.resume(returning: $0)
             }
         }
-        guard isReplicated else { throw NotReplicated() }
+        guard let holders else { throw NotReplicated() }
+        return holders
     }
 
     /// Whether files are still arriving from a backup.

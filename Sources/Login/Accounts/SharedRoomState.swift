@@ -62,7 +62,7 @@ struct SharedRoomState: Sendable {
             var writer = try media.begin(under: key)
             if reader.size > 0 { try writer.append(reader.read(0..<reader.size)) }
             let blob = try writer.finish()
-            try await media.replicate(blob, for: id.partition)
+            let holders = try await media.replicate(blob, for: id.partition)
             let command = StoreMedia(
                 userID: owner,
                 mediaID: id.text,
@@ -72,6 +72,8 @@ struct SharedRoomState: Sendable {
                 details: MediaDetails(key: key.exposedBytes, type: file.type, name: "")
             )
             _ = try await gateway.perform(.storeMedia(command), in: id.partition)
+            _ = try await gateway.reading.mediaRow(id, .linearizable)
+            try await media.replicate(blob, for: id.partition, heldBy: holders)
             return "mxc://\(gateway.settings.serverName)/\(id.text)"
         } catch {
             if (error as? MatrixError)?.isLastingRefusal == false { throw error }

@@ -14,6 +14,6 @@ package enum PeerCatalogue {
         AlertGossip.self, AuditDigestReport.self, BackupConfirmation.self, BackupErrors.self,
         BlobMessage.self, LocalAlerts.self,
         FilesHeld.self, NodeReport.self, PeerActivity.self, ServingReport.self, SharedSettings.self,
-        UsageHistory.self,
+        UsageHistory.self, FileProgress.self,
     ]
 }

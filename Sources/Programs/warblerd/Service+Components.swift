@@ -54,6 +54,7 @@ extension Service {
             mediaDirectory,
             exchange,
             others: { cluster.reachable },
+            broadcast: { cluster.broadcast($0) },
             thumbnails,
             disk,
             configuration.media,
@@ -69,6 +70,9 @@ extension Service {
         let source = SnapshotSource(node: node, directory: configuration.data.directory)
         let restorer = FileRestorer(source, replicator, logger)
         cluster.handle(BlobMessage.self) { exchange.take($0, from: $1) }
+        cluster.handle(FileProgress.self) { [weak node] in
+            node?.updateFileProgress($0.indexes, of: $1)
+        }
         cluster.handle(FilesHeld.self) { inventory.take($0, from: $1) }
         view.inventory.withLock { $0 = inventory }
         self.replicator.withLock { $0 = replicator }

@@ -5,18 +5,20 @@ import json
 import shutil
 import socket
 import subprocess
+import threading
 import time
+from concurrent.futures import ThreadPoolExecutor
 
 import pytest
 
 from harness.backups import backup_status, restore, wait_for_backup, wait_for_drill
-from harness.cluster import Cluster
+from harness.cluster import Cluster, has_lost_one_of_three
 from harness.corruption import with_flipped_bit
 from harness.defaults import FEW
 from harness.directories import blob_names
 from harness.eventually import eventually
 from harness.matrix import Client, Refused
-from harness.media import content, digest, download, png, png_size, thumbnail, upload
+from harness.media import MANY_TRANSFERS, content, digest, download, png, png_size, thumbnail, upload
 from harness.prerequisites import program
 
 #: Sizes of one frame, of several frames, and above the amount that is sent to other nodes at once.
@@ -112,6 +114,33 @@ def test_restore_brings_back_all_media_except_purged_files(context):
             _refused(404, lambda: download(client, purged))
             upload(client, b"and on we go")
         new.stop()
+
+
+@pytest.mark.timeout(240)
+def test_files_uploaded_during_a_promotion_survive_the_loss_of_the_first_voter(context):
+    cluster = Cluster(context, 2, {**FEW, **MANY_TRANSFERS})
+    a, b = cluster.nodes.values()
+    anna = Client.register(a.port, "anna")
+    files, is_promoted = [], threading.Event()
+
+    def upload_steadily():
+        while not is_promoted.wait(0.1):
+            files.append(upload(anna, content(300_000, len(files))))
+
+    with ThreadPoolExecutor(1) as pool:
+        uploads = pool.submit(upload_steadily)
+        try:
+            cluster.add("c")
+            cluster.wait_until(lambda status: status["failure_tolerance"] == 1)
+        finally:
+            is_promoted.set()
+        uploads.result()
+    a.kill()
+    cluster.wait_until(has_lost_one_of_three, b)
+    assert files
+    with anna.clone(b.port) as client:
+        for number, media_id in enumerate(files):
+            assert digest(download(client, media_id)) == digest(content(300_000, number))
 
 
 def _lose_files(node):

@@ -218,6 +218,7 @@ final class TestNode: Sendable {
             directory,
             BlobExchange(of: node.number, directory, others: { peers }, send: { _, _ in }),
             others: { peers.map { ($0, true) } },
+            broadcast: { _ in },
             thumbnails,
             disk,
             configuration.media,

@@ -71,7 +71,7 @@ struct BlobExchangeTests {
         func keep(_ blob: Digest, at node: UInt32, by count: Int) async -> Bool {
             await withCheckedContinuation { continuation in
                 self[node].replicate(blob, until: { $0.count >= count }) {
-                    continuation.resume(returning: $0)
+                    continuation.resume(returning: ($0?.count ?? 0) >= count)
                 }
             }
         }
@@ -132,6 +132,27 @@ struct BlobExchangeTests {
             cluster.kill(NodeID(2))
             let second = try cluster.write(200, at: 1)
             #expect(await !cluster.keep(second, at: 1, by: 2))
+        }
+    }
+
+    @Test("A file is replicated again if the voters change before its upload is recorded")
+    func newVoters() async throws {
+        try await with(3) { cluster in
+            let quorum = Atomic(1)
+            let key = SecretKey([UInt8](repeating: 7, count: 32))
+            let library = MediaLibrary(
+                cluster.directories[NodeID(1)]!,
+                cluster[1],
+                Thumbnailer(in: try BlobDirectory(cluster.path + "/thumbnails"), under: key),
+                isQuorum: { $1.count >= quorum.load(ordering: .relaxed) }
+            )
+            defer { library.stop() }
+            let blob = try cluster.write(100, at: 1)
+            let holders = try await library.replicate(blob, for: PartitionID(1))
+            #expect(holders == [NodeID(1)] && !cluster.has(blob, 2))
+            quorum.store(3, ordering: .relaxed)
+            try await library.replicate(blob, for: PartitionID(1), heldBy: holders)
+            #expect(cluster.has(blob, 2) && cluster.has(blob, 3))
         }
     }
 

@@ -1,9 +1,13 @@
 import Encryption
+import Homeserver
 import KeyValue
+import MatrixModel
 import MultiRaft
 import Partitions
 import Primitives
+import Projections
 import Raft
+import TestLiterals
 import Testing
 
 /// Tests that a replica votes only while its node has everything that a majority must store.
@@ -25,6 +29,96 @@ struct VoterEligibilityTests {
         #expect(try cluster.isHeld(by: [1], learners: [2, 3]))
         try node(3, of: cluster).updateHasFiles(true)
         try cluster.run { try $0.isHeld(by: [1, 2, 3]) }
+    }
+
+    private let uploader: UserID = "@a:t.example"
+    private var home: PartitionID { PartitionMap(count: 2).partition(of: uploader) }
+
+    private func upload(_ number: Int) -> Command.Action {
+        .storeMedia(
+            StoreMedia(
+                userID: uploader,
+                mediaID: "m\(number)",
+                isAwaited: false,
+                blob: .zero,
+                size: 1,
+                details: MediaDetails(key: [1], type: "t", name: "")
+            )
+        )
+    }
+
+    private func uploadFirstFile(to cluster: GrowingCluster) throws {
+        let account = CreateAccount(
+            userID: uploader,
+            passwordHash: "$h$",
+            isAdministrator: false,
+            device: nil
+        )
+        try cluster.perform(.createAccount(account), in: home)
+        try cluster.perform(upload(0), in: home)
+        try cluster.run(for: 1)
+    }
+
+    /// Reports to all nodes that `holders` have the files up to `index`.
+    private func report(_ index: LogIndex, of holders: [UInt32], to cluster: GrowingCluster) {
+        for machine in cluster.machines.values {
+            for holder in holders {
+                machine.node?.node.updateFileProgress([home: index], of: NodeID(holder))
+            }
+        }
+    }
+
+    @Test("Learners that trail constant uploads are promoted, but only with every earlier file")
+    func constantUploads() throws {
+        let cluster = try GrowingCluster()
+        try uploadFirstFile(to: cluster)
+        let leader = try node(1, of: cluster)
+        report(.zero, of: [1], to: cluster)
+        for number in 2...3 as ClosedRange<UInt32> { try cluster.join(number) }
+        try cluster.run(for: 15)
+        #expect(try cluster.voters(.control, at: 1) == [1, 2, 3])
+        #expect(try cluster.voters(home, at: 1) == [1])
+
+        // The reports are always one second old, and a file arrives every 250 ms.
+        try cluster.perform(upload(1), in: home)
+        var history = [LogIndex](repeating: .zero, count: 20)
+        var (step, reported) = (1, LogIndex.zero)
+        try cluster.run { cluster in
+            guard try cluster.voters(home, at: 1) == [1] else { return true }
+            step += 1
+            if step.isMultiple(of: 5) {
+                let id = CommandID(high: 1, low: UInt64(step))
+                leader.submit(Command(id: id, resultLifetime: 0, action: upload(step)), to: home) {
+                    _ in
+                }
+            }
+            history.append(leader.applied(home))
+            reported = history.removeFirst()
+            report(reported, of: [1, 2, 3], to: cluster)
+            return false
+        }
+        let rows = leader.view().reader(home)
+        let change = try #require(try rows.group).since
+        let uploads = try rows.blobChanges(after: .zero, limit: 1_000).map(\.index)
+        #expect(!uploads.isEmpty)
+        #expect(uploads.allSatisfy { $0 <= reported || $0 > change })
+        try cluster.perform(upload(2), in: home)
+    }
+
+    @Test("The voters shrink only after a majority of the remaining ones has every file")
+    func fewerVoters() throws {
+        let cluster = try GrowingCluster()
+        for number in 2...5 as ClosedRange<UInt32> { try cluster.join(number) }
+        try cluster.run { try $0.isHeld(by: [1, 2, 3, 4, 5]) }
+        try uploadFirstFile(to: cluster)
+        let index = try node(1, of: cluster).applied(home)
+        report(index, of: [1, 4, 5], to: cluster)
+        for number in 4...5 as ClosedRange<UInt32> { cluster.stop(number) }
+        try cluster.run { try $0.voters(.control, at: 1) == [1, 2, 3] }
+        try cluster.run(for: 15)
+        #expect(try cluster.voters(home, at: 1) == [1, 2, 3, 4, 5])
+        report(index, of: [2], to: cluster)
+        try cluster.run { try $0.voters(home, at: 1) == [1, 2, 3] }
     }
 
     @Test("A learner of the key partition is promoted only after it has all wrap keys")

@@ -203,6 +203,7 @@ struct PeerMessageTests {
         (transfer(.request), transferHex + "01"),
         (transfer(.bytes([1, 2])), transferHex + "02" + "020102"),
         (transfer(.missing), transferHex + "03"),
+        (service(FileProgress([PartitionID(3): LogIndex(300)])), "3501010003ac02"),
         (service(FilesHeld(7)), "0e01" + "0000000000000007" + "00"),
         (
             service(FilesHeld(7, .init(referenced: 300, missing: 5))),

@@ -139,7 +139,8 @@ extension Call {
         // Of several uploads to one ID, all but the first fail here and leave no data.
         if isAwaited { try await checkAwaited(id) }
         let blob = try writer.finish()
-        do { try await files.media.replicate(blob, for: id.partition) } catch {
+        let holders: Set<NodeID>
+        do { holders = try await files.media.replicate(blob, for: id.partition) } catch {
             files.media.discard(blob)
             throw error
         }
@@ -164,14 +165,32 @@ extension Call {
             if 400..<500 ~= error.status || error == .storageFull { files.media.discard(blob) }
             throw error
         }
+        try await waitUntilApplied(id, in: files)
+        try await files.media.replicate(blob, for: id.partition, heldBy: holders)
     }
 
-    /// Throws unless the ID is reserved for an upload by the caller.
+    /// Waits until this node has applied a committed upload. The entry normally arrives together
+    /// with the command's result, which saves a read barrier.
+    private func waitUntilApplied(_ id: MediaID, in files: FileTransfers) async throws {
+        let reading = gateway.reading
+        let applied = try await files.uploadWaiters.first(
+            about: id.text,
+            for: user,
+            withinMilliseconds: 250
+        ) {
+            try reading.hasAppliedUpload(id) ? id : nil
+        }
+        if applied == nil { _ = try await reading.mediaRow(id, .linearizable) }
+    }
+
+    /// Throws unless the ID is reserved for an upload by the caller. A local read suffices, because
+    /// the leader repeats the check.
     fileprivate func checkAwaited(_ id: MediaID) async throws {
-        let row = try await gateway.reading.mediaRow(id)
-        let now = time
-        if let refusal = StoreMedia.refusal(of: user, row, isAwaited: true, at: now) {
-            throw refusal
+        try await locally { call in
+            let row = try await gateway.reading.mediaRow(id, call.consistency)
+            if let refusal = StoreMedia.refusal(of: user, row, isAwaited: true, at: time) {
+                throw refusal
+            }
         }
     }
 }

@@ -16,6 +16,12 @@ extension Node {
         scheduler.inbox.put(.control { $0.setHasFiles(hasFiles) })
     }
 
+    /// Reports the log indexes up to which a node, which may be this one, has copied the uploaded
+    /// files. After the first call, a change of the voters waits for these reports.
+    package func updateFileProgress(_ indexes: [PartitionID: LogIndex], of node: NodeID) {
+        scheduler.inbox.put(.control { $0.setFileProgress(indexes, of: node) })
+    }
+
     /// Requests that the leadership of every partition in which `node` is a voter moves to that
     /// node.
     package func transferLeads(to node: NodeID) {

@@ -56,6 +56,9 @@ struct Membership: Sendable {
     /// The learners of the key partition that hold all wrap keys of this node, or `nil` if nothing
     /// replicates the key ring.
     var wrapKeyHolders: Set<ReplicaID>?
+    /// The log indexes up to which each node has copied the uploaded files. It is empty if nothing
+    /// replicates files.
+    var fileProgress: [NodeID: [PartitionID: LogIndex]] = [:]
     var awaited: [PartitionID: Awaited] = [:]
     /// The peers to contact in addition to those listed in the state store.
     var peers: [NodeID] = []

@@ -206,7 +206,7 @@ extension ReplicaScheduler {
             let settled = membership.settled[id]
             let unprepared = unpreparedLearners(of: id) + impairedReplicas(of: id)
             let view = membership
-            let committed = with(id) { [settings, tick] replica -> LogIndex? in
+            let committed = try with(id) { [settings, tick] replica -> LogIndex? in
                 let isSingleNode =
                     replica.isAlone && clusterMembers.map(\.id) == [replica.raft.id.node]
                 guard replica.isReady, !isSingleNode else { return nil }
@@ -218,13 +218,14 @@ extension ReplicaScheduler {
                         !view.removed.contains(node) && !clusterMembers.contains { $0.id == node }
                     }
                     let staying = departing + unknown
-                    replica.reconcileMembers(
+                    try replica.reconcileMembers(
                         clusterMembers,
                         view.topology,
                         aim,
                         staying,
                         settled,
                         unprepared,
+                        view.fileProgress,
                         joiningReplicas,
                         reading
                     ) {
@@ -350,10 +351,11 @@ extension PartitionReplica {
         _ departing: [NodeID],
         _ settled: LogIndex,
         _ unprepared: [ReplicaID],
+        _ fileProgress: [NodeID: [PartitionID: LogIndex]],
         _ joiningReplicas: [NodeID: ReplicaID],
         _ reading: ClockReading,
         _ presence: (NodeID) -> PlacedNode.Presence
-    ) {
+    ) throws {
         let status = raft.status()
         guard status.transferee == .none else { return }
         let members = status.configuration.members
@@ -388,7 +390,10 @@ extension PartitionReplica {
         )
         // If Raft rejects the step now, it is retried in the next round.
         switch placement.next(towards: pattern ?? placement.chosenVoters()) {
-        case .change(let change)?: propose(change, reading)
+        case .change(let change)?:
+            if try prepareFiles(for: change, placement, fileProgress, tick: reading.tick) {
+                propose(change, reading)
+            }
         case .transferLeadership(let successor)?: raft.transferLeadership(to: successor)
         case nil: break
         }

@@ -10,6 +10,11 @@ extension ReplicaScheduler {
     /// value.
     package mutating func setHasFiles(_ hasFiles: Bool) { peerTracker.hasFiles = hasFiles }
 
+    /// Sets the log indexes up to which a node has copied the uploaded files.
+    package mutating func setFileProgress(_ indexes: [PartitionID: LogIndex], of node: NodeID) {
+        membership.fileProgress[node] = indexes
+    }
+
     /// Sets the learners of the key partition that hold all wrap keys of this node. After the first
     /// call, this node promotes no other learner of that partition.
     package mutating func setWrapKeyHolders(_ learners: Set<ReplicaID>) {

@@ -54,6 +54,9 @@ extension PartitionReplica {
         guard !firesEarly(command, reading) else {
             return respond(token, .rejected(.forbidden("The delay has not passed")), &output)
         }
+        if uploadFence.isPaused(at: reading.tick), case .storeMedia = command.action {
+            return respond(token, .unavailable("new voters are copying uploaded files"), &output)
+        }
         decider.featureLevel = featureLevel
         let next = raft.last.index.next
         let context = DecisionContext(
@@ -227,6 +230,7 @@ extension PartitionReplica {
                 account: proposal.account
             )
             locallyProposed[next] = (assigned.term, facts, stamp)
+            for case .mediaStored in facts { uploadFence.lastUpload = next }
         } catch {
             try discardSpeculativeState()
             refuse(proposal, .unavailable("partition \(id): \(error)"), &output)
@@ -336,6 +340,7 @@ extension PartitionReplica {
         repeats = []
         propagating = []
         nextKeyRequestTick = 0
+        uploadFence = UploadFence()
         leaderTerm = nil
         stopLeading()
     }

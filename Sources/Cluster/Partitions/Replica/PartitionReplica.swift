@@ -47,6 +47,7 @@ package struct PartitionReplica: Sendable {
     /// messages.
     var propagating: [PropagatingResult] = []
     var outbox = Outbox()
+    var uploadFence = UploadFence()
     /// The timers of delayed events, or nil until this replica has loaded them as leader.
     var delayTimers: DelayTimers?
     /// The tokens of the restarts of delayed events that wait for a read barrier.

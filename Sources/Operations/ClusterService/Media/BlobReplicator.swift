@@ -71,6 +71,9 @@ package final class BlobReplicator: @unchecked Sendable {
     /// The partitions whose last blob changes could not be read.
     private var unread: Set<PartitionID> = []
     private var hasFiles = false
+    /// The value of `seen` when this node last had all files that it could fetch.
+    private var copied: [PartitionID: LogIndex] = [:]
+    private let broadcast: @Sendable (FileProgress) -> Void
     private var missingAtLastRetry = 0
     private var round: UInt8 = 0
     private let keepDays: UInt64
@@ -85,6 +88,7 @@ package final class BlobReplicator: @unchecked Sendable {
         _ directory: BlobDirectory,
         _ exchange: BlobExchange,
         others: @escaping @Sendable () -> [(node: NodeID, isUp: Bool)],
+        broadcast: @escaping @Sendable (FileProgress) -> Void,
         _ thumbnails: Thumbnailer,
         _ disk: DiskReserve,
         _ settings: Configuration.Media,
@@ -97,6 +101,7 @@ package final class BlobReplicator: @unchecked Sendable {
         self.directory = directory
         self.exchange = exchange
         self.others = others
+        self.broadcast = broadcast
         self.disk = disk
         self.logger = logger
         library = MediaLibrary(
@@ -283,13 +288,17 @@ package final class BlobReplicator: @unchecked Sendable {
             let peers = Set(others().filter(\.isUp).map(\.node))
             // The only voter may be restarting while it restores files from a backup.
             let seesMajority = node.isMajority(peers.union([node.number]), of: .control)
-            let isComplete =
-                isCurrent && unread.isEmpty
+            let hasCopied =
+                unread.isEmpty
                 && missingBlobs.withLock { missingBlobs in
                     missingBlobs.values.allSatisfy {
                         seesMajority && peers.isSubset(of: $0.lackingNodes)
                     }
                 }
+            if hasCopied { copied = seen }
+            node.updateFileProgress(copied, of: node.number)
+            broadcast(FileProgress(copied))
+            let isComplete = isCurrent && hasCopied
             if isComplete != hasFiles { node.updateHasFiles(isComplete) }
             hasFiles = isComplete
             if !unread.isEmpty { run.failWithoutLogging() }
