@@ -71,7 +71,8 @@ extension CommandClient {
         return try await reading.latest([user]).account(user)?.keyID ?? 0
     }
 
-    private func monthKeys() async throws -> MonthKeys {
+    /// Returns the keys of the current audit month, and allocates them if necessary.
+    package func monthKeys() async throws -> MonthKeys {
         let month = MonthKeys.month(at: time)
         func fits(_ keys: MonthKeys) -> Bool { keys.month == month && keys.areUsable(node.key) }
         if let known = cachedMonthKeys.withLock({ $0 }), fits(known) { return known }

@@ -70,29 +70,15 @@ package struct LegalHolds: Sendable {
     ///   hold may have been placed in the meantime.
     package func destroyKeys(
         _ keyIDs: [UInt64],
-        if isPermitted: (LegalHoldView) throws -> Bool
+        if isPermitted: (LegalHoldView) async throws -> Bool
     ) async throws {
         try await checkingHolds(toDeleteIn: .keys) { holds, index in
-            guard try isPermitted(holds) else { return }
+            guard try await isPermitted(holds) else { return }
             _ = try await commands.perform(
                 .destroyKeys(DestroyKeys(keyIDs, checkedAt: index)),
                 in: .keys
             )
         }
-    }
-
-    /// Expires the first `count` audit entries. Returns false instead if any room is held, or if a
-    /// restore has paused expiry.
-    package func expireAuditEntries(count: UInt64) async throws -> Bool {
-        guard try await !commands.reading.latestRetention().isPaused else { return false }
-        var isSubmitted = false
-        try await checkingHolds(toDeleteIn: .audit) { view, index in
-            guard view.holds.isEmpty else { return }
-            let command = ExpireAuditEntries(count: count, checkedAt: index)
-            _ = try await commands.perform(.expireAuditEntries(command), in: .audit)
-            isSubmitted = true
-        }
-        return isSubmitted
     }
 
     /// Calls `delete` with the legal holds and the value for its command's `checkedAt`, until the

@@ -13,13 +13,12 @@ package enum HeldFilePolicy: Sendable {
     case removeLater
     /// The held files are skipped.
     case keep
-    /// No file is removed while any room is held.
-    case keepAll
 }
 
 /// A service that removes uploaded files, either for one user or after erasure or expiry.
 package struct MediaRemoval: Sendable {
     private let commands: CommandClient
+    private let references = HeldReferences()
 
     package init(_ commands: CommandClient) {
         self.commands = commands
@@ -53,8 +52,7 @@ package struct MediaRemoval: Sendable {
         let partition = commands.node.map.partition(of: user)
         var count = 0
         try await LegalHolds(commands).checkingHolds(toDeleteIn: partition) { holds, index in
-            guard policy != .keepAll || holds.holds.isEmpty else { return }
-            let held = try holds.rooms(preserving: ids, of: user)
+            let held = try holds.rooms(preserving: ids, of: user, cache: references)
             if policy == .refuse, !held.isEmpty {
                 throw MatrixError.forbidden(
                     """
@@ -74,6 +72,25 @@ package struct MediaRemoval: Sendable {
             count = free.count
         }
         return count
+    }
+
+    /// Removes the files of a room that is being erased, and returns those that remain because a
+    /// profile or another room uses them.
+    ///
+    /// - Parameter files: The media IDs by uploader.
+    @discardableResult
+    package func removeUnsharedMedia(
+        _ files: [UserID: Set<ByteString>],
+        of roomID: RoomID
+    ) async throws -> [UserID: Set<ByteString>] {
+        let unshared = try await commands.reading.media(files, unusedOutside: roomID)
+        for (user, ids) in files where !ids.isDisjoint(with: unshared) {
+            let own = ids.intersection(unshared)
+            try await removeMedia(of: user, ifHeld: .removeLater) {
+                own.contains(ByteString($0.id.text))
+            }
+        }
+        return files.mapValues { $0.subtracting(unshared) }.filter { !$0.value.isEmpty }
     }
 
     /// Returns the media IDs of room avatars, which are exempt from the retention limit.
@@ -105,7 +122,7 @@ package struct MediaRemoval: Sendable {
                 let view = try await commands.reading.latest([user])
                 guard try view.hasMedia(of: user, before: cutoff) else { continue }
                 let avatar = try view.avatarMediaIDs(of: user)
-                try await removeMedia(of: user, ifHeld: .keepAll) { file in
+                try await removeMedia(of: user) { file in
                     let id = ByteString(file.id.text)
                     return file.row.createdAt < cutoff && !spared.contains(id)
                         && !avatar.contains(id)

@@ -1,13 +1,20 @@
 package import Homeserver
 package import MatrixModel
 import Primitives
-import Projections
+package import Projections
 
 /// Looks up the keys that encrypt audit entries.
 extension ReadService {
     /// Returns the keys that encrypt a month's audit entries, or nil if the month has none yet.
     package func monthKeys(_ month: UInt64) async throws -> MonthKeys? {
         try await latest(in: PartitionID.audit).reader(.audit).monthKeys(month...month).last
+    }
+
+    /// Returns the rows of the audit log, after this node has received the keys that they need.
+    package func latestAuditLog() async throws -> StateReader {
+        let rows = try await latest(in: PartitionID.audit).reader(.audit)
+        _ = try await latestIndex(of: .keys)
+        return rows
     }
 
     /// Returns the ID of a user's content key from the local replica, or nil if it has no such

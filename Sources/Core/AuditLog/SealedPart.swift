@@ -19,6 +19,8 @@ package struct SealedPart: Hashable, Sendable {
 
     /// A secret key and its ID.
     package typealias Key = (id: UInt64, secret: SecretKey)
+    /// A per-entry key, and the ID of the user key that it depends on (0 for none).
+    package typealias DerivedKey = (entryKey: [UInt8], user: UInt64)
 
     package static let saltCount = 16
     /// The maximum number of details in one part.
@@ -87,6 +89,11 @@ package struct SealedPart: Hashable, Sendable {
 
     /// Derives the per-entry key. Returns nil if one of the required keys was destroyed.
     package func entryKey(by key: (UInt64) -> SecretKey?) -> [UInt8]? {
+        derivedKey(by: key)?.entryKey
+    }
+
+    /// Returns the result of `entryKey(by:)` together with the ID of the part's user key.
+    package func derivedKey(by key: (UInt64) -> SecretKey?) -> DerivedKey? {
         var reader = ByteReader(bytes)
         guard let id = try? reader.u64(), let salt = try? Array(reader.raw(Self.saltCount)),
             let masked = try? reader.u64(), var month = key(id & ~Self.generationFlag)
@@ -96,8 +103,8 @@ package struct SealedPart: Hashable, Sendable {
             month = month.bound(toGeneration: generation)
         }
         let user = masked ^ Self.mask(month, salt)
-        guard user != 0 else { return Self.entryKey(month, nil, salt) }
-        return key(user).map { Self.entryKey(month, $0, salt) }
+        guard user != 0 else { return (Self.entryKey(month, nil, salt), 0) }
+        return key(user).map { (Self.entryKey(month, $0, salt), user) }
     }
 
     package func open(with entryKey: [UInt8]) -> [AuditDetail]? {

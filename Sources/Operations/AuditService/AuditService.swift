@@ -40,6 +40,8 @@ package final class AuditService: @unchecked Sendable {
     private var hasRecordedStart = false
     private var nextCheckpoint = MonotonicTime.zero
     private var isExpiryDue = false
+    /// The rooms that were held when this leader last checked all preserved entries.
+    private var heldRooms: Set<RoomID>?
     private var uptime = UptimeMeter()
 
     package init(
@@ -104,13 +106,14 @@ package final class AuditService: @unchecked Sendable {
         if !hasRecordedStart { try recordStart() }
         guard !run.isCancelled else { return }
         let leads = leads()
+        if !leads { heldRooms = nil }
         let rows = node.view().reader(.audit)
         let hasPendingCounts =
             try leads
             && (rows.hasPendingEventCounts()
                 || !rows.endedAuditPeriodNames(at: commands.time).isEmpty)
         if leads, MonotonicTime.now >= nextCheckpoint {
-            try destroyExpiredMonthKeys()
+            run.attempt { try expirePersonalData(run) }
             try perform(Self.signing)
             nextCheckpoint = MonotonicTime.now.adding(milliseconds: Self.checkpointMilliseconds)
             isExpiryDue = true
@@ -121,7 +124,7 @@ package final class AuditService: @unchecked Sendable {
         if let sample = uptime.sample(after: latest, at: commands.time), leads {
             try perform(sample.command)
             isExpiryDue = true
-            try destroyExpiredMonthKeys()
+            run.attempt { try expirePersonalData(run) }
         }
         try commands.waiting { [commands] in try await commands.reportCountedEvents() }
         if hasPendingCounts { try perform(.countAuditEvents(CountAuditEvents([]))) }
@@ -183,8 +186,6 @@ package final class AuditService: @unchecked Sendable {
     /// Expires one batch of entries. If that succeeds, the next run of the job continues.
     private func expireEntries() throws {
         isExpiryDue = false
-        // A restore can return to the first level, but keeps the retention period.
-        guard node.featureLevel >= ExpireAuditEntries.introduced else { return }
         // The audit log is the queue of the syslog receiver.
         let limit = try syslog?.delivered() ?? .max
         let rows = node.view().reader(.audit)
@@ -192,22 +193,26 @@ package final class AuditService: @unchecked Sendable {
             return
         }
         isExpiryDue = try commands.waiting { [commands] in
-            try await LegalHolds(commands).expireAuditEntries(count: count)
+            try await AuditExpiry(commands).expireEntries(count: count)
         }
     }
 
-    private func destroyExpiredMonthKeys() throws {
+    private func expirePersonalData(_ run: JobRun) throws {
         let (now, days) = (commands.time, UInt64(configuration.audit.identityRetentionDays))
         let rows = node.view().reader(.audit)
         let expired = try rows.monthKeys().flatMap { month in
             try month.expired(namesDays: days) { try rows.retentionCutoff(days: $0, now: now) }
         }.filter { node.liveKey($0) != nil }
-        guard !expired.isEmpty else { return }
-        try AuditScope.recording(AuditEvent("audit.expire")) {
-            // Audit entries are evidence too, so they do not expire while any room is held.
-            try commands.waiting { [commands] in
-                try await LegalHolds(commands).destroyKeys(expired) { $0.holds.isEmpty }
+        let expiry = AuditExpiry(commands) { run.isCancelled }
+        if !expired.isEmpty {
+            heldRooms = nil
+            try AuditScope.recording(AuditEvent("audit.expire")) {
+                try commands.waiting { try await expiry.destroyMonthKeys(expired) }
             }
+        }
+        guard try !rows.heldAuditIndexes(limit: 1).isEmpty else { return }
+        heldRooms = try commands.waiting { [heldRooms] in
+            try await expiry.releaseEntries(heldBy: heldRooms)
         }
     }
 }

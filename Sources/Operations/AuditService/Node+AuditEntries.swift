@@ -13,8 +13,10 @@ extension Node {
     package func decryptedAuditEntries(_ range: Range<UInt64>) throws -> [DecryptedAuditEntry] {
         let rows = view().reader(.audit)
         let range = range.clamped(to: try rows.expiredAuditCount()..<UInt64.max)
-        return zip(range, try rows.auditEntries(range)).map { index, leaf in
-            DecryptedAuditEntry(leaf, at: index) { $0.entryKeys(by: liveKey) }
+        return try zip(range, rows.auditEntries(range)).map { index, leaf in
+            try DecryptedAuditEntry(leaf, at: index) {
+                try rows.entryKeys(of: $0, at: index, by: liveKey)
+            }
         }
     }
 

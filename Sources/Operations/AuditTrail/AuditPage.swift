@@ -60,11 +60,13 @@ package struct AuditPage: Sendable {
     /// Adds and signs the per-entry keys of `items`, which must start at the beginning of a tile.
     package mutating func addEntryKeys(
         signedBy signer: CheckpointSigner,
-        _ keys: (AuditEntry) -> [UInt8]
-    ) {
+        _ keys: (AuditEntry, _ offset: Int) throws -> [UInt8]
+    ) rethrows {
         for first in stride(from: 0, to: items.count, by: Int(Tiles.width)) {
             let entries = Array(items.dropFirst(first).prefix(Int(Tiles.width)))
-            let bundle = entries.map { AuditEntry($0).map(keys) ?? [] }
+            let bundle = try zip(first..., entries).map { offset, leaf in
+                try AuditEntry(leaf).map { try keys($0, offset) } ?? []
+            }
             entryKeys += bundle
             signatures.append(signer.sign(EntryKeyBundle(bundle, of: entries)))
         }

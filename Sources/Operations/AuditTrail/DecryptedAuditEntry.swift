@@ -15,11 +15,15 @@ package struct DecryptedAuditEntry: Sendable {
     ///
     /// - Parameter entryKeys: Returns the keys for the entry's encrypted parts, or nil if they are
     ///   not available.
-    package init(_ leaf: [UInt8], at index: UInt64, entryKeys: (AuditEntry) -> [UInt8]?) {
+    package init(
+        _ leaf: [UInt8],
+        at index: UInt64,
+        entryKeys: (AuditEntry) throws -> [UInt8]?
+    ) rethrows {
         number = index + 1
         entry =
             AuditEntry(leaf) ?? AuditEntry(time: .zero, action: "unreadable", outcome: "unknown")
-        details = entry.decryptedDetails(with: entryKeys(entry))
+        details = entry.decryptedDetails(with: try entryKeys(entry))
     }
 
     package subscript(name: String) -> String? { details.first { $0.name == name }?.value }

@@ -58,6 +58,7 @@ extension Service {
             thumbnails,
             disk,
             configuration.media,
+            testing: configuration.testing,
             logger
         )
         let inventory = BlobInventory(

@@ -119,7 +119,7 @@ final class ProofTests {
         let export = try AuditExportDirectory(writing: path) { index, _ in
             var page = AuditPage(signer.sign(tree), by: signer.key)
             page.items = Array(entries.dropFirst(Int(index)).prefix(512))
-            page.addEntryKeys(signedBy: signer) { _ in [UInt8](repeating: 7, count: 32) }
+            page.addEntryKeys(signedBy: signer) { _, _ in [UInt8](repeating: 7, count: 32) }
             return try AuditPage(page.response)
         } progress: { _, _ in
         }

@@ -467,6 +467,14 @@ struct GoldenCommand: Sendable, CustomStringConvertible {
             hex: "7f01800203"
         ),
         GoldenCommand(
+            action: .holdAuditEntries(HoldAuditEntries([4, 256], .preserve(under: draft.month))),
+            hex: "80010204800201010203"
+        ),
+        GoldenCommand(
+            action: .holdAuditEntries(HoldAuditEntries([4], .release(checkedAt: LogIndex(3)))),
+            hex: "800101040003"
+        ),
+        GoldenCommand(
             action: .countAuditEvents(
                 CountAuditEvents([.init(time: 6, count: 7, draft: draft)])
             ),

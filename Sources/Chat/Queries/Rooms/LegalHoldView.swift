@@ -1,8 +1,25 @@
+package import AuditLog
 package import Homeserver
 package import MatrixModel
 package import Primitives
 import Projections
 import Sync
+import Synchronization
+
+/// A cache of the files that held rooms refer to, so that a pass over all users reads each held
+/// event only once.
+package final class HeldReferences: Sendable {
+    fileprivate struct Room {
+        var placedAt: WallTime
+        var lastRead = StreamPosition.zero
+        /// For each file, the targets of the member events that refer to it, and nil for other events.
+        var files: [ByteString: Set<ByteString?>] = [:]
+    }
+
+    fileprivate let rooms = Mutex<[RoomID: Room]>([:])
+
+    package init() {}
+}
 
 /// The legal holds of the cluster, with the queries that determine what they preserve.
 package struct LegalHoldView: Sendable {
@@ -58,7 +75,8 @@ package struct LegalHoldView: Sendable {
     package func rooms(
         preserving ids: [String],
         of user: UserID,
-        postedBeforeHold: Bool = false
+        postedBeforeHold: Bool = false,
+        cache: HeldReferences = HeldReferences()
     ) throws(MatrixError) -> [ByteString: RoomID] {
         guard !ids.isEmpty else { return [:] }
         return try view.mappingErrors {
@@ -68,19 +86,50 @@ package struct LegalHoldView: Sendable {
             }
             var found: [ByteString: RoomID] = [:]
             for (roomID, hold) in holds {
-                try view.heldEvents(in: roomID, from: .zero, to: .end) { event, _ in
+                var room = HeldReferences.Room(placedAt: hold.placedAt)
+                if let known = cache.rooms.withLock({ $0.removeValue(forKey: roomID) }),
+                    known.placedAt == hold.placedAt
+                {
+                    room = known
+                }
+                try view.heldEvents(in: roomID, from: room.lastRead, to: .end) { event, _ in
                     if postedBeforeHold, event.receivedAt >= hold.placedAt { return true }
-                    // An invitation or a ban can contain a copy of the user's avatar URI.
-                    if event.type == "m.room.member", event.stateKey == ByteString(user) {
-                        return true
-                    }
-                    for id in view.mediaIDs(in: event.members) where wanted.contains(id) {
-                        found[id] = roomID
+                    room.lastRead = StreamPosition(event.position)
+                    let target = event.type == "m.room.member" ? event.stateKey : nil
+                    for id in view.mediaIDs(in: event.members) {
+                        room.files[id, default: []].insert(target)
                     }
                     return true
                 }
+                // An invitation or a ban can contain a copy of the user's avatar URI.
+                for id in wanted where room.files[id]?.isSubset(of: [ByteString(user)]) == false {
+                    found[id] = roomID
+                }
+                if !postedBeforeHold { cache.rooms.withLock { [room] in $0[roomID] = room } }
             }
             return found
+        }
+    }
+
+    /// Returns whether an audit entry names a held room or one of its past and present members.
+    ///
+    /// Every hold covers the entries about holds, retention, files, reports and aliases, because
+    /// those entries do not identify the rooms that they affected.
+    package func covers(_ entry: AuditEntry, entryKeys: [UInt8]) throws -> Bool {
+        guard !holds.isEmpty else { return false }
+        if ["hold.", "retention.", "media.", "report."].contains(where: entry.action.hasPrefix) {
+            return true
+        }
+        return try entry.decryptedDetails(with: entryKeys).contains { detail in
+            // An argument can be a list, and can name a user without the server name.
+            try detail.value.split(whereSeparator: { " ,\"".contains($0) }).contains { word in
+                if word.hasPrefix("#") { return true }
+                if let roomID = RoomID(String(word)) { return contains(roomID) }
+                let isLocalpart = detail.name.hasPrefix("arg_") && !word.hasPrefix("@")
+                let name =
+                    isLocalpart ? "@\(word.lowercased()):\(view.settings.serverName)" : String(word)
+                return try UserID(name).flatMap { try room(withMember: $0) } != nil
+            }
         }
     }
 
@@ -187,7 +236,7 @@ extension ReadView {
 
     /// Visits the events of a room, each with its original content if the hold preserved it, and
     /// with the ID of its redaction. The event cache is bypassed, so no client can receive them.
-    fileprivate func heldEvents(
+    func heldEvents(
         in roomID: RoomID,
         from start: StreamPosition,
         to end: StreamPosition,

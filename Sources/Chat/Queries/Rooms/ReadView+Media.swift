@@ -10,6 +10,42 @@ package struct MediaListItem: Sendable {
     package let row: MediaRow
 }
 
+extension ReadService {
+    /// Returns the files that are neither their uploader's avatar nor referred to by a readable
+    /// event of another room. In the worst case, this reads the events of all rooms once.
+    ///
+    /// - Parameter files: Media IDs by user. IDs that the user did not upload are ignored.
+    package func media(
+        _ files: [UserID: Set<ByteString>],
+        unusedOutside excluded: RoomID
+    ) async throws -> Set<ByteString> {
+        guard !files.isEmpty else { return [] }
+        let view = try await latest(in: Set(map.all), .linearizable)
+        var unused: Set<ByteString> = []
+        for (user, ids) in files {
+            let own = try ids.filter { try view.home(of: user).media($0.raw)?.userID == user }
+            unused.formUnion(own.subtracting(try view.avatarMediaIDs(of: user)))
+        }
+        for reader in map.all.map({ view.reader($0) }) {
+            for (roomID, _) in try reader.named(reader.keys.rooms, as: RoomID.self) {
+                var next: StreamPosition? = roomID == excluded ? nil : .zero
+                while !unused.isEmpty, let start = next.take() {
+                    var count = 0
+                    try view.heldEvents(in: roomID, from: start, to: .end) { event, redactedBy in
+                        if redactedBy == nil { unused.subtract(view.mediaIDs(in: event.members)) }
+                        count += 1
+                        if count == 1_000 { next = StreamPosition(event.position) }
+                        return next == nil
+                    }
+                    // Requests share this thread.
+                    await Task.yield()
+                }
+            }
+        }
+        return unused
+    }
+}
+
 extension ReadView {
     /// Returns the files that a room's events refer to, by sender. References in end-to-end
     /// encrypted events are not visible to the server.

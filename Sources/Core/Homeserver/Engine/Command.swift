@@ -137,6 +137,7 @@ package struct Command: Hashable, Sendable {
         case countAuditEvents(CountAuditEvents)
         case setAuditRetention(SetAuditRetention)
         case expireAuditEntries(ExpireAuditEntries)
+        case holdAuditEntries(HoldAuditEntries)
         // Cross-partition messages
         case deliverMessage(DeliverMessage)
         case acknowledgeOutbox(AcknowledgeOutbox)
@@ -285,6 +286,7 @@ extension Command.Action {
         case .countAuditEvents(let command): command
         case .setAuditRetention(let command): command
         case .expireAuditEntries(let command): command
+        case .holdAuditEntries(let command): command
         case .deliverMessage(let command): command
         case .acknowledgeOutbox(let command): command
         case .changeNode(let command): command
@@ -443,6 +445,7 @@ extension Command.Action {
         case CountAuditEvents.kind: self = .countAuditEvents(try .read(version, from: &reader))
         case SetAuditRetention.kind: self = .setAuditRetention(try .read(version, from: &reader))
         case ExpireAuditEntries.kind: self = .expireAuditEntries(try .read(version, from: &reader))
+        case HoldAuditEntries.kind: self = .holdAuditEntries(try .read(version, from: &reader))
         case DeliverMessage.kind: self = .deliverMessage(try .read(version, from: &reader))
         case AcknowledgeOutbox.kind:
             self = .acknowledgeOutbox(try .read(version, from: &reader))

@@ -14,7 +14,7 @@ package struct RoomAdministration: Sendable {
     package init(_ gateway: Gateway) { self.gateway = gateway }
 
     /// Erases a room for all users by destroying its room key. Also removes the files that its
-    /// members uploaded for it, its memberships, its aliases and its entry in the room directory.
+    /// members uploaded only for it, its memberships, its aliases and its room directory entry.
     package func shred(_ roomID: RoomID) async throws {
         _ = try await room(roomID)
         try await Erasures(gateway).erasing(ByteString(roomID)) { try await erase(roomID) }
@@ -35,16 +35,17 @@ package struct RoomAdministration: Sendable {
         // The files must be removed first, because the events that refer to them are unreadable
         // once the key is destroyed.
         let view = try await gateway.reading.latest([roomID])
-        for (sender, files) in try view.mediaReferenced(in: roomID) {
-            // A sender can also refer to other users' files, which are kept.
-            try await MediaRemoval(gateway.commands).removeMedia(of: sender, ifHeld: .removeLater) {
-                files.contains(ByteString($0.id.text))
-            }
-        }
+        let removal = MediaRemoval(gateway.commands)
+        let shared = try await removal.removeUnsharedMedia(
+            view.mediaReferenced(in: roomID),
+            of: roomID
+        )
         try await LegalHolds(gateway.commands).destroyKeys([keyID]) { holds in
             try check(holds)
             return true
         }
+        // The other rooms that used these files may have been erased at the same time.
+        try await removal.removeUnsharedMedia(shared, of: roomID)
         // Without its key, the room accepts no new members. The erasure has its audit entry.
         try await AuditScope.recording(nil) { try await close(roomID) }
     }

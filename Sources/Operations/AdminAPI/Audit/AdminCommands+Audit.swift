@@ -42,9 +42,14 @@ extension AdminCommands {
         guard !request.sign || page.expiredCount == expiredBefore else {
             throw .badArgument("Audit entries are expiring. Export again in a minute.")
         }
-        if request.identities, UInt64(clamping: request.from ?? 0) >= page.expiredCount {
-            let signer = try reading { try audit.signer() }
-            page.addEntryKeys(signedBy: signer) { $0.entryKeys(by: node.liveKey) }
+        let first = UInt64(clamping: request.from ?? 0)
+        if request.identities, first >= page.expiredCount {
+            try reading {
+                let rows = node.view().reader(.audit)
+                try page.addEntryKeys(signedBy: audit.signer()) {
+                    try rows.entryKeys(of: $0, at: first + UInt64($1), by: node.liveKey)
+                }
+            }
         }
         return page.response
     }

@@ -31,7 +31,7 @@ package final class BlobReplicator: @unchecked Sendable {
     private static let fileBytesMax: UInt64 = 1 << 40
     private static let retrySeconds = 30
     /// The interval between sweeps, each of which covers part of the directory.
-    private static let sweepSeconds = 1_800
+    private let sweepSeconds: Int
     /// The minimum age of an orphaned file. A file can arrive before its row during an upload or
     /// while a node lags.
     private static let orphanAgeMilliseconds = millisecondsPerDay
@@ -92,11 +92,13 @@ package final class BlobReplicator: @unchecked Sendable {
         _ thumbnails: Thumbnailer,
         _ disk: DiskReserve,
         _ settings: Configuration.Media,
+        testing: Configuration.Testing = Configuration().testing,
         _ logger: Logger
     ) {
         let (usage, bytesMax) = (DiskUsage(), UInt64(settings.bytes))
         self.usage = usage
         keepDays = UInt64(settings.keepDays)
+        sweepSeconds = 30 * testing.expiryIntervalSeconds
         self.node = node
         self.directory = directory
         self.exchange = exchange
@@ -198,7 +200,7 @@ package final class BlobReplicator: @unchecked Sendable {
             try? updateUsage()
         }
         let (retry, sweep) = (
-            Duration.seconds(Self.retrySeconds), Duration.seconds(Self.sweepSeconds)
+            Duration.seconds(Self.retrySeconds), Duration.seconds(sweepSeconds)
         )
         return [
             Job("media-completeness", every: .seconds(1), stopTimeout: nil, work: reportFiles),

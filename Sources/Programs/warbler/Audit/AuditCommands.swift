@@ -194,8 +194,8 @@ struct AuditKeep: ParsableCommand {
         abstract: "Set how long audit entries are kept.",
         discussion: """
             Entries are kept for ever by default. Only the hash of an expired entry remains, so \
-            earlier checkpoints still verify. No entry expires while a room is under a legal hold. \
-            `warbler audit status` shows the current period.
+            earlier checkpoints still verify. Expiry stops at the oldest entry that a legal hold \
+            covers. `warbler audit status` shows the current period.
             """
     )
 

@@ -25,8 +25,8 @@ struct HoldPlace: ParsableCommand {
             The room's messages no longer expire, and the server keeps the original of each \
             message that is redacted. The room cannot be erased, and the files of its past and \
             present members cannot be purged. The erasure of those users waits for the hold to be \
-            lifted. While any hold exists, no uploaded file and no personal data in the audit log \
-            expires. If the command fails, run it again.
+            lifted. Their files and their data in the audit log do not expire. If the command \
+            fails, run it again.
             """
     )
 

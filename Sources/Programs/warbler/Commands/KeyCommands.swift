@@ -113,10 +113,10 @@ struct KeysShredRoom: ParsableCommand {
             This operation, also called crypto-shredding, cannot be undone on this server. The \
             server can no longer decrypt the room's messages. All members leave the room, and its \
             invitations, aliases and directory entry are removed. The command also deletes each \
-            file that its uploader posted in the room, even if the file is used elsewhere. \
-            Stickers, user avatars and files in end-to-end encrypted messages are not deleted. \
-            Backup targets keep the key for 7 days. Existing snapshots, stopped backups and copies \
-            that clients have already downloaded are not affected.
+            file that its uploader posted in the room, unless an unencrypted event of another room \
+            refers to the file. Stickers, user avatars and files in end-to-end encrypted messages \
+            are not deleted. Backup targets keep the key for 7 days. Existing snapshots, stopped \
+            backups and copies that clients have already downloaded are not affected.
 
             The command waits for up to 60 seconds. The result "unrecoverable" means that the key \
             cannot be recovered from any node's disk. The result "destroyed" means that the key is \

@@ -100,7 +100,8 @@ extension Decider {
         return entries
     }
 
-    private mutating func part(
+    /// Encrypts details with a monthly key and, unless `userKeyID` is 0, with a user key.
+    mutating func part(
         _ kind: SealedPart.Kind,
         _ details: [AuditDetail],
         _ month: UInt64,
