@@ -4,9 +4,12 @@ import json
 import shutil
 import subprocess
 
+import pytest
+
 from harness.audit_log import audit, line, lines
 from harness.browser import Browser, redirect_parameters
-from harness.clock import ahead
+from harness.clock import ahead, restart_all
+from harness.cluster import Cluster
 from harness.defaults import FEW
 from harness.eventually import eventually
 from harness.lemonldap import Lemonldap
@@ -119,26 +122,32 @@ def test_clock_that_jumps_ahead_erases_no_audit_data(context):
     eventually(lambda: audit(node, "show", number)["actor"] == "(erased)", "the data expires when the time has elapsed")
 
 
-def test_legal_hold_stops_the_expiry_of_audit_data(context):
-    held, control = (context.node(name, settings=FEW).start() for name in ("held", "control"))
-    numbers = {}
-    for node in (held, control):
-        anna = Client.register(node.port, "anna")
-        numbers[node] = line(node, "account.register", actor=anna.user)["number"]
-        if node is held:
-            room = anna.create_room()
-            node.cli("hold", "place", room)
+@pytest.mark.timeout(300)
+def test_legal_hold_keeps_only_the_audit_data_of_the_rooms_members(context):
+    nodes = list(Cluster(context, 3, FEW).nodes.values())
+    first = nodes[0]
+    member, former, outsider = (Client.register(first.port, name) for name in ("anna", "bert", "carl"))
+    numbers = [line(first, "account.register", actor=user.user)["number"] for user in (member, former, outsider)]
+    room = member.create_room(preset="public_chat")
+    former.join(room)
+    former.post(former.room_path(room, "leave"), {})
+    first.cli("hold", "place", room)
 
-    def is_erased(node):
-        return audit(node, "show", numbers[node])["actor"] == "(erased)"
+    def actors(node, *source):
+        return [audit(node, "show", number, *source)["actor"] for number in numbers]
 
-    # Time passes sooner and faster on the held node, so its data would expire first.
-    _restart(held, ahead(context, 1_000 * DAY, uptime_speed=200 * DAY))
-    _restart(control, ahead(context, 1_000 * DAY, uptime_speed=30 * DAY))
-    eventually(lambda: is_erased(control), "the data expires without a hold")
-    assert not is_erased(held)
-    held.cli("hold", "lift", room, "--yes")
-    eventually(lambda: is_erased(held), "the data expires after the hold is lifted")
+    # The second round destroys the key under which the first round preserved the entries.
+    held = [member.user, former.user, "(erased)"]
+    for days in (1_000, 2_000):
+        marker = line(first, "account.register", actor=Client.register(first.port, f"user{days}").user)["number"]
+        restart_all(nodes, ahead(context, days * DAY, uptime_speed=30 * DAY))
+        for node in nodes:
+            eventually(lambda: audit(node, "show", marker)["actor"] == "(erased)", "a non-member's data expires", 60)
+            assert actors(node) == held
+    audit(first, "export", context.scratch / "export", "--include-identities")
+    assert actors(first, "--export", context.scratch / "export") == held
+    first.cli("hold", "lift", room, "--yes")
+    eventually(lambda: actors(first) == ["(erased)"] * 3, "the data expires after the hold is lifted", 90)
 
 
 def test_modified_export_is_neither_verified_nor_listed(context):

@@ -10,7 +10,7 @@ import pytest
 from harness.admin_commands import call_as_root
 from harness.audit_log import Rsyslog, audit, line, lines, verify_with_go
 from harness.backups import restore, wait_for_backup
-from harness.clock import ahead
+from harness.clock import ahead, restart_all
 from harness.cluster import Cluster
 from harness.defaults import FEW
 from harness.eventually import eventually
@@ -21,17 +21,6 @@ from harness.remote_cli import PUBLIC, RemoteUser
 from harness.wire import Transport
 
 DAY = 86_400
-
-
-def _restart(nodes, wrapper):
-    for node in nodes:
-        node.kill()
-    for node in nodes:
-        node.wrapper = wrapper
-        node.write_config()
-        node.launch()
-    for node in nodes:
-        node.wait_ready()
 
 
 def _paced(client, method, path, body):
@@ -55,7 +44,7 @@ def test_excess_entries_of_an_account_are_summarized_and_survive_a_crash(context
         node.add_tls_listener(Transport.TLS)
     # No hour or day ends during the flood.
     offset = 3_600 - int(time.time()) % 3_600
-    _restart(nodes, ahead(context, offset))
+    restart_all(nodes, ahead(context, offset))
     anna = Client.register(nodes[0].port, "anna")
     room = anna.create_room()
     for node in nodes:
@@ -64,7 +53,7 @@ def test_excess_entries_of_an_account_are_summarized_and_survive_a_crash(context
                 _paced(client, "PUT", f"/_matrix/client/v3/rooms/{room}/state/m.room.retention", {"max_lifetime": number + 1})
     anna.post("/_matrix/client/v3/logout", {})
     assert line(nodes[0], "logout", actor=anna.user)["device"] == anna.device
-    _restart(nodes, ahead(context, offset + 3_600))
+    restart_all(nodes, ahead(context, offset + 3_600))
 
     line(nodes[1], "retention.set-room", actor=anna.user, summary="hour", count="5")
     assert len(lines(nodes[2], "retention.set-room")) == 101
@@ -100,12 +89,12 @@ def test_audit_log_verifies_after_expiry_on_all_nodes_and_after_a_restore(contex
     audit(node, "export", old)
     node.cli("audit", "keep", "90d", "--shorten")
 
-    _restart([node], [])
+    restart_all([node], [])
     cluster = Cluster(context, 3, FEW, first_node=node)
     nodes = list(cluster.nodes.values())
     assert audit(node, "status")["last_expired_entry"] == 0, "a jump of the clock expired entries"
     node.cli("hold", "place", room)
-    _restart(nodes, ahead(context, 0, uptime_speed=100 * DAY))
+    restart_all(nodes, ahead(context, 0, uptime_speed=100 * DAY))
     # The second checkpoint follows a minute of attempts to expire entries.
     for _ in range(2):
         size = line(node, "audit.list")["number"]
@@ -128,7 +117,7 @@ def test_audit_log_verifies_after_expiry_on_all_nodes_and_after_a_restore(contex
     with Rsyslog(context.scratch / "rsyslog") as receiver:
         for one in nodes:
             one.settings = {**one.settings, **SHORT_SNAPSHOTS, "audit": receiver.settings}
-        _restart(nodes, [])
+        restart_all(nodes, [])
         eventually(lambda: size in receiver.numbers(), "the remaining entries are forwarded", 60)
         assert min(receiver.numbers()) == 513
     cluster.wait_until(lambda status: status["audit_log"] == "identical on 3 of 3 nodes")

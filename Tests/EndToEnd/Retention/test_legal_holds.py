@@ -8,13 +8,14 @@ import pytest
 from harness import media
 from harness.admin_commands import call_as_root, cli_json, wait_for_audit_entry
 from harness.backups import restore, take_restore_point, wait_for_backup
+from harness.clock import ahead, restart_all
 from harness.cluster import Cluster
 from harness.eventually import eventually
 from harness.matrix import Client, Refused
 from harness.messages import post_file, redact
 from harness.raft_snapshots import await_snapshots
 from harness.remote_cli import PUBLIC, RemoteUser
-from harness.retention import DEFERRED, exported_events
+from harness.retention import DEFERRED, RETENTION_SETTINGS, exported_events
 
 SETTINGS = {"partitions": {"count": 4}, "server": PUBLIC}
 
@@ -140,6 +141,42 @@ def test_erasure_that_races_with_a_hold_has_no_effect_after_the_hold_is_placed(c
             was_preserved = bool(_content(reader, room, event))
             is_deferred = erasure.result()["result"]["erasure"] == DEFERRED
         assert was_preserved == is_deferred == bool(_content(reader, room, event))
+
+
+@pytest.mark.timeout(300)
+def test_erasing_a_room_keeps_the_files_that_other_rooms_use(context):
+    first, second, third = Cluster(context, 3, SETTINGS).nodes.values()
+    anna, bert = Client.register(first.port, "anna"), Client.register(second.port, "bert")
+    erased, other = anna.create_room(), bert.create_room()
+    shared, redacted, _ = (post_file(anna, erased, text)[0] for text in (b"shared", b"redacted", b"single"))
+    bert.send(other, "1", shared)
+    redact(bert, other, bert.send(other, "2", redacted))
+    third.cli("keys", "shred-room", erased, "--yes", timeout=90)
+    assert [file["uri"] for file in cli_json(first, "media", "list", "anna")["files"]] == [shared]
+    assert media.download(bert, shared.removeprefix("mxc://")) == b"shared"
+
+
+@pytest.mark.timeout(400)
+def test_only_held_files_outlive_the_retention_period(context):
+    nodes = list(Cluster(context, 3, {**RETENTION_SETTINGS, "media": {"retention_days": 1}}).nodes.values())
+    names = ("member", "former", "outsider")
+    member, former, outsider = (Client.register(node.port, name) for node, name in zip(nodes, names))
+    room = member.create_room(preset="public_chat")
+    former.join(room)
+    former.post(former.room_path(room, "leave"), {})
+    # The room does not visibly refer to its members' files, as with end-to-end encryption.
+    *held, unrelated = ("mxc://" + media.upload(user, b"file") for user in (member, former, outsider, outsider))
+    nodes[0].cli("hold", "place", room)
+    member.send(room, "1", held[2])
+
+    def files():
+        return {file["uri"] for name in names for file in cli_json(nodes[0], "media", "list", name)["files"]}
+
+    restart_all(nodes, ahead(context, 10 * 86_400, uptime_speed=86_400))
+    eventually(lambda: unrelated not in files(), "the unrelated file expires", 120)
+    assert files() == set(held)
+    nodes[0].cli("hold", "lift", room, "--yes")
+    eventually(lambda: not files(), "the other files expire after the hold is lifted", 120)
 
 
 def _backed_up_node(context, **testing):

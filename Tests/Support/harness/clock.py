@@ -36,6 +36,18 @@ def ahead(context, seconds, uptime_speed=1):
     return ["env", f"LD_PRELOAD={library}", f"SECONDS_AHEAD={seconds}", f"UPTIME_SPEED={uptime_speed}"]
 
 
+def restart_all(nodes, wrapper):
+    """Kills all nodes, and then starts them with the command prefix `wrapper`."""
+    for node in nodes:
+        node.kill()
+    for node in nodes:
+        node.wrapper = wrapper
+        node.write_config()
+        node.launch()
+    for node in nodes:
+        node.wait_ready()
+
+
 def restart_with_skew(cluster, node, seconds):
     """Restarts a node with its clock `seconds` ahead, and waits until the node logs the skew."""
     node.stop()
