@@ -769,6 +769,10 @@ struct GoldenCommand: Sendable, CustomStringConvertible {
             hex: "ba01" + "04746573740161" + "ac02"
         ),
         GoldenCommand(
+            action: .setMediaStore(SetMediaStore(from: nil, to: .golden)),
+            hex: "75010001" + MediaStoreRow.goldenHex
+        ),
+        GoldenCommand(
             action: .recordDrill(
                 RecordDrill(BackupDrilled(target: "/b", key: .recovery, drill: .golden))
             ),

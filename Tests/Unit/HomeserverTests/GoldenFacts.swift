@@ -661,6 +661,10 @@ struct GoldenFact: Sendable, CustomStringConvertible {
             hex: "ba01" + "01" + "04746573740161" + "ac02"
         ),
         GoldenFact(
+            fact: .mediaStoreSet(MediaStoreSet(.golden)),
+            hex: "750101" + MediaStoreRow.goldenHex
+        ),
+        GoldenFact(
             fact: .backupDrilled(BackupDrilled(target: "/b", key: .recovery, drill: .golden)),
             hex: "5d01022f6202010203040506000700080178"
         ),

@@ -96,6 +96,9 @@ struct GoldenRowTests {
     @Test("A row of agents' grants matches its golden bytes")
     func agentGrants() throws { try check(GoldenAgentGrants.row, "01" + GoldenAgentGrants.rowHex) }
 
+    @Test("The row of the media store matches its golden bytes")
+    func mediaStore() throws { try check(MediaStoreRow.golden, "01" + MediaStoreRow.goldenHex) }
+
     @Test("A proposal row matches its golden bytes")
     func proposal() throws { try check(GoldenProposals.row, "01" + GoldenProposals.rowHex) }
 

@@ -45,9 +45,11 @@ struct RandomFacts {
         now = now.adding(milliseconds: UInt64(below(2_000)))
         latest = index
         let facts = (0..<below(4)).map { _ in fact() } + [commandResult()]
+        let store = Fact.mediaStoreSet(MediaStoreSet(index.raw % 3 == 1 ? nil : .golden))
         let email = GoldenEmail.facts[Int(index.raw % 3)].fact
         return Entry(
-            facts: below(12) == 0 ? [] : facts + (index.raw.isMultiple(of: 20) ? [email] : []),
+            facts: below(12) == 0
+                ? [] : facts + (index.raw.isMultiple(of: 20) ? [email, store] : []),
             index: index,
             clock: HybridTimestamp(milliseconds: now.milliseconds)
         )

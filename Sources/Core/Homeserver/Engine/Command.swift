@@ -154,6 +154,7 @@ package struct Command: Hashable, Sendable {
         case setBackupWindow(SetBackupWindow)
         case shortenBackupWindow(ShortenBackupWindow)
         case silenceAlert(SilenceAlert)
+        case setMediaStore(SetMediaStore)
         case recordDrill(RecordDrill)
         case admitNode(AdmitNode)
         case setPlacementPolicy(SetPlacementPolicy)
@@ -301,6 +302,7 @@ extension Command.Action {
         case .setBackupWindow(let command): command
         case .shortenBackupWindow(let command): command
         case .silenceAlert(let command): command
+        case .setMediaStore(let command): command
         case .recordDrill(let command): command
         case .admitNode(let command): command
         case .setPlacementPolicy(let command): command
@@ -462,6 +464,7 @@ extension Command.Action {
         case SetBackupWindow.kind: self = .setBackupWindow(try .read(version, from: &reader))
         case ShortenBackupWindow.kind:
             self = .shortenBackupWindow(try .read(version, from: &reader))
+        case SetMediaStore.kind: self = .setMediaStore(try .read(version, from: &reader))
         case RecordDrill.kind: self = .recordDrill(try .read(version, from: &reader))
         case AdmitNode.kind: self = .admitNode(try .read(version, from: &reader))
         case SetPlacementPolicy.kind:

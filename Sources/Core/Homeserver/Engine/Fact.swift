@@ -117,6 +117,7 @@ package enum Fact: Sendable, Hashable {
     case backupWindowSet(BackupWindowSet)
     case backupWindowScheduled(BackupWindowScheduled)
     case alertSilencesSet(AlertSilencesSet)
+    case mediaStoreSet(MediaStoreSet)
     case backupDrilled(BackupDrilled)
     case clusterRestored(ClusterRestored)
     case placementSet(PlacementSet)
@@ -249,6 +250,7 @@ package enum Fact: Sendable, Hashable {
         case .backupWindowSet(let fact): fact
         case .backupWindowScheduled(let fact): fact
         case .alertSilencesSet(let fact): fact
+        case .mediaStoreSet(let fact): fact
         case .backupDrilled(let fact): fact
         case .clusterRestored(let fact): fact
         case .placementSet(let fact): fact
@@ -404,6 +406,7 @@ package enum Fact: Sendable, Hashable {
         case AlertSilencesSet.kind: self = .alertSilencesSet(try read(version, &reader))
         case BackupWindowSet.kind: self = .backupWindowSet(try read(version, &reader))
         case BackupWindowScheduled.kind: self = .backupWindowScheduled(try read(version, &reader))
+        case MediaStoreSet.kind: self = .mediaStoreSet(try read(version, &reader))
         case BackupDrilled.kind: self = .backupDrilled(try read(version, &reader))
         case ClusterRestored.kind: self = .clusterRestored(try read(version, &reader))
         case PlacementSet.kind: self = .placementSet(try read(version, &reader))

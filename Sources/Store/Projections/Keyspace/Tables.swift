@@ -86,6 +86,7 @@ package enum Table: UInt8, Sendable, CaseIterable {
     case backupWindow = 0xDF
     case backupDrill = 0x53
     case earlierDrills = 0xD2
+    case mediaStore = 0x5E
     case restoration = 0x54
     case placement = 0x55
     case featureLevel = 0x56

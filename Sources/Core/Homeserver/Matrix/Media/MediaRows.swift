@@ -200,6 +200,12 @@ package struct BlobChange: Sendable, Hashable {
     package var blob: Digest
     /// The size of the plaintext in bytes, or nil if the blob was removed.
     package var size: UInt64?
+
+    package init(index: LogIndex, blob: Digest, size: UInt64?) {
+        self.index = index
+        self.blob = blob
+        self.size = size
+    }
 }
 
 extension StateReader {

@@ -1,0 +1,108 @@
+package import Primitives
+package import Projections
+
+/// The configuration and the progress of the media store, which keeps uploaded files outside the
+/// nodes. See `Specs/Reference/Formats/MediaStore.md`.
+package struct MediaStoreRow: Row {
+    /// The direction in which files move.
+    package enum Phase: UInt8, Sendable {
+        /// Files move to the store, and nodes evict their copies.
+        case active = 1
+        /// Every node downloads all files.
+        case removing
+        /// Every node has all files, and the objects are being deleted.
+        case deleting
+    }
+
+    /// The positions up to which the store reflects the blob changes of one partition.
+    package struct Cursor: Hashable, Sendable {
+        /// The partition's outbox floor. It changes whenever log indexes are reused.
+        package var history: UInt64
+        package var offloaded: LogIndex
+        package var purged: LogIndex
+
+        package init(history: UInt64, offloaded: LogIndex = .zero, purged: LogIndex = .zero) {
+            self.history = history
+            self.offloaded = offloaded
+            self.purged = purged
+        }
+    }
+
+    /// A random number that is part of every object's name.
+    package var id: UInt64
+    /// The cluster timeline that owns the store. Other timelines ignore the row.
+    package var timeline: UInt64
+    /// A random number that every change by an administrator replaces.
+    package var revision: UInt64 = 0
+    package var target: String
+    /// The connection settings, encrypted like `BackupPlan.access`.
+    package var access: [UInt8] = []
+    /// The size limit of each node's cache.
+    package var cacheBytes: UInt64
+    package var phase = Phase.active
+    package var cursors: [PartitionID: Cursor] = [:]
+
+    package init(id: UInt64, timeline: UInt64, target: String, cacheBytes: UInt64) {
+        self.id = id
+        self.timeline = timeline
+        self.target = target
+        self.cacheBytes = cacheBytes
+    }
+
+    /// Returns a partition's cursor, which is at the beginning if it belongs to another history.
+    package func cursor(of partition: PartitionID, history: UInt64) -> Cursor {
+        guard phase != .deleting, let cursor = cursors[partition], cursor.history == history else {
+            return Cursor(history: history)
+        }
+        return cursor
+    }
+
+    package func encode(into writer: inout ByteWriter) {
+        writer.varint(id)
+        writer.varint(timeline)
+        writer.varint(revision)
+        writer.string(target)
+        writer.blob(access)
+        writer.varint(cacheBytes)
+        writer.u8(phase.rawValue)
+        writer.varint(cursors.count)
+        for (partition, cursor) in cursors.sorted(by: { $0.key < $1.key }) {
+            writer.u16(partition.raw)
+            writer.varint(cursor.history)
+            writer.varint(cursor.offloaded.raw)
+            writer.varint(cursor.purged.raw)
+        }
+    }
+
+    package init(from reader: inout ByteReader) throws(DecodeError) {
+        id = try reader.varint()
+        timeline = try reader.varint()
+        revision = try reader.varint()
+        target = try reader.string()
+        access = Array(try reader.blob())
+        cacheBytes = try reader.varint()
+        let number = try reader.u8()
+        guard let phase = Phase(rawValue: number) else { throw .unknownKind(UInt64(number)) }
+        self.phase = phase
+        var previous: PartitionID?
+        for _ in 0..<(try reader.count(limit: reader.remaining)) {
+            let partition = PartitionID(try reader.u16())
+            if let previous, partition <= previous { throw .invalid("the cursors are not sorted") }
+            previous = partition
+            cursors[partition] = Cursor(
+                history: try reader.varint(),
+                offloaded: LogIndex(try reader.varint()),
+                purged: LogIndex(try reader.varint())
+            )
+        }
+    }
+}
+
+extension StateKeys {
+    var mediaStore: RowKey<MediaStoreRow> { RowKey(key(.mediaStore)) }
+}
+
+extension StateReader {
+    /// Returns the row of the media store, which may belong to an earlier timeline.
+    package func mediaStore() throws -> MediaStoreRow? { try self[keys.mediaStore] }
+}
