@@ -1,5 +1,6 @@
 package import Blobs
 package import Encryption
+package import MatrixModel
 package import Primitives
 import Platform
 
@@ -15,6 +16,7 @@ package final class MediaLibrary: Sendable {
     /// The threads for file I/O, so that a busy disk does not delay other work.
     private let pool: WorkerPool
     private let exchange: BlobExchange
+    private let store = Shared<(any OffloadedBlobs)?>(nil)
     private let isQuorum: @Sendable (PartitionID, Set<NodeID>) -> Bool
     private let hasSpace: @Sendable () -> Bool
 
@@ -94,31 +96,105 @@ package final class MediaLibrary: Sendable {
         exchange.backup.withLock { $0 = backup }
     }
 
-    /// Opens a file, first fetching it from another node or a backup if it is missing or corrupt.
-    package func open(_ blob: Digest, with key: SecretKey) async throws(BlobError) -> BlobReader {
+    /// Sets the media store.
+    package func setStore(_ store: (any OffloadedBlobs)?) { self.store.withLock { $0 = store } }
+
+    /// Returns whether the media store has a file, so that its local copy may be evicted.
+    package func isOffloaded(_ file: StoredBlob) -> Bool {
+        store.withLock { $0 }?.isOffloaded(file) == true
+    }
+
+    /// Records that a local copy was read or has arrived from another node.
+    package func recordUse(of file: StoredBlob) { store.withLock { $0 }?.recordUse(of: file) }
+
+    /// Records a download from the media store, and deletes it if the file was purged meanwhile.
+    package func recordArrival(of file: StoredBlob) {
+        exchange.removeIfForgotten(file.blob)
+        recordUse(of: file)
+    }
+
+    /// Opens a file. A missing or corrupt one comes from the media store, another node or a backup.
+    ///
+    /// - Parameter user: The requesting user, for fair scheduling.
+    package func open(
+        _ file: StoredBlob,
+        with key: SecretKey,
+        for user: UserID? = nil
+    ) async throws(BlobError) -> MediaFile {
         let failure: BlobError
-        do throws(BlobError) { return try directory.open(blob, with: key) } catch {
-            failure = error
-        }
+        do throws(BlobError) {
+            let reader = try directory.open(file.blob, with: key)
+            recordUse(of: file)
+            return .local(reader)
+        } catch { failure = error }
         guard failure.cause == .missing || failure.cause == .corrupt else { throw failure }
         let trace = RequestTrace.beginSpan(.barrier)
         defer { trace?.endSpan() }
+        guard let download = await obtain(file, replacing: failure.cause == .corrupt, for: user)
+        else { throw failure }
+        return .arriving(download, key, size: file.size)
+    }
+
+    /// Blocks until this node has an intact copy of a file, and returns it in its encrypted form.
+    /// The result stays readable after an eviction.
+    ///
+    /// - Throws: A `BlobError` whose cause is `unavailable` during an outage of the media store, or
+    ///   `missing` if no intact copy was found.
+    package func verifiedFile(_ file: StoredBlob) throws -> BlobFile {
+        if let local = intactCopy(of: file.blob) { return local }
+        return try blocking { [self] in
+            guard let download = await obtain(file, replacing: true, for: nil) else {
+                throw BlobError.noSource
+            }
+            return try await download.file()
+        }
+    }
+
+    private func intactCopy(of blob: Digest) -> BlobFile? {
+        (try? directory.file(blob)).flatMap { (try? $0.digest()) == blob ? $0 : nil }
+    }
+
+    private func obtain(
+        _ file: StoredBlob,
+        replacing: Bool,
+        for user: UserID?
+    ) async -> BlobDownload? {
+        guard !isOffloaded(file), let copy = await fetch(file, replacing: replacing) else {
+            // The other nodes may have evicted a file before this node learns that it is offloaded.
+            return store.withLock { $0 }?.download(file, for: user)
+        }
+        let download = BlobDownload()
+        download.finish(.success(copy))
+        return download
+    }
+
+    /// Fetches a file from another node or from the source of a restore. Returns nil if that fails.
+    ///
+    /// - Parameter replacing: Whether a local copy may be corrupt.
+    package func fetch(_ file: StoredBlob, replacing: Bool) async -> BlobFile? {
+        let blob = file.blob
+        defer { recordUse(of: file) }
         let fetched = await withCheckedContinuation { continuation in
-            exchange.fetch(blob, isUrgent: true, replacing: failure.cause == .corrupt) {
+            exchange.fetch(blob, isUrgent: true, replacing: replacing) {
                 continuation.resume(returning: $0)
             }
         }
-        if fetched != .here, let backup = exchange.backup.withLock({ $0 }) {
+        if fetched == .here { return try? directory.file(blob) }
+        if let backup = exchange.backup.withLock({ $0 }) {
             await withCheckedContinuation { (continuation: CheckedContinuation<Void, Never>) in
                 backup(blob) { _ in continuation.resume() }
             }
         }
-        return try directory.open(blob, with: key)
+        return intactCopy(of: blob)
     }
 
     /// Replaces a corrupt local copy in the background.
-    package func repair(_ blob: Digest) {
-        exchange.fetch(blob, isUrgent: false, replacing: true) { _ in }
+    package func repair(_ file: StoredBlob) {
+        if isOffloaded(file) {
+            _ = store.withLock { $0 }?.download(file, for: nil)
+        } else {
+            exchange.fetch(file.blob, isUrgent: false, replacing: true) { _ in }
+        }
     }
 
     /// Deletes a locally written file that will never be referenced, on all nodes.

@@ -55,6 +55,7 @@ package final class Thumbnailer: Sendable {
         let file: Digest
         let salt: UInt64
         let bytes: Int
+        let supportsAnimation: Bool
         var usedAt: MonotonicTime
     }
 
@@ -99,6 +100,17 @@ package final class Thumbnailer: Sendable {
     package func stop() {
         jobs.stop()
         directory.clear()
+    }
+
+    /// Returns a cached thumbnail, for which the original need not be on this node.
+    package func cached(of blob: Digest, _ size: ThumbnailSize, isAnimated: Bool) -> BlobReader? {
+        func entry(isAnimated: Bool) -> CacheEntry? {
+            try? lookUp(CacheKey(blob: blob, size: size, isAnimated: isAnimated))?.get()
+        }
+        let found =
+            entry(isAnimated: isAnimated)
+            ?? entry(isAnimated: false).flatMap { $0.supportsAnimation ? nil : $0 }
+        return found.flatMap { try? directory.open($0.file, with: key($0.salt)) }
     }
 
     /// Returns a thumbnail of an image, creating it if it is not cached.
@@ -218,6 +230,7 @@ package final class Thumbnailer: Sendable {
                 file: try writer.finish(),
                 salt: salt,
                 bytes: max(image.count, Self.countedBytesMin),
+                supportsAnimation: kind.supportsAnimation,
                 usedAt: .now
             )
             insert(cached, for: cacheKey)

@@ -58,7 +58,7 @@ struct SharedRoomState: Sendable {
                 in: gateway.node.map.partition(of: owner),
                 random: gateway.node.random(MediaID.randomCount)
             )
-            let reader = try await media.open(file.media.blob, with: file.key)
+            let reader = try await media.open(file.stored, with: file.key).complete()
             var writer = try media.begin(under: key)
             if reader.size > 0 { try writer.append(reader.read(0..<reader.size)) }
             let blob = try writer.finish()
@@ -76,6 +76,9 @@ struct SharedRoomState: Sendable {
             try await media.replicate(blob, for: id.partition, heldBy: holders)
             return "mxc://\(gateway.settings.serverName)/\(id.text)"
         } catch {
+            if (error as? BlobError)?.cause == .unavailable {
+                throw MatrixError.unavailable("The media store is unavailable. Try again later.")
+            }
             if (error as? MatrixError)?.isLastingRefusal == false { throw error }
             return nil
         }

@@ -82,8 +82,12 @@ extension BackupTarget {
     /// Copies a file to the target. Throws a `BlobError` and stores nothing if the local copy is
     /// corrupt.
     package func put(_ blob: Digest, from directory: BlobDirectory) throws {
-        let file = try directory.file(blob)
-        try storage.put(Self.name(of: blob)) { (draft: consuming FileDraft) in
+        try put(blob, from: directory.file(blob))
+    }
+
+    /// Copies an open file to the target, by default under the name that backups use.
+    package func put(_ blob: Digest, from file: BlobFile, as name: String? = nil) throws {
+        try storage.put(name ?? Self.name(of: blob)) { (draft: consuming FileDraft) in
             guard try file.digest({ try draft.append($0) }) == blob else {
                 throw BlobError(
                     .corrupt,
@@ -97,18 +101,20 @@ extension BackupTarget {
     /// Reads a file from the target and returns whether it exists and matches its digest.
     ///
     /// - Parameter bytes: The size that the file must have in the target.
-    package func isIntact(_ blob: Digest, bytes: Int) throws -> Bool {
+    package func isIntact(_ blob: Digest, bytes: Int, as name: String? = nil) throws -> Bool {
         var digest = DigestBuilder()
         do {
-            guard try read(blob, bytes: bytes, { digest.update($0) }) else { return false }
+            guard try read(name ?? Self.name(of: blob), bytes: bytes, { digest.update($0) }) else {
+                return false
+            }
         } catch is SystemFailure { return false }
         return digest.finish() == blob
     }
 
     /// Passes a file to `body` in chunks. Returns false if it is missing or has the wrong size.
-    private func read(_ blob: Digest, bytes: Int, _ body: ([UInt8]) throws -> Void) throws -> Bool {
+    private func read(_ name: String, bytes: Int, _ body: ([UInt8]) throws -> Void) throws -> Bool {
         do {
-            var file = try storage.open(Self.name(of: blob), bytesMax: bytes)
+            var file = try storage.open(name, bytesMax: bytes)
             while case let left = bytes - file.position, left > 0 {
                 let chunk = try file.read(min(left, Self.chunkBytes))
                 guard !chunk.isEmpty else { return false }
@@ -131,7 +137,9 @@ extension BackupTarget {
     package func copy(_ blob: Digest, bytes: Int, to directory: BlobDirectory) throws -> Bool {
         do {
             var copy = try directory.copy(blob)
-            guard try read(blob, bytes: bytes, { try copy.append($0) }) else { return false }
+            guard try read(Self.name(of: blob), bytes: bytes, { try copy.append($0) }) else {
+                return false
+            }
             try copy.finish()
             return true
         } catch let error as BlobError where error.cause == .corrupt { return false }

@@ -12,7 +12,7 @@ package import Primitives
 package enum PeerCatalogue {
     package static let services: [any PeerPayload.Type] = [
         AlertGossip.self, AuditDigestReport.self, BackupConfirmation.self, BackupErrors.self,
-        BlobMessage.self, LocalAlerts.self,
+        BlobMessage.self, LocalAlerts.self, MediaStoreReport.self,
         FilesHeld.self, NodeReport.self, PeerActivity.self, ServingReport.self, SharedSettings.self,
         UsageHistory.self, FileProgress.self,
     ]

@@ -16,6 +16,7 @@ import HTTPService
 import Homeserver
 import Integrations
 import Logging
+import Media
 import Monitoring
 import MultiRaft
 import NodeStorage
@@ -51,7 +52,7 @@ extension Service {
     }
 
     private typealias Backups = (
-        source: SnapshotSource, drills: BackupDrills, shipper: BackupShipper
+        source: SnapshotSource, drills: BackupDrills, shipper: BackupShipper, mediaStore: MediaStore
     )
 
     /// Returns all services. They start from top to bottom, and stop from bottom to top.
@@ -92,6 +93,10 @@ extension Service {
         services.add(start: { core.replicator.start(gateway.commands) })
         services.add(stop: core.replicator.stop)
         services.add(jobs: [core.fileRestorer.job])
+        services.add(
+            start: { backups.mediaStore.start(after: backups.shipper) },
+            stop: backups.mediaStore.stop
+        )
         // The shipper's last pass includes everything that the later services have written.
         services.add(stop: backups.drills.stop)
         services.add(start: backups.shipper.start, stop: backups.shipper.stop)
@@ -200,6 +205,15 @@ extension Service {
             replicator: core.replicator
         )
         source.fileRestorer = core.fileRestorer
+        let mediaStore = MediaStore(
+            source,
+            core.replicator,
+            core.gateway.commands,
+            core.disk,
+            logger
+        ) { cluster.broadcast($0) }
+        cluster.handle(MediaStoreReport.self) { mediaStore.receive($0, from: $1) }
+        source.mediaStore = mediaStore
         let drills = BackupDrills(source, files, core.disk, logger)
         let shipper = BackupShipper(
             source,
@@ -213,7 +227,7 @@ extension Service {
         cluster.handle(BackupConfirmation.self) { message, _ in shipper.receive(message) }
         BackupMetrics(source: source, shipper: shipper).register(with: metrics)
         keysErased.withLock { $0 = { shipper.noteErasure() } }
-        return (source, drills, shipper)
+        return (source, drills, shipper, mediaStore)
     }
 
     private func makeSearchIndex(_ core: Core) -> SearchIndexService {

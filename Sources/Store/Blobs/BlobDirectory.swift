@@ -46,9 +46,24 @@ package struct BlobDirectory: Sendable {
     /// Starts a copy of a blob that exists elsewhere.
     package func copy(_ name: Digest) throws(BlobError) -> BlobCopy { BlobCopy(name, try draft()) }
 
+    /// Returns an unused path for an incomplete file.
+    package func draftPath() -> String {
+        "\(path)/incoming/\(getpid())-\(Self.drafts.add(1, ordering: .relaxed).newValue)"
+    }
+
+    /// Durably turns the file at a `draftPath` into a blob. Returns nil if it has another digest.
+    package func adopt(_ draft: String, as name: Digest) throws -> BlobFile? {
+        let file = try BlobFile(draft)
+        guard try file.digest() == name else { return nil }
+        guard fchmod(file.handle.descriptor, 0o600) == 0, fsync(file.handle.descriptor) == 0 else {
+            throw BlobError.system("fsync", draft)
+        }
+        try publish(draft, as: name)
+        return file
+    }
+
     private func draft() throws(BlobError) -> BlobDraft {
-        let number = Self.drafts.add(1, ordering: .relaxed).newValue
-        let path = "\(path)/incoming/\(getpid())-\(number)"
+        let path = draftPath()
         let opened = Glibc.open(path, O_WRONLY | O_CREAT | O_EXCL | O_CLOEXEC, 0o600)
         guard opened >= 0 else { throw .system("open", path) }
         return BlobDraft(BlobHandle(opened, path), in: self)

@@ -46,6 +46,8 @@ package struct BlobError: Error, Sendable, CustomStringConvertible {
         /// The blob differs from what was written.
         case corrupt
         case noSpace
+        /// The media store cannot be reached.
+        case unavailable
         case system
     }
 

@@ -3,7 +3,7 @@ import Glibc
 
 /// A blob file in its encrypted form.
 package final class BlobFile: Sendable {
-    private let handle: BlobHandle
+    let handle: BlobHandle
     package let count: Int
 
     package init(_ path: String) throws(BlobError) {
@@ -69,8 +69,15 @@ package final class BlobReader: Sendable {
     /// The plaintext size in bytes.
     package let size: Int
 
-    init(_ file: BlobFile, _ key: SecretKey) throws(BlobError) {
-        guard let size = BlobFormat.size(ofFile: file.count),
+    /// Returns the length of the part of a file that contains `count` of its `size` plaintext bytes.
+    package static func fileBytes(toRead count: Int, of size: Int) -> Int {
+        let frames = (count + BlobFormat.frameBytes - 1) / BlobFormat.frameBytes
+        return BlobFormat.fileSize(of: min(size, frames * BlobFormat.frameBytes))
+    }
+
+    /// Opens a blob. If its plaintext `size` is given, `file` may be only its beginning.
+    package init(_ file: BlobFile, _ key: SecretKey, size: Int? = nil) throws(BlobError) {
+        guard let size = size ?? BlobFormat.size(ofFile: file.count),
             try file.read(BlobFormat.magic.count, at: 0) == BlobFormat.magic
         else { throw BlobError(.corrupt, "the media file has an invalid header or length") }
         self.file = file

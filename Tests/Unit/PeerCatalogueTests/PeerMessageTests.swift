@@ -264,6 +264,11 @@ struct PeerMessageTests {
                 + "00050006" + String(repeating: "00", count: 20 * 286)
         ),
         (
+            service(MediaStoreReport.golden),
+            "4101" + "0102030405" + "0106" + "01" + "0161" + "0162" + "00" + "01"
+                + String(repeating: "00", count: 32) + "ac02000708"
+        ),
+        (
             service(BackupErrors(["/b": "full", "/a": "away"])),
             "0f01" + "02" + "022f61" + "0461776179" + "022f62" + "0466756c6c"
         ),
@@ -475,5 +480,16 @@ struct PeerMessageTests {
             #expect(try Self.decode(message.encoded[...]) == message)
         }
         #expect(read > 1_000, "the test changes too much")
+    }
+}
+
+extension MediaStoreReport {
+    fileprivate static var golden: Self {
+        var report = Self()
+        (report.revision, report.cachedBytes, report.freeBytes) = (1, 2, 3)
+        (report.damagedCount, report.repairedCount, report.filesToMoveBack) = (4, 5, 6)
+        (report.waitsForBackup, report.outage, report.failure) = (true, "a", "b")
+        report.damaged = [StoredBlob(.zero, size: 300, in: PartitionID(7), at: LogIndex(8))]
+        return report
     }
 }

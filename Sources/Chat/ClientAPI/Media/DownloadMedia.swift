@@ -8,7 +8,6 @@ import Media
 import Platform
 import Primitives
 import Queries
-import Synchronization
 
 /// `GET /_matrix/client/v1/media/download/{serverName}/{mediaId}`
 /// <https://spec.matrix.org/v1.19/client-server-api/#get_matrixclientv1mediadownloadservernamemediaid>
@@ -80,13 +79,26 @@ extension Call {
         if request.header("if-none-match") == tag {
             return HTTPResponse(status: 304, headers: headers)
         }
-        let file = try await open(view, in: files)
+        // An evicted file occupies the disk while it is open, so a large one takes more slots.
+        let weight = files.media.isOffloaded(view.stored) ? min(view.media.size >> 23, 32) : 0
+        let slot = weight > 0 ? try TransferSlot(for: self, files, weight: weight) : nil
+        let file = try await readingMedia {
+            try await files.media.open(view.stored, with: view.key, for: user)
+        }
+        func body(_ range: Range<Int>) async throws -> BodySource {
+            // After the headers have been sent, a failure can only abort the response.
+            if case .arriving = file {
+                _ = try await readingMedia { try await file.read(range.prefix(1)) }
+            }
+            let body = source(file, range, view, in: files)
+            return slot.map { body.retaining($0) } ?? body
+        }
         let isSame = request.header("if-range").map { $0 == tag } ?? true
         switch ByteRange(isSame ? request.header("range") : nil, of: file.size) {
         case .whole:
             return HTTPResponse(
                 headers: headers,
-                source: source(file, 0..<file.size, view, in: files)
+                source: try await body(0..<file.size)
             )
         case .part(let range):
             let text = "bytes \(range.lowerBound)-\(range.upperBound - 1)/\(file.size)"
@@ -94,7 +106,7 @@ extension Call {
             return HTTPResponse(
                 status: 206,
                 headers: headers,
-                source: source(file, range, view, in: files)
+                source: try await body(range)
             )
         case .unsatisfiable:
             var response = gateway.response(
@@ -109,11 +121,10 @@ extension Call {
         }
     }
 
-    func open(_ view: MediaView, in files: FileTransfers) async throws(MatrixError) -> BlobReader {
-        do throws(BlobError) {
-            return try await files.media.open(view.media.blob, with: view.key)
-        } catch {
-            // A retry may succeed once another node is back.
+    /// Converts a failure to obtain a file into a 503 response.
+    func readingMedia<Value>(_ read: () async throws -> Value) async throws(MatrixError) -> Value {
+        do { return try await read() } catch {
+            // A retry may succeed once another node or the media store is back.
             gateway.reportError(error, request.template)
             throw .unavailable("The media is temporarily unavailable. Try again later.")
         }
@@ -121,26 +132,26 @@ extension Call {
 
     /// Returns a body source that decrypts one chunk at a time, as the client reads.
     func source(
-        _ file: BlobReader,
+        _ file: MediaFile,
         _ range: Range<Int>,
         _ view: MediaView,
         in files: FileTransfers
     ) -> BodySource {
-        let next = Mutex(range.lowerBound)
+        let next = Shared(range.lowerBound)
         let (gateway, executor, template) = (gateway, files.executor(for: self), request.template)
         return BodySource(count: range.count, chunkBytes: chunkBytes) { take in
-            executor.submit {
+            Task.detached(executorPreference: executor) {
                 let start = next.withLock { $0 }
                 // End each chunk on a frame boundary, wherever the range began.
                 let end = min((start / chunkBytes + 1) * chunkBytes, range.upperBound)
                 do throws(BlobError) {
-                    let bytes = try file.read(start..<end)
+                    let bytes = try await file.read(start..<end)
                     next.withLock { $0 = end }
                     record(bytes.count, as: .downloadBytes)
                     take(bytes)
                 } catch {
                     gateway.reportError(error, template)
-                    files.media.repair(view.media.blob)
+                    if case .local = file { files.media.repair(view.stored) }
                     take(nil)
                 }
             }

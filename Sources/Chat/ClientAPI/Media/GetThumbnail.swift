@@ -37,14 +37,24 @@ extension Call {
         )
         if let image = try await previewImage(from: files) { return image }
         let (_, view) = try await storedMedia(in: files)
-        let original = try await open(view, in: files)
+        let isAnimated = request.query("animated") == "true"
+        if let cached = files.media.thumbnails.cached(
+            of: view.media.blob,
+            size,
+            isAnimated: isAnimated
+        ) {
+            return try response(with: cached, view, in: files)
+        }
+        let original = try await readingMedia {
+            try await files.media.open(view.stored, with: view.key, for: user).complete()
+        }
         let thumbnailFile: BlobReader
         do {
             thumbnailFile = try await files.media.thumbnails.thumbnail(
                 of: view.media.blob,
                 original,
                 size,
-                isAnimated: request.query("animated") == "true",
+                isAnimated: isAnimated,
                 for: user
             )
         } catch let failure as Thumbnailer.Failure {
@@ -62,7 +72,7 @@ extension Call {
             case .overloaded: throw MatrixError.overloaded
             case .storage(let cause):
                 gateway.reportError(cause, request.template)
-                if cause.cause == .corrupt { files.media.repair(view.media.blob) }
+                if cause.cause == .corrupt { files.media.repair(view.stored) }
                 throw MatrixError.unavailable("Cannot create a thumbnail now. Try again later.")
             case .noSandbox:
                 throw MatrixError.notFound(
@@ -73,6 +83,14 @@ extension Call {
             case .noProgram: thumbnailFile = original
             }
         }
+        return try response(with: thumbnailFile, view, in: files)
+    }
+
+    private func response(
+        with thumbnailFile: BlobReader,
+        _ view: MediaView,
+        in files: FileTransfers
+    ) throws -> HTTPResponse {
         let beginning = try thumbnailFile.read(
             0..<min(thumbnailFile.size, ImageKind.signatureLength)
         )
@@ -80,7 +98,7 @@ extension Call {
         let name = "thumbnail." + type.split(separator: "/")[1]
         return HTTPResponse(
             headers: MediaHeaders.all(type: type, name: name),
-            source: source(thumbnailFile, 0..<thumbnailFile.size, view, in: files)
+            source: source(.local(thumbnailFile), 0..<thumbnailFile.size, view, in: files)
         )
     }
 }

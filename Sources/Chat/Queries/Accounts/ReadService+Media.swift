@@ -10,6 +10,7 @@ package struct MediaView: Sendable {
     package let userID: UserID
     package let isQuarantined: Bool
     package let media: StoredMedia
+    package let partition: PartitionID
     package let key: SecretKey
     package let type: String
     /// The file name, or an empty string if there is none.
@@ -77,6 +78,7 @@ extension ReadService {
                 userID: row.userID,
                 isQuarantined: row.isQuarantined,
                 media: media,
+                partition: id.partition,
                 key: SecretKey(details.key),
                 type: details.type,
                 name: details.name

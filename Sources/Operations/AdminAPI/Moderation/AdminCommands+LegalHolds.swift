@@ -161,16 +161,16 @@ extension AdminCommands {
             guard let row = try await gateway.reading.mediaRow(id),
                 let view = try gateway.reading.media(id, row)
             else { return HoldReadResponse(data: nil) }
-            let file = try await library.open(view.media.blob, with: view.key)
+            let file = try await library.open(view.stored, with: view.key)
             let start = min(offset, file.size)
             let end = min(start + Self.exportPageBytes, file.size)
             do {
                 return HoldReadResponse(
-                    data: Base64.encode(try file.read(start..<end)),
+                    data: Base64.encode(try await file.read(start..<end)),
                     next: end < file.size ? Int64(end) : nil
                 )
             } catch {
-                library.repair(view.media.blob)
+                library.repair(view.stored)
                 throw error
             }
         }

@@ -62,11 +62,19 @@ extension BackupStorage {
     }
 
     /// Copies a large file into a draft and publishes it. Throws the same errors as `open`.
-    func copy(_ name: String, bytesMax: Int, to draft: consuming FileDraft) throws {
+    func copy(
+        _ name: String,
+        bytesMax: Int,
+        to draft: consuming FileDraft,
+        progress: () -> Void = {}
+    ) throws {
         var file = try open(name, bytesMax: bytesMax)
         while case let chunk = try file.read(min(file.count - file.position, 1 << 20)),
             !chunk.isEmpty
-        { try draft.append(chunk) }
+        {
+            try draft.append(chunk)
+            progress()
+        }
         try draft.publish()
     }
 

@@ -17,6 +17,8 @@ package final class Rclone: Sendable {
     static let transferGroup: JSONValue = "transfers"
     /// The interval at which the size of a download is checked.
     private static let sizeCheckMilliseconds: UInt64 = 50
+    /// The same for a download that a client reads while it arrives.
+    private static let pollMilliseconds: UInt64 = 4
     private static let progressCheckMilliseconds: UInt64 = 5_000
     /// The lowest average rate of a large transfer.
     private static let bytesPerMillisecondMin = 2
@@ -49,14 +51,14 @@ package final class Rclone: Sendable {
         case listing
         case versionListing
         case upload(bytes: Int, cancelledBy: (any WriteFence)?)
-        case download(to: String, bytesMax: Int)
+        case download(to: String, bytesMax: Int, poll: (@Sendable () -> Void)? = nil)
 
         /// The time limit that applies even if the command makes progress.
         fileprivate var millisecondsMax: Int {
             switch self {
             case .request, .listing: Int(StorageTimes.listingMilliseconds)
             case .versionListing: Int(StorageTimes.versionListingMilliseconds)
-            case .upload(let bytes, _), .download(_, let bytes):
+            case .upload(let bytes, _), .download(_, let bytes, _):
                 Work.request.millisecondsMax + min(bytes, 1 << 32) / Rclone.bytesPerMillisecondMin
             }
         }
@@ -190,9 +192,17 @@ package final class Rclone: Sendable {
     ) throws -> EgressResponse {
         let begun = MonotonicTime.now
         var checked = begun
-        return try send(process, command, arguments, timeoutMilliseconds: work.millisecondsMax) {
+        let poll: (() -> Void)? = if case .download(_, _, let poll) = work { poll } else { nil }
+        return try send(
+            process,
+            command,
+            arguments,
+            timeoutMilliseconds: work.millisecondsMax,
+            checkMilliseconds: poll == nil ? Self.sizeCheckMilliseconds : Self.pollMilliseconds
+        ) {
+            poll?()
             // A remote can send more than it lists, and the spool is on the data disk.
-            if case .download(let file, let bytesMax) = work, fileSize(file) > bytesMax {
+            if case .download(let file, let bytesMax, _) = work, fileSize(file) > bytesMax {
                 throw sizeError(bytesMax)
             }
             // A transient error kills rclone, which would otherwise delete the file.
@@ -230,6 +240,7 @@ package final class Rclone: Sendable {
         _ command: String,
         _ arguments: JSONValue,
         timeoutMilliseconds: Int = Rclone.probeMilliseconds,
+        checkMilliseconds: UInt64 = Rclone.sizeCheckMilliseconds,
         check: () throws -> Void = {}
     ) throws -> EgressResponse {
         guard let url = NetworkURL("https://127.0.0.1:\(process.port)/\(command)") else {
@@ -252,7 +263,7 @@ package final class Rclone: Sendable {
         defer { pending.cancel() }
         while true {
             _ = isDone.wait(
-                until: MonotonicTime.now.adding(milliseconds: Self.sizeCheckMilliseconds)
+                until: MonotonicTime.now.adding(milliseconds: checkMilliseconds)
             )
             switch result.withLock({ $0 }) {
             case nil: try check()

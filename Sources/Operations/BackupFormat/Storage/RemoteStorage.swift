@@ -1,5 +1,6 @@
 import MatrixModel
 import Platform
+import Primitives
 import Synchronization
 
 extension BackupTarget {
@@ -78,7 +79,8 @@ struct RemoteStorage: BackupStorage {
         try fence?.confirmWrite(of: name)
         // rclone deletes a file whose upload fails, even if a successor has stored it meanwhile.
         // The other shared files are small, and a cancellation would only leave them truncated.
-        let isMedia = Files.parent(of: name) == BackupTarget.Kind.media.rawValue
+        let folder = Files.parent(of: name)
+        let isMedia = folder == BackupTarget.Kind.media.rawValue || hexadecimalBytes(folder) != nil
         let work = Rclone.Work.upload(bytes: fileSize(path), cancelledBy: isMedia ? fence : nil)
         guard try call("operations/copyfile", arguments, work) != nil else {
             throw StorageError(
@@ -101,17 +103,27 @@ struct RemoteStorage: BackupStorage {
     private func download(_ name: String, bytesMax: Int) throws -> FileStream {
         let path = spoolPath()
         defer { try? removeFile(path) }
-        let arguments: JSONValue = [
-            "srcFs": .string(root), "srcRemote": .string(name), "_group": Rclone.transferGroup,
-            "dstFs": .string(rclone.spool.path), "dstRemote": .string(Files.name(of: path)),
-            // rclone 1.63 and later would write to another name, whose size nobody watches.
-            "_config": ["Inplace": true],
-        ]
-        let work = Rclone.Work.download(to: path, bytesMax: bytesMax)
-        guard try call("operations/copyfile", arguments, work) != nil else { throw MissingFile() }
+        try download(name, to: path, bytesMax: bytesMax)
         let file = try FileStream(path)
         guard file.count <= bytesMax else { throw sizeError(bytesMax) }
         return file
+    }
+
+    /// Writes a file sequentially to `path`, and calls `poll` every few milliseconds meanwhile.
+    func download(
+        _ name: String,
+        to path: String,
+        bytesMax: Int,
+        poll: (@Sendable () -> Void)? = nil
+    ) throws {
+        let arguments: JSONValue = [
+            "srcFs": .string(root), "srcRemote": .string(name), "_group": Rclone.transferGroup,
+            "dstFs": .string(Files.parent(of: path)), "dstRemote": .string(Files.name(of: path)),
+            // rclone 1.63 and later would write to another name, whose size nobody watches.
+            "_config": ["Inplace": true],
+        ]
+        let work = Rclone.Work.download(to: path, bytesMax: bytesMax, poll: poll)
+        guard try call("operations/copyfile", arguments, work) != nil else { throw MissingFile() }
     }
 
     func remove(_ name: String) throws {

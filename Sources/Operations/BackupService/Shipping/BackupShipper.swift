@@ -175,6 +175,11 @@ package final class BackupShipper: @unchecked Sendable {
         }
     }
 
+    /// Returns the shipper of a target's uploaded files, if it runs on this node.
+    func mediaShipper(for plan: BackupPlan) -> MediaShipper? {
+        queue.sync { targets }.values.first { $0.plan == plan }?.media
+    }
+
     /// The results of the background checks of the targets to which this node ships.
     var checks: [(target: String, summary: CheckSummary)] {
         queue.sync {

@@ -2,6 +2,7 @@ import BackupFormat
 import Blobs
 import ClusterService
 import Encryption
+import Media
 import Platform
 import Primitives
 import Synchronization
@@ -73,6 +74,14 @@ final class MediaShipper: Sendable {
         let earlier = inherited ?? BackupManifest.Files()
         let since = earlier.waiting > 0 ? earlier.since : times.min() ?? .zero
         return .init(waiting: Int(earlier.waiting) + times.count, since: since)
+    }
+
+    /// Returns those of `files` that the target is known to have.
+    func shipped(_ files: Set<StoredBlob>) -> Set<StoredBlob> {
+        guard let inventory else { return [] }
+        return files.filter {
+            $0.index <= inventory.seen[$0.partition] ?? .zero && inventory.pending[$0.blob] == nil
+        }
     }
 
     /// Queues files that are missing or corrupt in the target for another upload, and returns those

@@ -23,6 +23,8 @@ package struct SnapshotSource: Sendable {
     package var fileRestorer: FileRestorer?
     /// The blob replicator, which exists only on a serving node.
     package var replicator: BlobReplicator?
+    /// The service of the media store, which exists only on a serving node.
+    package var mediaStore: MediaStore?
 
     /// Returns whether uploaded files are still being fetched from the source of a restore.
     package func isRestoringFiles() -> Bool { replicator?.isRestoring == true }

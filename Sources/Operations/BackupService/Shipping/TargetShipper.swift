@@ -108,7 +108,11 @@ final class TargetShipper: @unchecked Sendable {
     /// Whether the backup continues from a manifest of a stolen signer. No manifest is written
     /// until a new base backup is complete, so later restores need nothing that a thief can forge.
     var awaitsTrustedBase = false
-    private(set) var media: MediaShipper?
+    private(set) var media: MediaShipper? {
+        get { sharedMedia.withLock { $0 } }
+        set { sharedMedia.withLock { $0 = newValue } }
+    }
+    private let sharedMedia = Mutex<MediaShipper?>(nil)
 
     /// The last manifest that this shipper wrote.
     private(set) var stored: BackupManifest?

@@ -19,7 +19,7 @@ import Projections
 import Synchronization
 
 /// A service that ensures that this node has exactly the uploaded files that the state store
-/// references.
+/// references, apart from those in the media store.
 ///
 /// Files belong to accounts, so only the shared partitions reference them. An upload is durable on
 /// a majority of those partitions' voters, so it survives the same failures as a message there.
@@ -27,8 +27,6 @@ import Synchronization
 /// `@unchecked Sendable`: mutable state is either behind a lock or accessed only on the queue.
 package final class BlobReplicator: @unchecked Sendable {
     private static let fetchBatchSize = 1_000
-    /// A size that no upload reaches. It keeps a forged size from causing an overflow.
-    private static let fileBytesMax: UInt64 = 1 << 40
     private static let retrySeconds = 30
     /// The interval between sweeps, each of which covers part of the directory.
     private let sweepSeconds: Int
@@ -46,8 +44,10 @@ package final class BlobReplicator: @unchecked Sendable {
 
     /// A referenced file of which this node has no intact copy.
     private struct MissingBlob: Sendable {
-        /// The size on disk. It is 0 if only the replacement of a corrupt copy is missing.
-        var bytes = 0
+        /// The file, or nil if only the replacement of a corrupt copy is missing.
+        var file: StoredBlob?
+        /// The size on disk.
+        var bytes: Int { file?.bytes ?? 0 }
         /// Whether a corrupt local copy exists.
         var isCorrupt = false
         /// Whether no other node has the file either, so that waiting for it is pointless.
@@ -70,6 +70,10 @@ package final class BlobReplicator: @unchecked Sendable {
     private var seen: [PartitionID: LogIndex] = [:]
     /// The partitions whose last blob changes could not be read.
     private var unread: Set<PartitionID> = []
+    /// The index up to which the media store has each partition's files.
+    private var offloaded: [PartitionID: LogIndex] = [:]
+    /// The missing files that are not fetched until this node knows whether they are offloaded.
+    private var deferred: [Digest] = []
     private var hasFiles = false
     /// The value of `seen` when this node last had all files that it could fetch.
     private var copied: [PartitionID: LogIndex] = [:]
@@ -80,7 +84,8 @@ package final class BlobReplicator: @unchecked Sendable {
     private let usage: DiskUsage
     private let commands = Mutex<CommandClient?>(nil)
     private let missingBlobs = Mutex<[Digest: MissingBlob]>([:])
-    private let others: @Sendable () -> [(node: NodeID, isUp: Bool)]
+    /// Returns the other members of the cluster.
+    package let others: @Sendable () -> [(node: NodeID, isUp: Bool)]
     private let isStopped = Atomic(false)
 
     package init(
@@ -205,6 +210,13 @@ package final class BlobReplicator: @unchecked Sendable {
         return [
             Job("media-completeness", every: .seconds(1), stopTimeout: nil, work: reportFiles),
             Job(
+                "media-cursors",
+                every: .seconds(1),
+                executor: .queue(queue),
+                stopTimeout: nil,
+                work: followStore
+            ),
+            Job(
                 "media-retry",
                 every: retry,
                 after: retry,
@@ -315,11 +327,17 @@ package final class BlobReplicator: @unchecked Sendable {
     @discardableResult
     private func process(_ partition: PartitionID) -> Bool {
         guard !isStopped.load(ordering: .relaxed) else { return false }
+        let isCurrent = knowsCursors
         let hasFailedBefore = unread.remove(partition) != nil
         do {
+            // While the control partition is out of service, the last known cursor applies.
+            try? setOffloaded(
+                node.mediaStoreState(only: partition)?.end(of: partition) ?? .zero,
+                in: partition
+            )
             return try node.readBlobChanges(of: partition, after: seen[partition] ?? .zero) {
                 guard !isStopped.load(ordering: .relaxed) else { return false }
-                for note in $0 { process(note) }
+                for note in $0 { process(note, in: partition, isCurrent: isCurrent) }
                 seen[partition] = $1
                 return true
             }
@@ -339,26 +357,59 @@ package final class BlobReplicator: @unchecked Sendable {
         return false
     }
 
-    private func process(_ note: BlobChange) {
-        guard let size = note.size else {
+    private var knowsCursors: Bool { node.lagMilliseconds(.control) < Self.lagMillisecondsMax }
+
+    /// Applies the changes of the media store's cursors, and fetches the deferred files.
+    private func followStore(_ run: JobRun) throws {
+        let isCurrent = knowsCursors
+        let state = try node.mediaStoreState()
+        for partition in node.map.shared
+        where state?.end(of: partition) ?? .zero != offloaded[partition] ?? .zero {
+            process(partition)
+        }
+        guard isCurrent else { return run.runAgain(after: .milliseconds(200)) }
+        for blob in deferred where missingBlobs.withLock({ $0[blob]?.isFetching == false }) {
+            fetch(blob)
+        }
+        deferred = []
+    }
+
+    private func setOffloaded(_ end: LogIndex, in partition: PartitionID) throws {
+        let previous = offloaded[partition] ?? .zero
+        if end < previous {
+            // The node needs the files again that it has skipped or evicted.
+            seen[partition] = nil
+        } else if end > previous, missingBlobs.withLock({ !$0.isEmpty }) {
+            try node.readBlobChanges(of: partition, after: previous) { changes, last in
+                missingBlobs.withLock {
+                    for change in changes where change.index <= end { $0[change.blob] = nil }
+                }
+                return last < end
+            }
+        }
+        offloaded[partition] = end
+    }
+
+    private func process(_ note: BlobChange, in partition: PartitionID, isCurrent: Bool) {
+        guard let file = note.file(in: partition) else {
             missingBlobs.withLock { _ = $0.removeValue(forKey: note.blob) }
             library.thumbnails.forget(note.blob)
             return exchange.forget(note.blob)
         }
-        guard !directory.has(note.blob) else { return }
-        let bytes = BlobDirectory.fileSize(of: Int(min(size, Self.fileBytesMax)))
-        missingBlobs.withLock { $0[note.blob] = MissingBlob(bytes: bytes) }
-        fetch(note.blob)
+        guard note.index > offloaded[partition] ?? .zero, !directory.has(note.blob) else { return }
+        missingBlobs.withLock { $0[note.blob] = MissingBlob(file: file) }
+        if isCurrent { fetch(note.blob) } else { deferred.append(note.blob) }
     }
 
     private func fetch(_ blob: Digest, _ done: @escaping @Sendable (Bool) -> Void = { _ in }) {
         guard disk.level == .enough else { return done(false) }
-        let isCorrupt = missingBlobs.withLock { missingBlobs in
+        let (isCorrupt, file) = missingBlobs.withLock { missingBlobs in
             missingBlobs[blob]?.isFetching = true
-            return missingBlobs[blob]?.isCorrupt == true
+            return (missingBlobs[blob]?.isCorrupt == true, missingBlobs[blob]?.file)
         }
         exchange.fetch(blob, isUrgent: false, replacing: isCorrupt) { [weak self] fetched in
             self?.note(fetched, blob)
+            if let file { self?.library.recordUse(of: file) }
             done(fetched == .here)
         }
     }

@@ -1,0 +1,86 @@
+import Encryption
+package import Primitives
+
+/// One node's view of the media store, which it broadcasts every second while a store exists.
+package struct MediaStoreReport: PeerPayload {
+    package static var kind: UInt8 { 65 }
+    package static var introduced: FeatureLevel { .integrations }
+    package var lane: PeerLane { .requests }
+    /// A node reports only about itself.
+    package func mayComeFrom(_ node: NodeID) -> Bool { true }
+
+    /// The maximum length of each list.
+    package static let filesMax = 1_000
+
+    /// The revision of the store's row to which the report refers.
+    package var revision: UInt64 = 0
+    package var cachedBytes: UInt64 = 0
+    /// The free disk space above the reserve.
+    package var freeBytes: UInt64 = 0
+    /// The number of files that the node has yet to move back, once a removal has counted them.
+    package var filesToMoveBack: UInt64?
+    /// The reason why the node cannot reach the store, or an empty string.
+    package var outage = ""
+    /// The reason why the node cannot move files, or an empty string.
+    package var failure = ""
+    /// The objects that the offloader should verify.
+    package var suspects: [StoredBlob] = []
+
+    // Only the node that runs the offloader sets the remaining fields.
+
+    package var waitsForBackup = false
+    package var damagedCount: UInt64 = 0
+    /// The number of objects that this process has repaired.
+    package var repairedCount: UInt64 = 0
+    /// Some of the missing or corrupt objects. No node evicts its copies of them.
+    package var damaged: [StoredBlob] = []
+
+    package init() {}
+
+    package func encode(into writer: inout ByteWriter) {
+        for number in [revision, cachedBytes, freeBytes, damagedCount, repairedCount] {
+            writer.varint(number)
+        }
+        writer.bool(filesToMoveBack != nil)
+        if let filesToMoveBack { writer.varint(filesToMoveBack) }
+        writer.bool(waitsForBackup)
+        writer.string(outage)
+        writer.string(failure)
+        for files in [suspects, damaged] {
+            writer.varint(files.count)
+            for file in files {
+                writer.raw(file.blob.bytes)
+                writer.varint(file.size)
+                writer.u16(file.partition.raw)
+                writer.varint(file.index.raw)
+            }
+        }
+    }
+
+    package init(from reader: inout ByteReader) throws(DecodeError) {
+        revision = try reader.varint()
+        cachedBytes = try reader.varint()
+        freeBytes = try reader.varint()
+        damagedCount = try reader.varint()
+        repairedCount = try reader.varint()
+        filesToMoveBack = try reader.bool() ? try reader.varint() : nil
+        waitsForBackup = try reader.bool()
+        outage = try reader.string()
+        failure = try reader.string()
+        suspects = try Self.files(from: &reader)
+        damaged = try Self.files(from: &reader)
+    }
+
+    private static func files(from reader: inout ByteReader) throws(DecodeError) -> [StoredBlob] {
+        var files: [StoredBlob] = []
+        for _ in 0..<(try reader.count(limit: filesMax)) {
+            let blob = Digest(try reader.raw(Digest.count))
+            let size = UInt64(try reader.count(limit: StoredBlob.sizeMax))
+            let partition = PartitionID(try reader.u16())
+            files.append(
+                StoredBlob(blob, size: size, in: partition, at: LogIndex(try reader.varint()))
+            )
+        }
+        return files
+    }
+}

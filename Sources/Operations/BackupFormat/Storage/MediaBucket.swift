@@ -1,0 +1,182 @@
+package import Blobs
+package import Encryption
+import Platform
+import Primitives
+
+/// The untrusted objects of a media store. Every operation blocks.
+///
+/// See `Specs/Reference/Formats/MediaStore.md`.
+package struct MediaBucket: Sendable {
+    private static let marker = "media-store"
+
+    private var storage: any BackupStorage
+    /// The store's ID. A late request for a removed store cannot affect a new one in its location.
+    package let id: UInt64
+    private let owner: String
+
+    /// Refers to a store without accessing it.
+    ///
+    /// - Parameter owner: The result of `owner(cluster:timeline:historyID:)`.
+    package init(_ storage: any BackupStorage, id: UInt64, owner: String) {
+        self.storage = storage
+        self.id = id
+        self.owner = owner
+    }
+
+    /// Returns the name of a cluster in a marker.
+    ///
+    /// - Parameter historyID: The ID of the cluster's last restore, or 0.
+    package static func owner(cluster: String, timeline: UInt64, historyID: UInt64) -> String {
+        "\(cluster)-\(timeline)-\(historyID)"
+    }
+
+    /// Creates a store in an unused location, or returns the store that `owner` already has there.
+    package static func claim(_ storage: any BackupStorage, for owner: String) throws -> MediaBucket
+    {
+        let found = try storage.read(marker).flatMap {
+            UInt64(
+                String(decoding: $0.prefix { $0 != UInt8(ascii: " ") }, as: UTF8.self),
+                radix: 16
+            )
+        }
+        let bucket = MediaBucket(storage, id: found ?? .random(in: .min ... .max), owner: owner)
+        try bucket.prepare()
+        return bucket
+    }
+
+    /// Returns the same store with a fence for its changes. Both share one rclone process.
+    package func fenced(by fence: any WriteFence) -> MediaBucket {
+        var copy = self
+        switch storage {
+        case let remote as RemoteStorage: copy.storage = RemoteStorage(remote.rclone, fence: fence)
+        case let local as DirectoryStorage:
+            copy.storage = DirectoryStorage(local.path, fence: fence)
+        default: preconditionFailure("this storage cannot be written")
+        }
+        return copy
+    }
+
+    // MARK: The marker
+
+    private var markerText: [UInt8] { Array("\(String(id, radix: 16)) \(owner)\n".utf8) }
+
+    /// Marks the location as this store, and tests the permissions.
+    ///
+    /// - Parameter takingOver: Whether to replace the marker of another owner.
+    package func prepare(takingOver: Bool = false) throws {
+        guard try storage.read(BackupTarget.identity) == nil else {
+            throw StorageError(message: "the location contains a backup; choose an empty one")
+        }
+        let isMarked = try !takingOver && hasMarker()
+        try storage.prepare([])
+        try storage.write(markerText, as: "canary")
+        try storage.remove("canary")
+        _ = try objects(in: 0)
+        if !isMarked { try storage.write(markerText, as: Self.marker) }
+        try checkMarker()
+    }
+
+    /// Returns whether the marker exists. Throws if it is the marker of another store.
+    package func hasMarker() throws -> Bool {
+        guard let found = try storage.read(Self.marker) else { return false }
+        guard found == markerText else {
+            throw StorageError(
+                message: "the location is the media store of another cluster, or of this cluster "
+                    + "before a restore; choose an empty one"
+            )
+        }
+        return true
+    }
+
+    /// Throws unless the store is reachable. An unmounted disk reports every object as missing.
+    package func checkMarker() throws {
+        guard try !hasMarker() else { return }
+        throw StorageError(
+            message: "the file \(Self.marker) is missing; check that the bucket exists or the "
+                + "directory is mounted"
+        )
+    }
+
+    package func removeMarker() throws { try storage.remove(Self.marker) }
+
+    // MARK: Objects
+
+    private var suffix: String { "-" + String(id, radix: 16) }
+
+    /// Returns the name of a blob's object.
+    package func name(of blob: Digest) -> String {
+        "\(blob.description.prefix(2))/\(blob)\(suffix)"
+    }
+
+    /// Returns the sizes of the objects whose digests begin with the byte `shard`.
+    package func objects(in shard: UInt8) throws -> [Digest: Int] {
+        var found: [Digest: Int] = [:]
+        for (name, bytes) in try storage.files(in: hexadecimal([shard]))
+        where name.hasSuffix(suffix) {
+            guard let digest = hexadecimalBytes(name.dropLast(suffix.count)),
+                digest.count == Digest.count, digest[0] == shard
+            else { continue }
+            found[Digest(digest)] = bytes
+        }
+        return found
+    }
+
+    /// Removes the partial files of interrupted uploads.
+    package func removeLeftovers(in shard: UInt8) throws {
+        try storage.removeLeftovers(in: [hexadecimal([shard])])
+    }
+
+    /// Stores an object and reads it back. Throws a `BlobError` and stores nothing if `file` is
+    /// corrupt.
+    package func put(_ blob: Digest, from file: BlobFile) throws {
+        if !storage.isRemote { try storage.prepare([Files.parent(of: name(of: blob))]) }
+        try BackupTarget(storage).put(blob, from: file, as: name(of: blob))
+        guard try isIntact(blob, bytes: file.count) else {
+            throw StorageError(
+                message: "\(name(of: blob)) differs from the data written; check the storage server"
+            )
+        }
+    }
+
+    /// Reads an object, and returns whether it exists and matches its digest.
+    package func isIntact(_ blob: Digest, bytes: Int) throws -> Bool {
+        try BackupTarget(storage).isIntact(blob, bytes: bytes, as: name(of: blob))
+    }
+
+    package func remove(_ blob: Digest) throws { try storage.remove(name(of: blob)) }
+
+    /// Copies an object into `directory`. Returns nil if the object is missing or corrupt.
+    ///
+    /// - Parameter progress: Receives the unverified beginning of the file whenever it has grown.
+    package func download(
+        _ blob: Digest,
+        bytes: Int,
+        to directory: BlobDirectory,
+        progress: @escaping @Sendable (BlobFile) -> Void
+    ) throws -> BlobFile? {
+        let path = directory.draftPath()
+        defer { try? removeFile(path) }
+        // A `FileDraft` has this suffix until it is complete.
+        let growing = storage.isRemote ? path : path + ".part"
+        let reported = Shared(0)
+        let report: @Sendable () -> Void = {
+            guard let file = try? BlobFile(growing), file.count > reported.withLock({ $0 }) else {
+                return
+            }
+            reported.withLock { $0 = file.count }
+            progress(file)
+        }
+        do {
+            if let remote = storage as? RemoteStorage {
+                try remote.download(name(of: blob), to: path, bytesMax: bytes, poll: report)
+                report()
+            } else {
+                let draft = try FileDraft(path, isDurable: false)
+                try storage.copy(name(of: blob), bytesMax: bytes, to: draft, progress: report)
+            }
+            if let file = try directory.adopt(path, as: blob) { return file }
+        } catch is MissingFile, ArchiveError.corrupt {}
+        try checkMarker()
+        return nil
+    }
+}
