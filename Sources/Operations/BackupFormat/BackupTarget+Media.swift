@@ -132,6 +132,24 @@ extension BackupTarget {
 
     package func remove(_ blob: Digest) throws { try storage.remove(Self.name(of: blob)) }
 
+    /// Copies a file to a temporary file in `directory`, which is deleted when it is released.
+    /// Returns nil if the file is missing or corrupt in the target.
+    package func download(
+        _ blob: Digest,
+        bytes: Int,
+        in directory: BlobDirectory
+    ) throws -> BlobFile? {
+        let path = directory.draftPath()
+        defer { try? removeFile(path) }
+        var draft = try FileDraft(path, isDurable: false)
+        guard try read(Self.name(of: blob), bytes: bytes, { try draft.append($0) }) else {
+            return nil
+        }
+        try draft.publish()
+        let file = try BlobFile(path)
+        return try file.digest() == blob ? file : nil
+    }
+
     /// Copies a file from the target. Returns false and stores nothing if the file is missing or
     /// corrupt there.
     package func copy(_ blob: Digest, bytes: Int, to directory: BlobDirectory) throws -> Bool {

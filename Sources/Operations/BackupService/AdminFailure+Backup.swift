@@ -1,5 +1,6 @@
 package import AdminProtocol
 import BackupFormat
+import Blobs
 import MultiRaft
 import NodeStorage
 import Platform
@@ -13,6 +14,12 @@ extension AdminFailure {
         case let failure as AdminFailure: return failure
         case let failure as SystemFailure:
             return AdminFailure(.snapshotWrite, "\(failure)")
+        case let failure as BlobError where failure.cause == .unavailable:
+            return AdminFailure(
+                .snapshotWrite,
+                "Cannot copy the uploaded files: \(failure). Run `warbler media store status`, "
+                    + "and try again when the store is available."
+            )
         case let failure as CutFailure:
             return AdminFailure(.snapshotBehind, "\(failure)")
         default:

@@ -3,6 +3,7 @@ import Blobs
 import ClusterService
 import Encryption
 import Homeserver
+import Media
 import MultiRaft
 import Platform
 import Primitives
@@ -22,11 +23,11 @@ struct DrillMediaCheck {
     let manifest: BackupManifest
 
     private struct Found {
-        var present: [(blob: Digest, bytes: Int)] = []
-        var missing: [Digest] = []
+        var present: [StoredBlob] = []
+        var missing: [StoredBlob] = []
     }
 
-    /// Throws if files are missing or corrupt, after shipping again those that this node has.
+    /// Throws if files are missing or corrupt, after shipping again those that have a copy.
     func check(_ checkNotStopped: () throws -> Void) throws {
         var found = try compareListing()
         if found.missing.count > manifest.files.waiting {
@@ -37,7 +38,7 @@ struct DrillMediaCheck {
         }
         var wrong = found.missing.count > manifest.files.waiting ? found.missing : []
         var read = 0
-        var sample: [(blob: Digest, bytes: Int)] = []
+        var sample: [StoredBlob] = []
         for file in found.present.shuffled().prefix(Self.readMax)
         where read == 0 || read + file.bytes <= Self.readBytesMax {
             read += file.bytes
@@ -46,12 +47,12 @@ struct DrillMediaCheck {
         for start in stride(from: 0, to: sample.count, by: ParallelTransfers.countMax) {
             try checkNotStopped()
             let batch = Array(sample[start...].prefix(ParallelTransfers.countMax))
-            let damaged = try ParallelTransfers.map(batch) { [source, target] file -> Digest? in
+            let damaged = try ParallelTransfers.map(batch) { [source, target] file -> StoredBlob? in
                 do {
-                    return try target.isIntact(file.blob, bytes: file.bytes) ? nil : file.blob
+                    return try target.isIntact(file.blob, bytes: file.bytes) ? nil : file
                 } catch {
                     // The file was deleted meanwhile, both locally and in the backup.
-                    guard source.media.has(file.blob) else { return nil }
+                    guard try source.node.references(file) else { return nil }
                     throw error
                 }
             }
@@ -59,17 +60,18 @@ struct DrillMediaCheck {
         }
         guard let first = wrong.first else { return }
         var repaired = 0
-        for blob in wrong where source.media.has(blob) {
+        for file in wrong {
             try checkNotStopped()
             do {
-                try target.put(blob, from: source.media)
+                guard let copy = try source.intactCopy(of: file) else { continue }
+                try target.put(file.blob, from: copy)
                 repaired += 1
             } catch is BlobError { continue }
         }
         throw ArchiveError.corrupt(
             "uploaded files in the backup were missing or corrupt (\(wrong.count) "
                 + "affected, \(repaired) copied to the backup again), for example "
-                + "media/\(first)"
+                + "media/\(first.blob)"
         )
     }
 
@@ -81,12 +83,11 @@ struct DrillMediaCheck {
             let end = manifest.ends[partition] ?? .zero
             try source.node.readBlobChanges(of: partition) { changes, last in
                 for change in changes where change.index <= end {
-                    guard let size = change.size else { continue }
-                    let bytes = BlobDirectory.fileSize(of: Int(clamping: size))
-                    if listing[change.blob] == bytes {
-                        found.present.append((change.blob, bytes))
+                    guard let file = change.file(in: partition) else { continue }
+                    if listing[file.blob] == file.bytes {
+                        found.present.append(file)
                     } else if source.replicator?.isLost(change.blob) != true {
-                        found.missing.append(change.blob)
+                        found.missing.append(file)
                     }
                 }
                 return last < end

@@ -181,7 +181,16 @@ final class MediaOffloader {
                 try bucket.put(file.blob, from: library.directory.file(file.blob))
                 return []
             } catch is BlobError {}
-            if try bucket.isIntact(file.blob, bytes: file.bytes) { return [] }
+            // The copy is kept, because a backup target may lack the file.
+            if try bucket.download(
+                file.blob,
+                bytes: file.bytes,
+                to: library.directory,
+                progress: { _ in }
+            ) != nil {
+                library.recordArrival(of: file)
+                return []
+            }
             guard let copy = try blocking({ await library.fetch(file, replacing: true) }) else {
                 // The replicator determines whether a corrupt file is lost.
                 if library.directory.has(file.blob), !library.isOffloaded(file) {

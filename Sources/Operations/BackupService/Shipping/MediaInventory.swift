@@ -1,8 +1,8 @@
 import BackupFormat
-import Blobs
 import ClusterService
 import Encryption
 import Homeserver
+import Media
 import MultiRaft
 import Platform
 import Primitives
@@ -13,7 +13,7 @@ struct MediaInventory: Sendable {
     /// The index up to which each partition's blob changes have been processed.
     private(set) var seen: [PartitionID: LogIndex]
     /// The files that the target lacks, and since when.
-    var pending: [Digest: WallTime] = [:]
+    var pending: [Digest: (file: StoredBlob, since: WallTime)] = [:]
     /// The time in each purge marker of the target.
     var markers: [Digest: WallTime] = [:]
     /// The purged files that have no marker yet.
@@ -45,7 +45,7 @@ struct MediaInventory: Sendable {
                 for change in changes {
                     let blob = change.blob
                     unreferenced.remove(blob)
-                    guard let size = change.size else {
+                    guard let file = change.file(in: partition) else {
                         pending[blob] = nil
                         let isStored = listing.map { $0[blob] != nil } ?? true
                         if isStored, markers[blob] == nil { unmarked.insert(blob) }
@@ -53,8 +53,7 @@ struct MediaInventory: Sendable {
                     }
                     unmarked.remove(blob)
                     if let time = markers.removeValue(forKey: blob) { revived[blob] = time }
-                    let bytes = BlobDirectory.fileSize(of: Int(clamping: size))
-                    if listing?[blob] != bytes { pending[blob] = now }
+                    if listing?[blob] != file.bytes { pending[blob] = (file, now) }
                 }
                 seen[partition] = end
                 return true

@@ -20,13 +20,15 @@ final class MediaShipper: Sendable {
     /// The delay before retrying a file that is corrupt here and could not be repaired from another
     /// node.
     private static let corruptRetryMilliseconds: UInt64 = 600_000
+    /// The delay before retrying a file whose object in the media store is damaged.
+    private static let damagedRetryMilliseconds: UInt64 = 60_000
 
     private struct State {
         var inventory: MediaInventory
         /// The pending files that the inventory omits, or nil once the target has been listed.
         var inherited: BackupManifest.Files?
         /// The pending files that the current round has yet to try, oldest last.
-        var queue: [Digest] = []
+        var queue: [StoredBlob] = []
         /// The sizes of the running uploads.
         var uploading: [Digest: Int] = [:]
         /// The files that need an intact copy, and the time at which to retry each.
@@ -69,7 +71,7 @@ final class MediaShipper: Sendable {
         }
         let isRestoring = source.isRestoringFiles()
         let times = pending.compactMap {
-            isRestoring || source.replicator?.isLost($0.key) != true ? $0.value : nil
+            isRestoring || source.replicator?.isLost($0.key) != true ? $0.value.since : nil
         }
         let earlier = inherited ?? BackupManifest.Files()
         let since = earlier.waiting > 0 ? earlier.since : times.min() ?? .zero
@@ -86,19 +88,22 @@ final class MediaShipper: Sendable {
 
     /// Queues files that are missing or corrupt in the target for another upload, and returns those
     /// that it has queued.
-    func uploadAgain(_ blobs: Set<Digest>) -> [Digest] {
-        // A file that this node lacks is either purged or found again by the next check.
-        blobs.filter { blob in
-            source.media.has(blob)
+    func uploadAgain(_ files: Set<StoredBlob>) -> [Digest] {
+        // Any other file is either purged or found again by the next check.
+        files.filter { file in
+            (source.media.has(file.blob) || isOffloaded(file))
                 && state.withLock { state in
-                    guard state.inventory.markers[blob] == nil,
-                        state.inventory.pending[blob] == nil,
-                        !state.inventory.unmarked.contains(blob)
+                    guard (try? source.node.references(file)) == true,
+                        state.inventory.pending[file.blob] == nil
                     else { return false }
-                    state.inventory.pending[blob] = WallTime.now
+                    state.inventory.pending[file.blob] = (file, WallTime.now)
                     return true
                 }
-        }
+        }.map(\.blob)
+    }
+
+    private func isOffloaded(_ file: StoredBlob) -> Bool {
+        source.mediaStore?.isOffloaded(file) == true
     }
 
     /// Treats the unreferenced files as purged. Call it when no earlier timeline can be restored.
@@ -133,8 +138,9 @@ final class MediaShipper: Sendable {
         state.withLock { state in
             // A change of leader must not reset the lag.
             let oldest = state.inherited.flatMap { $0.waiting > 0 ? $0.since : nil }
-            for (blob, now) in listed.pending {
-                listed.pending[blob] = state.inventory.pending[blob] ?? oldest ?? now
+            for (blob, new) in listed.pending {
+                listed.pending[blob] =
+                    state.inventory.pending[blob] ?? (new.file, oldest ?? new.since)
             }
             (state.inventory, state.inherited) = (listed, nil)
         }
@@ -176,44 +182,58 @@ final class MediaShipper: Sendable {
         let count = state.withLock { state in
             guard state.inherited == nil else { return 0 }
             if state.queue.isEmpty {
-                state.queue = state.inventory.pending.sorted { $0.value > $1.value }.map(\.key)
+                state.queue = state.inventory.pending.values.sorted { $0.since > $1.since }.map(
+                    \.file
+                )
             }
             return max(state.queue.count, 1)
         }
         uploads.run(count: min(count, Self.uploadsMax)) { [self] in
-            guard access.isAllowed(), let blob = beginUpload() else { return false }
-            defer { state.withLock { $0.uploading[blob] = nil } }
-            if try put(blob, to: access.target) {
-                state.withLock { $0.inventory.pending[blob] = nil }
+            guard access.isAllowed(), let file = beginUpload() else { return false }
+            defer { state.withLock { $0.uploading[file.blob] = nil } }
+            if try put(file, to: access.target) {
+                state.withLock { $0.inventory.pending[file.blob] = nil }
             }
             return true
         }
     }
 
     /// Returns the next file to upload, or nil if no upload can start now.
-    private func beginUpload() -> Digest? {
-        while let blob = state.withLock({ $0.queue.popLast() }) {
+    private func beginUpload() -> StoredBlob? {
+        // An outage of the media store must not delay the files that this node has.
+        let isStoreUp = source.mediaStore?.downloads?.outage.withLock { $0 } == nil
+        while let file = state.withLock({ $0.queue.popLast() }) {
+            let (blob, bytes) = (file.blob, file.bytes)
             // A missing file may still be arriving from another node.
-            guard source.media.has(blob) else { continue }
-            let bytes = (try? source.media.file(blob).count) ?? 0
+            guard source.media.has(blob) || isStoreUp && isOffloaded(file) else { continue }
             let (isWanted, fits) = state.withLock { state in
                 let isWanted =
                     state.inventory.pending[blob] != nil && state.uploading[blob] == nil
                     && state.corrupt[blob] ?? .zero <= MonotonicTime.now
                 let fits = state.uploading.values.reduce(0, +) < Self.uploadBytesMax
                 if isWanted {
-                    if fits { state.uploading[blob] = bytes } else { state.queue.append(blob) }
+                    if fits { state.uploading[blob] = bytes } else { state.queue.append(file) }
                 }
                 return (isWanted, fits)
             }
-            if isWanted { return fits ? blob : nil }
+            if isWanted { return fits ? file : nil }
         }
         return nil
     }
 
     /// Uploads a file and returns whether that succeeded. An unreadable file does not block other
     /// shipments.
-    private func put(_ blob: Digest, to target: BackupTarget) throws -> Bool {
+    private func put(_ file: StoredBlob, to target: BackupTarget) throws -> Bool {
+        let blob = file.blob
+        if isOffloaded(file) {
+            guard let copy = try source.intactCopy(of: file) else {
+                let later = MonotonicTime.now.adding(milliseconds: Self.damagedRetryMilliseconds)
+                state.withLock { $0.corrupt[blob] = later }
+                return false
+            }
+            try target.put(blob, from: copy)
+            return true
+        }
         do {
             try target.put(blob, from: source.media)
             return true

@@ -183,34 +183,34 @@ package struct SnapshotSource: Sendable {
     }
 
     /// Writes the currently referenced uploaded files. Returns the number that are missing or
-    /// corrupt on this node.
+    /// corrupt. Throws during an outage of the media store.
     package func writeMedia(into archive: inout ArchiveWriter) throws -> Int {
         var missing = 0
         for partition in node.map.all {
             try node.readBlobChanges(of: partition) { changes, _ in
-                for change in changes where change.size != nil {
-                    guard let file = try? media.file(change.blob) else {
-                        missing += 1
-                        continue
-                    }
-                    guard (try? file.digest()) == change.blob else {
-                        replicator?.repair(change.blob) { _ in }
-                        missing += 1
-                        continue
-                    }
-                    var offset = 0
-                    while offset < file.count {
-                        let bytes = try file.read(Self.chunkBytes, at: offset)
-                        let isLast = bytes.isEmpty || offset + bytes.count == file.count
-                        let piece = SnapshotItem.blob(change.blob, isLast: isLast, bytes)
-                        try archive.write(piece.encoded)
-                        offset = isLast ? file.count : offset + bytes.count
+                let files = changes.compactMap { $0.file(in: partition) }
+                for start in stride(from: 0, to: files.count, by: Self.transfersMax) {
+                    let batch = Array(files[start...].prefix(Self.transfersMax))
+                    for (file, copy) in zip(batch, try ParallelTransfers.map(batch, intactCopy)) {
+                        if let copy {
+                            try write(copy, as: file.blob, &archive)
+                        } else {
+                            missing += 1
+                        }
                     }
                 }
                 return true
             }
         }
         return missing
+    }
+
+    private func write(_ file: BlobFile, as blob: Digest, _ archive: inout ArchiveWriter) throws {
+        for offset in stride(from: 0, to: file.count, by: Self.chunkBytes) {
+            let bytes = try file.read(Self.chunkBytes, at: offset)
+            let isLast = offset + Self.chunkBytes >= file.count
+            try archive.write(SnapshotItem.blob(blob, isLast: isLast, bytes).encoded)
+        }
     }
 
     /// The position up to which a cut has been written.

@@ -1,9 +1,9 @@
 import BackupFormat
-import Blobs
 import ClusterService
 import Dispatch
 import Encryption
 import Homeserver
+import Media
 import MultiRaft
 import Platform
 import Primitives
@@ -33,7 +33,7 @@ final class TargetCheck: @unchecked Sendable {
         let manifest: BackupManifest
         /// The index up to which each partition's uploaded files have been copied or queued.
         let mediaEnds: [PartitionID: LogIndex]
-        let pendingBlobs: [Digest: WallTime]
+        let pendingBlobs: [Digest: (file: StoredBlob, since: WallTime)]
     }
 
     /// The progress of the check, and the files that appear to be damaged.
@@ -41,7 +41,7 @@ final class TargetCheck: @unchecked Sendable {
         var position = ""
         var completedAt = WallTime.zero
         var objects: Set<BackupObject> = []
-        var blobs: Set<Digest> = []
+        var blobs: Set<StoredBlob> = []
         /// Whether a manifest or the list of destroyed keys appears to be damaged.
         var hasSmallFile = false
         /// The damaged copies of key objects that have been replaced.
@@ -52,7 +52,7 @@ final class TargetCheck: @unchecked Sendable {
 
     private enum File {
         case object(BackupObject)
-        case blob(Digest)
+        case blob(StoredBlob)
     }
 
     private let source: SnapshotSource
@@ -160,16 +160,16 @@ final class TargetCheck: @unchecked Sendable {
             try source.node.readBlobChanges(of: partition) { changes, last in
                 for change in changes where change.index <= end {
                     let blob = change.blob
-                    guard let size = change.size, expected.pendingBlobs[blob] == nil else {
+                    guard let file = change.file(in: partition), expected.pendingBlobs[blob] == nil
+                    else {
                         continue
                     }
-                    let bytes = BlobDirectory.fileSize(of: Int(clamping: size))
-                    guard listing[blob] == bytes else {
-                        report(.blob(blob))
+                    guard listing[blob] == file.bytes else {
+                        report(.blob(file))
                         continue
                     }
                     files.append(
-                        (BackupTarget.name(of: blob), bytes + Self.requestBytes, .blob(blob))
+                        (BackupTarget.name(of: blob), file.bytes + Self.requestBytes, .blob(file))
                     )
                 }
                 return last < end
@@ -196,7 +196,7 @@ final class TargetCheck: @unchecked Sendable {
             let isIntact =
                 switch file {
                 case .object(let object): try verify(object, with: credentials(object))
-                case .blob(let blob): try target.isIntact(blob, bytes: bytes - Self.requestBytes)
+                case .blob(let file): try target.isIntact(file.blob, bytes: file.bytes)
                 }
             if !isIntact { report(file) }
             if unread.isEmpty { endPass() }
