@@ -146,6 +146,12 @@ def test_simulated_sync_responses_equal_the_responses_from_rows(offset, seeds):
 
 
 @pytest.mark.timeout(900)
+def test_simulated_media_store_has_every_offloaded_file():
+    run = _simulate("--seed", int(os.environ.get("WARBLER_SEED", 1)), "--seeds", 100, "--media-store")
+    assert run.returncode == 0, _tail(run, 60)
+
+
+@pytest.mark.timeout(900)
 def test_anomaly_detection_meets_its_target_on_seeds_that_were_not_used_for_tuning():
     run = _simulate("--detection", "--seed", 6, "--seeds", 5)
     assert run.returncode == 0, _tail(run, 30)

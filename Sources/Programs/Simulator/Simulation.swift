@@ -56,6 +56,8 @@ package final class Simulation {
         case delivery
         /// Groups and rooms change, and the membership job runs.
         case groups
+        /// Files are uploaded, purged and offloaded, and the media store changes.
+        case mediaStore
         /// A user types, reads or writes, and the long polls of the readers are checked.
         case conversations
         indirect case upgrade(UpgradeStep)
@@ -90,6 +92,7 @@ package final class Simulation {
     var delayed: DelayedEventHistory
     var delivery: DeliveryCursorHistory
     var groups: GroupWorkload
+    var media: MediaStoreHistory
     var conversations: ConversationWorkload
     /// The observer of all writes to all disks.
     let observer: LogEntryObserver
@@ -148,6 +151,7 @@ package final class Simulation {
         conversations = ConversationWorkload(RandomStreams(options.seed, .conversations, 1))
         delayed = DelayedEventHistory(RandomStreams(options.seed, .delayedEvents))
         delivery = DeliveryCursorHistory(RandomStreams(options.seed, .delivery))
+        media = MediaStoreHistory(RandomStreams(options.seed, .mediaStore))
         let usual = FaultPlan.draw(
             options.faults,
             until: faultPhaseEnd,
@@ -261,6 +265,7 @@ package final class Simulation {
         if options.delaysEvents { events.add(.delayedEvents, at: Span.seconds(4)) }
         events.add(.delivery, at: Span.seconds(4))
         if options.managesGroups { events.add(.groups, at: Span.seconds(2)) }
+        if options.usesMediaStore { events.add(.mediaStore, at: Span.seconds(4)) }
         if options.syncs != nil { events.add(.conversations, at: Span.seconds(2)) }
         events.add(.heal, at: faultPhaseEnd)
     }
@@ -296,6 +301,7 @@ package final class Simulation {
         report.delayedEvents = delayed.sent.count
         report.deliveryCursors = delivery.committed.values.reduce(0) { $0 + $1.count }
         report.groupRemovals = groups.checker.removals
+        report.offloadedFiles = media.offloaded.count
         report.syncActivity = conversations.activity
         report.fingerprint = fingerprint
         for node in nodes { node.end() }
@@ -331,6 +337,7 @@ package final class Simulation {
         case .delayedEvents: try runDelayedEvents()
         case .delivery: try advanceDeliveryCursor()
         case .groups: try runGroups()
+        case .mediaStore: try runMediaStore()
         case .conversations: try runConversations()
         case .upgrade(let step): try run(step)
         case .sampleConnectivity: sampleConnectivity()

@@ -43,6 +43,8 @@ package struct SimulationOptions: Sendable {
     var delaysEvents = false
     /// Whether nodes rotate the server keys.
     package var rotatesKeys = false
+    /// Whether users upload files, which move to a media store.
+    package var usesMediaStore = false
     /// Whether groups drive the members of some rooms.
     package var managesGroups = false
     /// The level at the bootstrap. A run with groups raises it while their commands arrive.

@@ -29,6 +29,8 @@ package struct SimulationReport: Sendable {
     package var deliveryCursors = 0
     /// The number of members whom the membership job removed from rooms.
     package var groupRemovals = 0
+    /// The number of files that reached a media store.
+    package var offloadedFiles = 0
     /// The activity of the long polls in a run with conversations.
     package var syncActivity: [SyncActivity: Int] = [:]
     package var upgradeEvents: [UpgradeEvent: Int] = [:]
@@ -76,6 +78,7 @@ package struct SimulationReport: Sendable {
         sum.delayedEvents += other.delayedEvents
         sum.deliveryCursors += other.deliveryCursors
         sum.groupRemovals += other.groupRemovals
+        sum.offloadedFiles += other.offloadedFiles
         sum.syncActivity.merge(other.syncActivity, uniquingKeysWith: +)
         sum.upgradeEvents.merge(other.upgradeEvents, uniquingKeysWith: +)
         sum.settledAfter = max(one.settledAfter, other.settledAfter)

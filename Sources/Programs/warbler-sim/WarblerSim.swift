@@ -57,6 +57,9 @@ struct WarblerSim: ParsableCommand {
     @Flag(help: "Rotate the server keys at random times.")
     var keyRotation = false
 
+    @Flag(help: "Upload and purge files, and check the cursors of a media store.")
+    var mediaStore = false
+
     @Flag(help: "Change groups and rooms, and check that the memberships follow the groups.")
     var groups = false
 
@@ -133,6 +136,11 @@ struct WarblerSim: ParsableCommand {
                 "--groups cannot be combined with --regions, --upgrades, --slow-nodes or --changed-rows"
             )
         }
+        guard !mediaStore || !(groups || changedRows) else {
+            throw ValidationError(
+                "--media-store cannot be combined with --groups or --changed-rows"
+            )
+        }
         guard !changedRows || !(regions || upgrades || slowNodes) else {
             throw ValidationError(
                 "--changed-rows cannot be combined with --regions, --upgrades or --slow-nodes"
@@ -187,6 +195,12 @@ struct WarblerSim: ParsableCommand {
         }
         let spent = processorTime() - began
         printLine(summary(of: total, seconds: spent))
+        if mediaStore {
+            printLine("with a media store: \(total.offloadedFiles) offloaded files")
+            guard total.offloadedFiles < Int(seeds) else { return }
+            printLine("Too little activity: a run must average at least 1 offloaded file.")
+            throw ExitCode(2)
+        }
         if conversations { return try requireSyncActivity(in: total) }
         if groups {
             printLine("with groups: \(total.groupRemovals) removals from rooms")
@@ -263,6 +277,7 @@ struct WarblerSim: ParsableCommand {
         if changedRows { options.useChangedRows() }
         if conversations { options.useConversations() }
         options.rotatesKeys = keyRotation
+        options.usesMediaStore = mediaStore
         options.managesGroups = groups
         if upgrades { options.useUpgrades() }
         return options
@@ -277,6 +292,7 @@ struct WarblerSim: ParsableCommand {
         if changedRows { text += " --changed-rows" }
         if groups { text += " --groups" }
         if conversations { text += " --conversations" }
+        if mediaStore { text += " --media-store" }
         if keyRotation { text += " --key-rotation" }
         if let layout { text += " --layout \(layout)" }
         if let plant { text += " --plant \(plant)" }

@@ -136,7 +136,7 @@ final class MediaOffloader {
     private func offload(_ partition: PartitionID, _ run: JobRun) throws {
         let state = try currentState(only: partition)
         // A lagging replica still references files that an earlier leader has purged.
-        guard var cursor = state.cursors[partition], node.applied(partition) >= cursor.purged else {
+        guard let cursor = state.cursors[partition], node.applied(partition) >= cursor.purged else {
             return
         }
         let batch = OffloadBatch(
@@ -155,14 +155,10 @@ final class MediaOffloader {
         let backedUp = try store.backedUp(stored)
         if backedUp != stored { waitsForBackup = true }
         let done = Set(backedUp.union(lost).map(\.blob))
-        if let end = batch.end(isDone: { done.contains($0.blob) }) {
+        if let next = batch.advance(cursor, isDone: { done.contains($0.blob) }) {
             try bucket.checkMarker()
-            if cursor.purged >= cursor.offloaded, files.count == batch.changes.count {
-                cursor.purged = max(cursor.purged, end)
-            }
-            cursor.offloaded = end
-            try commit(cursor, of: partition, in: state.row, run)
-            recordDamage(lost.filter { $0.index <= end })
+            try commit(next, of: partition, in: state.row, run)
+            recordDamage(lost.filter { $0.index <= next.offloaded })
         } else if let file = try absent.subtracting(lost).first(where: node.references) {
             throw BlobError(
                 .missing,

@@ -7,6 +7,7 @@ struct RandomStreams: Sendable {
         case options = 1
         case faults, network, disks, machines, clients, secrets, members, devices, regions
         case retention, delayedEvents, upgrades, delivery, keyRotation, groups, conversations
+        case mediaStore
     }
 
     private var generator: SeededGenerator

@@ -14,6 +14,21 @@ package struct OffloadBatch: Sendable {
         }
     }
 
+    /// Returns `cursor` moved past the files that are done, or nil if it cannot move.
+    package func advance(
+        _ cursor: MediaStoreRow.Cursor,
+        isDone: (BlobChange) -> Bool
+    ) -> MediaStoreRow.Cursor? {
+        guard let end = end(isDone: isDone) else { return nil }
+        var next = cursor
+        next.offloaded = end
+        // A batch without purges needs no second log entry.
+        if cursor.purged >= cursor.offloaded, changes.allSatisfy({ $0.size != nil }) {
+            next.purged = max(cursor.purged, end)
+        }
+        return next
+    }
+
     /// Returns the last index up to which every added file is done, or nil if there is none.
     package func end(isDone: (BlobChange) -> Bool) -> LogIndex? {
         guard let blocked = changes.first(where: { $0.size != nil && !isDone($0) }) else {
