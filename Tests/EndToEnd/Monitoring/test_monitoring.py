@@ -146,5 +146,6 @@ def test_killed_node_lost_quorum_full_disk_and_stalled_backup_fire_and_resolve(c
     changes = cluster.nodes[other].metric("warbler_leader_changes_total")
     check(cluster.killed(leader), "WarblerNodeDown", *degraded, instance=prometheus.instance(cluster.nodes[leader]))
     assert cluster.nodes[other].metric("warbler_leader_changes_total") > changes
-    check(cluster.killed("b", "c"), "WarblerQuorumLost", "WarblerBackupStalled", *degraded, job="warbler")
+    no_backup = ("WarblerBackupStalled", "WarblerBackupNotRunning")
+    check(cluster.killed("b", "c"), "WarblerQuorumLost", *no_backup, *degraded, job="warbler")
     check(stopped_backup(), "WarblerBackupMissing", job="warbler")
