@@ -253,6 +253,37 @@ extension AlertKind {
                     )
                 ]
             )
+        case .mediaStoreFailing:
+            AlertDefinition(
+                title: "Media store failing",
+                severity: .critical, source: .node, target: .cluster, holdMinutes: 1,
+                condition: "A node cannot reach the media store or move files.",
+                remedy: "Run `warbler media store status` to see the error of each node.",
+                rules: [
+                    PrometheusRule(
+                        "WarblerMediaStoreFailing", .critical, in: .storage, minutes: 1,
+                        expression: "min by (job) (warbler_media_store_healthy) == 0",
+                        summary: "Cluster {{ $labels.job }} cannot use its media store."
+                    )
+                ]
+            )
+        case .mediaStoreDamaged:
+            AlertDefinition(
+                title: "Media store damaged",
+                severity: .warning, source: .node, target: .cluster, holdMinutes: 0,
+                condition: "An object is missing or corrupt, or was repaired in the last 15 minutes.",
+                remedy: "Run `warbler media store repair`, and check the storage server.",
+                rules: [
+                    PrometheusRule(
+                        "WarblerMediaStoreDamaged", .warning, in: .storage, minutes: 0,
+                        expression: """
+                            max by (job) (warbler_media_store_damaged_files + \
+                            increase(warbler_media_store_repairs_total[15m])) > 0
+                            """,
+                        summary: "Cluster {{ $labels.job }} has found damage in its media store."
+                    )
+                ]
+            )
         case .backupMissing:
             AlertDefinition(
                 title: "No backup",

@@ -74,6 +74,7 @@ package enum ErrorCode: String, Sendable, CaseIterable, CustomStringConvertible 
     case joinInterrupted = "E-JOIN-INTERRUPTED"
 
     case backupTarget = "E-BACKUP-TARGET"
+    case mediaStore = "E-MEDIA-STORE"
     case backupDamaged = "E-BACKUP-DAMAGED"
     case backupDrill = "E-BACKUP-DRILL"
     case backupVersion = "E-BACKUP-VERSION"

@@ -105,6 +105,7 @@ package struct AdminCommands: Sendable {
         do { status.backup = .init(status: try backupStatus()) } catch {
             status.backup = .init(error: error.message)
         }
+        if let store = try? mediaStoreStatus(), store.state != .absent { status.mediaStore = store }
         return status
     }
 

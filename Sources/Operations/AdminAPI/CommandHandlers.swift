@@ -158,6 +158,10 @@ package struct CommandHandlers: Sendable {
         add(\.mediaList) { try $0.server.listMedia($1, by: $0.caller) }
         add(\.mediaQuarantine) { try $0.server.quarantineMedia($1) }
         add(\.mediaPurge) { .completed(try $0.server.purgeMedia($1)) }
+        add(\.mediaStoreStatus) { try $0.server.mediaStoreStatus() }
+        add(\.mediaStoreAdd) { try $0.server.addMediaStore($1) }
+        add(\.mediaStoreRemove) { try $0.server.removeMediaStore($1) }
+        add(\.mediaStoreRepair) { try $0.server.repairMediaStore($0.progress) }
         add(\.auditList) { try $0.server.listAuditEntries($1) }
         add(\.auditShow) { try $0.server.showAuditEntry($1) }
         add(\.auditExport) { try $0.server.exportAuditEntries($1) }

@@ -1,3 +1,4 @@
+package import AdminProtocol
 import Configuration
 package import Primitives
 
@@ -30,6 +31,7 @@ package struct DoctorSnapshot: Sendable {
     package var accounts: Collected<Accounts>
     package var cluster: Collected<Cluster>
     package var backups: Collected<[Backup]>
+    package var mediaStore: Collected<MediaStoreStatus>
     /// The number of integrations that are failing or have events that are set aside.
     package var failingIntegrations: Collected<Int>
     /// The reason why the SMTP server was unusable in the last attempt, or nil if it was usable.

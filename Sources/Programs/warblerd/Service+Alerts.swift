@@ -1,7 +1,10 @@
 import Accounts
+import BackupService
 import ClusterService
+import Configuration
 import HTTPService
 import Homeserver
+import Media
 import Monitoring
 import MultiRaft
 import NodeStorage
@@ -41,6 +44,28 @@ extension Service {
         }
         alerts.watch(.scimTokenEnding) { try? ServiceTokenVerifier(core.gateway).scimProblem() }
         watchDivergence(core.maintenance)
+    }
+
+    /// Registers the alerts and metrics of the media store.
+    func watchMediaStore(_ store: MediaStore) {
+        store.register(with: metrics)
+        alerts.watch(.mediaStoreFailing) {
+            store.ownReport?.problem.map { _ in "Files that no node has cached may be unavailable."
+            }
+        }
+        // A repair from a cache takes a moment, but the storage has still lost data.
+        let repairs = Shared<(count: UInt64, alertUntil: MonotonicTime)>((0, .now))
+        let period = 15 * UInt64(configuration.testing.alertHoldSeconds) * 1_000
+        alerts.watch(.mediaStoreDamaged) {
+            guard let repaired = store.ownReport?.repairedCount else { return nil }
+            let isRecent = repairs.withLock {
+                if $0.count != repaired { $0 = (repaired, .now.adding(milliseconds: period)) }
+                return .now < $0.alertUntil
+            }
+            let damaged = store.damagedCount
+            if damaged > 0 { return "Missing or corrupt objects: \(damaged)." }
+            return isRecent ? "Objects were missing or corrupt, and have been repaired." : nil
+        }
     }
 
     /// Registers the alerts and metrics for replicas whose rows differ from those of other nodes.

@@ -214,6 +214,7 @@ extension Service {
         ) { cluster.broadcast($0) }
         cluster.handle(MediaStoreReport.self) { mediaStore.receive($0, from: $1) }
         source.mediaStore = mediaStore
+        watchMediaStore(mediaStore)
         let drills = BackupDrills(source, files, core.disk, logger)
         let shipper = BackupShipper(
             source,

@@ -1,10 +1,11 @@
 /// A parser and formatter for sizes such as `1048576`, `64 KiB` and `1 GiB`.
-enum ByteCount {
+package enum ByteCount {
     private static let units: [(suffix: String, shift: Int)] = [
         ("TiB", 40), ("GiB", 30), ("MiB", 20), ("KiB", 10), ("B", 0),
     ]
 
-    static func parse(_ text: String) -> Int? {
+    /// Returns the number of bytes, or nil if the text is not a size.
+    package static func parse(_ text: String) -> Int? {
         for unit in units where text.hasSuffix(unit.suffix) {
             let digits = text.dropLast(unit.suffix.count)
             let trimmed = digits.last == " " ? digits.dropLast() : digits

@@ -5,6 +5,19 @@ extension ErrorCatalogue {
     /// Errors about backups, snapshots and restores.
     static let backups: [Entry] = [
         Entry(
+            .mediaStore,
+            "The media store cannot be used",
+            """
+            The storage is unreachable, full or read-only, rejects the credentials, or contains a \
+            backup or the files of another cluster. The message gives the reason.
+            """,
+            """
+            Check that the bucket exists, and that the credentials can list, read, write and delete \
+            its objects. Correct the credentials with `rclone config`, and then run \
+            `warbler media store add TARGET`. See `warbler guide UseMediaStore`.
+            """
+        ),
+        Entry(
             .backupTarget,
             "The backup target cannot be used",
             """

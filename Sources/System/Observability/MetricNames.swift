@@ -562,6 +562,8 @@ extension MetricName {
         raftSnapshots, raftSnapshotBytes, raftSnapshotProblems,
         divergedPartitions, divergenceRepairs,
         diskFreeBytes, diskSizeBytes, diskState, mediaMissingFiles, mediaLostFiles, keyEpoch,
+        mediaStoreHealthy, mediaStoreDamaged, mediaStoreRepairs, mediaStoreFiles, mediaStoreBytes,
+        mediaCacheBytes,
         searchIndexPendingRooms, searchIndexBytes,
         backupTargets, backupLagSeconds, backupFileLagSeconds, backupRestorableTime,
         backupHealthy, backupCheckTime, backupDamageFound, backupLostObjects,

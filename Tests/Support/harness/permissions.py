@@ -9,14 +9,15 @@ PERMISSIONS = {
     "cluster.read":     ("✓ ✓ ✓ - ✓ -", "status, doctor, keys status, backup status, backup history, backup report, backup signer, cluster status, "
                                         "alert list, settings show, history show, "
                                         "cluster show, cluster can-stop, cluster check, cluster token list, cluster placement, retention status, "
-                                        "policy list"),
+                                        "policy list, media store status"),
     "cluster.manage":   ("✓ ✓ ✓ - - -", "keys rotate, keys rotate-cluster, log verify, log inspect, log digest, rebuild, backup drill, backup watch, "
                                         "cluster drain, cluster undrain, cluster transfer-leadership, cluster remove, "
-                                        "cluster stop-lease, cluster release-lease, "
+                                        "cluster stop-lease, cluster release-lease, media store repair, "
                                         "cluster address, cluster token revoke, cluster placement set, cluster finalize"),
     "alerts.manage":    ("✓ ✓ ✓ - - -", "alert silence, alert unsilence, alert test, email test"),
     "backups.stop":     ("✓ - - - - -", "backup stop, backup preview, backup keep"),
     "data.export":      ("- - - - - -", "backup start, snapshot export, cluster add, cluster recover, log accept-loss, "
+                                        "media store add, media store remove, "
                                         "keys rotate-root, keys rotate-join-secret, backup note-drill, backup fetch-files, messages sample"),
     "users.read":       ("✓ ✓ - - ✓ ✓", "user list, user show, rollout status, invitation list, email status, ldap check, group list, group show, group status"),
     "users.support":    ("✓ ✓ - - - ✓", "user unlock, user logout, user reset-password, user recover, user recover-password, user recover-mfa"),

@@ -29,16 +29,31 @@ extension AdminCommands {
     }
 
     /// Returns the backup keys once this node has applied every rotation.
-    private func currentBackupKeys() throws(AdminFailure) -> BackupKeys {
+    func currentBackupKeys() throws(AdminFailure) -> BackupKeys {
         try waiting { [node] in try await node.readBarrier([.keys]) }
         return try reading { try source.backupKeys }
     }
 
-    /// Throws unless all nodes can use these rclone settings.
-    private func checkAccess(_ access: String) throws(AdminFailure) {
+    /// Throws unless a target's name is valid and all nodes can use its rclone settings.
+    func checkTarget(
+        _ name: String,
+        access: String,
+        of purpose: String,
+        _ code: ErrorCode
+    ) throws(AdminFailure) {
+        guard name.hasPrefix("/") || !access.isEmpty, name.utf8.count <= PATH_MAX,
+            name.unicodeScalars.allSatisfy({ $0.value >= 0x20 }),
+            !name.contains(where: \.isNewline)
+        else {
+            throw .badArgument(
+                "The \(purpose) must be an absolute path or an rclone remote (NAME:PATH), and "
+                    + "must not contain control characters or exceed \(PATH_MAX) bytes."
+            )
+        }
+        guard !access.isEmpty else { return }
         let settings: RemoteSettings
         do { settings = try RemoteSettings(section: access) } catch {
-            throw AdminFailure(.backupTarget, "Cannot use the backup target: \(error)")
+            throw AdminFailure(code, "Cannot use the \(purpose): \(error)")
         }
         guard settings.featureLevel <= node.featureLevel else {
             throw .badArgument(
@@ -54,17 +69,7 @@ extension AdminCommands {
         // key.
         let recipient = try request.recipient.map(recipient(from:))
         let access = request.access ?? ""
-        guard given.hasPrefix("/") || !access.isEmpty,
-            given.unicodeScalars.allSatisfy({ $0.value >= 0x20 }),
-            !given.contains(where: \.isNewline)
-        else {
-            throw AdminFailure(
-                .adminArgument,
-                "The backup target must be an absolute path or an rclone remote "
-                    + "(NAME:PATH), and must not contain control characters."
-            )
-        }
-        if !access.isEmpty { try checkAccess(access) }
+        try checkTarget(given, access: access, of: "backup target", .backupTarget)
         let keys = try currentBackupKeys()
         var (target, id) = try prepare(given, access)
         if let known = try backupPlans().first(where: { $0.plan.id == id }) {
@@ -165,10 +170,9 @@ extension AdminCommands {
     ) throws(AdminFailure) -> (target: String, id: [UInt8]) {
         do {
             let name = access.isEmpty ? try resolvingOwnLinks(given) : given
-            return (
-                name,
-                try source.open(name, access: access, fence: nil).prepare(id: Entropy.bytes(16))
-            )
+            let target = try source.open(name, access: access, fence: nil)
+            try MediaBucket.checkAbsent(in: target.storage)
+            return (name, try target.prepare(id: Entropy.bytes(16)))
         } catch {
             throw AdminFailure(
                 ArchiveError.versionCode(of: error) ?? ErrorCode.backupTarget,

@@ -34,6 +34,7 @@ extension CommandContext {
             snapshot.awaitsConversion = .success(ready.files.keyRings.awaitsConversion)
             snapshot.accounts = collect("the accounts") { try ready.administratorCounts(for: role) }
             snapshot.backups = collect("the backup targets") { try ready.backupSummaries() }
+            snapshot.mediaStore = collect("the media store") { try ready.mediaStoreStatus() }
             snapshot.failingIntegrations = collect("the integrations") {
                 guard let all = ready.gateway.integrations.readable else {
                     throw NotRun.skipped("The integrations are unreadable.")

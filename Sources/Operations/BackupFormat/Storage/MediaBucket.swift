@@ -76,6 +76,12 @@ package struct MediaBucket: Sendable {
         try checkMarker()
     }
 
+    /// Throws if a location contains the media store of any cluster.
+    package static func checkAbsent(in storage: any BackupStorage) throws {
+        guard try storage.read(marker) != nil else { return }
+        throw StorageError(message: "the location contains a media store; choose an empty one")
+    }
+
     /// Returns whether the marker exists. Throws if it is the marker of another store.
     package func hasMarker() throws -> Bool {
         guard let found = try storage.read(Self.marker) else { return false }

@@ -30,6 +30,8 @@ package final class MediaStore: OffloadedBlobs, @unchecked Sendable {
     let own = Shared(MediaStoreReport())
     /// The objects that the offloader verifies if it runs on this node.
     let suspects = Shared<Set<StoredBlob>>([])
+    /// The result of the last periodic count, or nil without a store.
+    let totals = Shared<(offloaded: Totals, pending: Totals)?>(nil)
     private let commands: CommandClient
     private let disk: DiskReserve
     private let broadcast: @Sendable (MediaStoreReport) -> Void
@@ -76,6 +78,7 @@ package final class MediaStore: OffloadedBlobs, @unchecked Sendable {
         return [
             Job("media-store", every: .seconds(1)) { [self] _ in try exchangeReports() },
             Job("media-store-probe", every: .seconds(1), work: probe),
+            Job("media-count", every: .seconds(1), work: countFiles),
             Job("media-cache", every: .seconds(1), work: maintainCopies),
             Job(
                 "media-offload",

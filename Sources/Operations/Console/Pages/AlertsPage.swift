@@ -165,7 +165,7 @@ extension ConsoleContext {
             return linkButton(t("Review"), url("security"))
         case .nodeDown, .quorumLost, .diskFilling, .clockSkew, .upgradeUnfinished, .nodeDegraded,
             .splitBrain, .diskFullPredicted, .diskSlow, .partitionUnavailable, .replicaDiverged,
-            .replicaRepaired, .raftSnapshotFailed:
+            .replicaRepaired, .raftSnapshotFailed, .mediaStoreFailing, .mediaStoreDamaged:
             guard can(\.clusterStatus) else { return "" }
             return linkButton(t("View cluster"), url("cluster"))
         case .backupMissing, .backupStale, .backupDamaged, .backupWindowShortened, .drillFailed,
@@ -210,6 +210,8 @@ extension ConsoleContext {
             case .replicaRepaired: t("Replica repaired")
             case .raftSnapshotFailed: t("Raft snapshot failed")
             case .filesLost: t("Uploaded files lost")
+            case .mediaStoreFailing: t("Media store failing")
+            case .mediaStoreDamaged: t("Media store damaged")
             case .backupDamaged: t("Backup damaged")
             case .quorumLost: t("Quorum lost")
             case .diskFilling: t("Disk filling up")

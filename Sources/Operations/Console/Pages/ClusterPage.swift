@@ -126,7 +126,8 @@ private struct ClusterPage {
             \(c.header(c.t("Cluster"), subtitle))
             <div id="health">\(c.clusterProblem(status) ?? advice)</div>\(c.stats(tiles))
             <div id="upgrade">\(c.upgradeCard(status.upgrade))</div>
-            \(nodes)\(resourcesCard)\(c.columns([latencyCard, addNodeCard]))
+            \(nodes)\(resourcesCard)\(c.slow("media-store", c.mediaStoreCard))
+            \(c.columns([latencyCard, addNodeCard]))
             """
     }
 

@@ -4,7 +4,7 @@ import Primitives
 extension DoctorCheck {
     private static let recoveryKeyTestDaysMax: UInt64 = 365
 
-    /// The checks of the backups.
+    /// The checks of the backups and the media store.
     static let backups: [DoctorCheck] = [
         DoctorCheck(
             "backup-configured",
@@ -82,6 +82,18 @@ extension DoctorCheck {
             )
             return try snapshot.targets().filter { ($0.recoveryKeyTestedAt ?? .zero) < limit }
                 .map(\.target).listed(as: "No recent restore with the recovery key is recorded for")
+        },
+        DoctorCheck(
+            "media-store",
+            .critical,
+            "The media store is usable and intact",
+            fix: "Run `warbler media store status`, and see `warbler guide UseMediaStore`."
+        ) { snapshot in
+            let store = try snapshot.mediaStore.get()
+            if store.state == .absent { throw NotRun.notApplicable("No media store is in use.") }
+            return store.nodes.filter { $0.error != nil }.map(\.name)
+                .listed(as: "These nodes cannot use the media store")
+                ?? (store.healthy ? nil : "Missing or corrupt files: \(store.damagedFiles).")
         },
     ]
 }

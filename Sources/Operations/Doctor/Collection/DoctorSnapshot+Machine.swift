@@ -34,6 +34,7 @@ extension DoctorSnapshot {
             accounts: .failure(missing),
             cluster: .failure(missing),
             backups: .failure(missing),
+            mediaStore: .failure(missing),
             failingIntegrations: .failure(missing),
             smtpProblem: .failure(missing)
         )

@@ -31,6 +31,24 @@ struct BackupCommands: ParsableCommand {
     )
 }
 
+/// Returns the full path of a directory, or a remote with its settings from the user's rclone.
+func resolveTarget(_ target: String, of purpose: String) throws -> (name: String, access: String?) {
+    let remote = RecoveryFile.remote(of: target)
+    let section: String?
+    do { section = try remote.flatMap { try RemoteSettings.section(of: $0.name) } } catch {
+        throw Outcome.fail("Cannot use the \(purpose) \(target): \(error)", Outcome.refused)
+    }
+    if let remote, section == nil {
+        throw Outcome.fail(
+            "The rclone remote \(remote.name) is not configured for the current "
+                + "user, or rclone is not installed. Create the remote with `rclone "
+                + "config`.",
+            Outcome.refused
+        )
+    }
+    return (remote == nil ? fullPath(target) : target, section)
+}
+
 struct BackupStart: ParsableCommand {
     static let configuration = CommandConfiguration(
         commandName: "start",
@@ -53,23 +71,8 @@ struct BackupStart: ParsableCommand {
     @OptionGroup var node: NodeOptions
 
     func run() throws {
-        let remote = RecoveryFile.remote(of: target)
-        let section: String?
-        do { section = try remote.flatMap { try RemoteSettings.section(of: $0.name) } } catch {
-            throw Outcome.fail("Cannot use the backup target \(target): \(error)", Outcome.refused)
-        }
-        if let remote, section == nil {
-            throw Outcome.fail(
-                "The rclone remote \(remote.name) is not configured for the current "
-                    + "user, or rclone is not installed. Create the remote with `rclone "
-                    + "config`.",
-                Outcome.refused
-            )
-        }
-        var request = BackupStartRequest(
-            target: remote == nil ? fullPath(target) : target,
-            access: section ?? ""
-        )
+        let (name, section) = try resolveTarget(target, of: "backup target")
+        var request = BackupStartRequest(target: name, access: section ?? "")
         // Check the target first. If it already contains a backup, a new recovery key would not
         // match.
         if try recovery.read() == nil { _ = try node.call(\.backupStart, request) }

@@ -5,13 +5,16 @@ import ArgumentParser
 struct MediaCommands: ParsableCommand {
     static let configuration = CommandConfiguration(
         commandName: "media",
-        abstract: "List, quarantine and delete files that users uploaded.",
+        abstract: "List, quarantine and delete uploaded files, and choose their storage.",
         discussion: """
             A file is identified by its Matrix content URI, mxc://SERVER/ID. In end-to-end \
             encrypted rooms, clients encrypt the contents and names of files, so the server \
             cannot read them.
             """,
-        subcommands: [MediaList.self, MediaQuarantine.self, MediaRelease.self, MediaPurge.self]
+        subcommands: [
+            MediaList.self, MediaQuarantine.self, MediaRelease.self, MediaPurge.self,
+            MediaStoreCommands.self,
+        ]
     )
 }
 
@@ -70,7 +73,8 @@ struct MediaPurge: ParsableCommand {
         commandName: "purge",
         abstract: "Permanently delete one file, or all files of a user.",
         discussion: """
-            The command deletes the files from all nodes. Active backup targets keep them for 7 \
+            The command deletes the files from all nodes and the media store. \
+            Active backup targets keep them for 7 \
             more days, during which a restore with --restore-keys-as-of can bring them back. \
             Existing snapshots and stopped backups keep their copies. After `warbler login`, the \
             command needs two-person approval. Quarantine a file to block it immediately.

@@ -61,6 +61,7 @@ struct StatusSummary {
             ("Partitions", [status.cluster.map(partitions)]),
             ("Placement", [status.cluster?.placement.map(placement)]),
             ("Disk", [node.map(disk)]),
+            ("Media store", [status.mediaStore.map(mediaStore)]),
             ("Restoring files", [status.backup?.status?.restoringFiles.map(restoring)]),
             ("Backup", status.backup.map(backups) ?? []),
             ("Restore drill", (status.backup?.status?.drills ?? []).map(drill)),
@@ -100,6 +101,7 @@ struct StatusSummary {
         if status.backup?.status?.restoringFiles?.error != nil {
             problems.append("cannot restore uploaded files")
         }
+        if status.mediaStore?.healthy == false { problems.append("media store unhealthy") }
         let lostFiles = status.node?.media.lost ?? 0
         if lostFiles > 0 { problems.append("\(counted(lostFiles, "media file")) lost") }
         return problems.isEmpty ? "healthy" : "degraded: " + problems.joined(separator: "; ")
@@ -151,6 +153,16 @@ struct StatusSummary {
         return "\(Report.size(log + state + media)) used (log \(Report.size(log)), "
             + "state store \(Report.size(state)), media \(Report.size(media))), "
             + "\(Report.size(node.disk.freeBytes)) free"
+    }
+
+    private func mediaStore(_ store: MediaStoreStatus) -> String {
+        let parts: [String?] = [
+            "\(store.target ?? ""): \(store.state.rawValue)",
+            store.storedBytes.map { Report.size($0) + " stored" },
+            store.pendingBytes.map { Report.size($0) + " pending" },
+            store.nextStep == nil ? nil : "see `warbler media store status`",
+        ]
+        return parts.compactMap { $0 }.joined(separator: ", ")
     }
 
     private func restoring(_ files: RestoringFiles) -> String {

@@ -374,6 +374,17 @@ package struct CommandCatalogue: Sendable {
     package let mediaPurge = AdminCommand<MediaPurgeRequest, Approvable<MediaPurgeResponse>>(
         "media.purge", .moderateRooms, .atomicWrite(Text("Delete files")),
         effect: .destroysContent(), about: [.userFiles("name"), .argument("uri")])
+    package let mediaStoreStatus = AdminCommand<NoArguments, MediaStoreStatus>(
+        "media.store.status", .readCluster, .unaudited, effect: .readOnly)
+    package let mediaStoreAdd = AdminCommand<MediaStoreAddRequest, MediaStoreStatus>(
+        "media.store.add", .exportData, .write(Text("Add media store")),
+        effect: .disclosesContent(), about: [.backupTarget("target")], audited: ["cache_bytes"])
+    package let mediaStoreRemove = AdminCommand<MediaStoreRemoveRequest, MediaStoreStatus>(
+        "media.store.remove", .exportData, .write(Text("Remove media store")),
+        effect: .destroysContent { $0.flag("force") }, audited: ["force"])
+    package let mediaStoreRepair = AdminCommand<NoArguments, MediaStoreRepairResponse>(
+        "media.store.repair", .manageCluster, .write(Text("Repair media store")),
+        effect: .nonDestructive)
 
     package let emailTest = AdminCommand<EmailTestRequest, EmailTestResponse>(
         "email.test", .manageAlerts, .write(Text("Send test email")), effect: .nonDestructive,

@@ -29,7 +29,7 @@ package struct CommandRule: Sendable {
         case userFiles(String)
         /// A node. Its name is not personal data, so the audit entry stores it as a detail.
         case node(String)
-        /// A backup target, whose options may contain secrets.
+        /// A backup target or a media store, whose options may contain secrets.
         case backupTarget(String)
         /// Any other object, such as a room.
         case argument(String)

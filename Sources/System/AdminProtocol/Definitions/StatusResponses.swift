@@ -18,6 +18,7 @@ package struct StatusResponse: Codable, Sendable {
     package var failedSnapshots: [Fault]?
     @FlattenedIfPresent package var node: Node?
     package var backup: Backup?
+    package var mediaStore: MediaStoreStatus?
     package var cluster: Cluster?
     package init(ready: Bool, reasons: [String]) { (self.ready, self.reasons) = (ready, reasons) }
 

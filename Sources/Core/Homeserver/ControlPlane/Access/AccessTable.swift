@@ -126,7 +126,7 @@ package enum AccessAction: String, CaseIterable, Sendable {
         case .exportData:
             """
             Run operations that expose all keys or discard data: start backups, export snapshots, \
-            add nodes and recover from data or quorum loss.
+            add or remove a media store, add nodes and recover from data or quorum loss.
             """
         case .readUsers:
             "List and view accounts and invitations, and compare accounts with LDAP."

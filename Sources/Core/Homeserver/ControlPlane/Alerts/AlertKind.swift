@@ -17,6 +17,8 @@ package enum AlertKind: String, Sendable, CaseIterable {
     case replicaRepaired = "replica_repaired"
     case raftSnapshotFailed = "raft_snapshot_failed"
     case filesLost = "files_lost"
+    case mediaStoreFailing = "media_store_failing"
+    case mediaStoreDamaged = "media_store_damaged"
     case backupMissing = "backup_missing"
     case backupStale = "backup_stale"
     case backupDamaged = "backup_damaged"
@@ -44,7 +46,8 @@ package enum AlertKind: String, Sendable, CaseIterable {
         case .nodeDegraded, .splitBrain, .diskFullPredicted, .diskSlow, .partitionUnavailable,
             .replicaDiverged, .replicaRepaired, .raftSnapshotFailed, .filesLost, .backupDamaged,
             .integrationFailing, .connectionsRefused, .backupWindowShortened, .removalsHeld,
-            .ldapSyncFailing, .emailFailing, .scimTokenEnding:
+            .ldapSyncFailing, .emailFailing, .scimTokenEnding, .mediaStoreFailing,
+            .mediaStoreDamaged:
             .integrations
         }
     }

@@ -1,0 +1,59 @@
+import AdminProtocol
+import BackupFormat
+import BackupService
+import MatrixModel
+import MultiRaft
+import Platform
+import Primitives
+
+/// The commands for the media store.
+extension AdminCommands {
+    func mediaStoreStatus() throws(AdminFailure) -> MediaStoreStatus {
+        try reading { try source.mediaStore?.status() ?? MediaStoreStatus() }
+    }
+
+    func addMediaStore(_ request: MediaStoreAddRequest) throws(AdminFailure) -> MediaStoreStatus {
+        let access = request.access ?? ""
+        try checkTarget(request.target, access: access, of: "media store", .mediaStore)
+        guard request.cacheBytes ?? 0 >= 0 else {
+            throw .badArgument("The cache size must not be negative.")
+        }
+        // The credentials must not be encrypted with a key that has been replaced.
+        _ = try currentBackupKeys()
+        try usingMediaStore {
+            try source.mediaStore?.add(
+                access.isEmpty ? resolvingOwnLinks(request.target) : request.target,
+                access: access,
+                cacheBytes: request.cacheBytes.map { UInt64($0) }
+            )
+        }
+        return try mediaStoreStatus()
+    }
+
+    func removeMediaStore(
+        _ request: MediaStoreRemoveRequest
+    ) throws(AdminFailure) -> MediaStoreStatus {
+        try usingMediaStore {
+            try request.force == true ? source.mediaStore?.abandon() : source.mediaStore?.remove()
+        }
+        return try mediaStoreStatus()
+    }
+
+    func repairMediaStore(
+        _ progress: (JSONValue) -> Void
+    ) throws(AdminFailure) -> MediaStoreRepairResponse {
+        let result = try usingMediaStore {
+            try source.repairMediaStore {
+                progress(["files": .integer(Int64($0)), "total": .integer(Int64($1))])
+            }
+        }
+        return .init(repairedFiles: Int64(result.repaired), lostFiles: Int64(result.unrepaired))
+    }
+
+    private func usingMediaStore<Value>(_ body: () throws -> Value) throws(AdminFailure) -> Value {
+        do { return try body() } catch let error as AdminFailure { throw error } catch {
+            if error is MatrixError || error is NodeError { throw failure(for: error) }
+            throw AdminFailure(.mediaStore, "Cannot use the media store: \(error)")
+        }
+    }
+}
