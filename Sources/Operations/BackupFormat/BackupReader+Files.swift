@@ -1,5 +1,5 @@
-package import Blobs
-import Encryption
+import Blobs
+package import Encryption
 import Platform
 import Primitives
 
@@ -19,18 +19,24 @@ package struct FileDamage: Hashable, Sendable {
 extension BackupReader {
     /// The number of uploaded files that the restored data refers to.
     package var fileCount: Int { files.needed.count }
+    package var fileSizes: [Digest: Int] { files.needed }
 
-    /// Copies the files of which `directory` has no intact copy yet.
-    package func copyMedia(to directory: BlobDirectory) throws -> FileDamage {
+    /// Copies the files of which `destination` has no intact copy yet.
+    package func copyMedia(to destination: some FileDestination, width: Int) throws -> FileDamage {
         // A failed transfer fails the whole restore, which is then retried. A corrupt file must not
         // prevent everything else from being restored.
-        try checkFiles("Restoring uploaded files") { [target, otherTargets] blob, bytes, isListed in
-            if (try? directory.file(blob).digest()) == blob { return true }
-            return try isListed
+        try checkFiles("Restoring uploaded files", width: width) {
+            [target, otherTargets] blob, bytes, isListed in
+            if try destination.has(blob, bytes: bytes) { return true }
+            let directory = destination.directory
+            let isCopied =
+                try isListed
                 && target.confirmingAbsence { try target.copy(blob, bytes: bytes, to: directory) }
                 || otherTargets.contains {
                     (try? $0.copy(blob, bytes: bytes, to: directory)) == true
                 }
+            if isCopied { try destination.store(blob) }
+            return isCopied
         }
     }
 
@@ -48,6 +54,7 @@ extension BackupReader {
     /// - Parameter activity: The label of the progress on standard error, or nil to print none.
     private func checkFiles(
         _ activity: String?,
+        width: Int = ParallelTransfers.countMax,
         _ read: @escaping @Sendable (_ blob: Digest, _ bytes: Int, _ isListed: Bool) throws -> Bool
     ) throws -> FileDamage {
         let needed = Array(files.needed)
@@ -58,7 +65,7 @@ extension BackupReader {
         }
         let start = WallTime.now
         let progress = Shared((count: 0, shownAt: start))
-        let results = try ParallelTransfers.map(needed) { [listing] file -> Bool in
+        let results = try ParallelTransfers.map(needed, width: width) { [listing] file -> Bool in
             let isIntact = try read(file.key, file.value, listing[file.key] != nil)
             progress.withLock { progress in
                 progress.count += 1

@@ -45,6 +45,21 @@ package struct RestoreOptions: ParsableArguments, Sendable {
     )
     package var waitForFiles = false
 
+    /// The location of a new media store for the uploaded files.
+    @Option(
+        help: ArgumentHelp(
+            """
+            With --restore: put the uploaded files into a new media store instead of the local \
+            disk. Specify an empty location as an rclone NAME:PATH or an absolute path.
+            """,
+            valueName: "target"
+        )
+    )
+    package var mediaStore: String?
+
+    /// Whether to verify the uploaded files without keeping them, as a restore drill does.
+    @Flag(help: .private) package var onlyVerifyFiles = false
+
     /// The later changes that are undone although a restore keeps them by default.
     @Option(
         help: ArgumentHelp(
@@ -130,6 +145,12 @@ package struct RestoreOptions: ParsableArguments, Sendable {
     package func validate() throws {
         if !discard.isEmpty, to == nil { throw ValidationError("--discard requires --to.") }
         if !confirm.isEmpty, asOf == nil { throw ValidationError("--confirm requires --as-of.") }
+        guard let mediaStore else { return }
+        guard mediaStore.hasPrefix("/") || mediaStore.contains(":"), mediaStore.utf8.count <= 1_024,
+            mediaStore.unicodeScalars.allSatisfy({ $0.value >= 0x20 })
+        else {
+            throw ValidationError("--media-store must be an rclone NAME:PATH or an absolute path.")
+        }
     }
 
     /// Creates options for the argument parser to fill. Other code calls `parse`.
@@ -142,6 +163,7 @@ package struct RestoreOptions: ParsableArguments, Sendable {
         if let restoreKeysAsOf { words += ["--restore-keys-as-of", restoreKeysAsOf] }
         if acceptLoss { words.append("--accept-loss") }
         if waitForFiles { words.append("--wait-for-files") }
+        if let mediaStore { words += ["--media-store", mediaStore] }
         for selector in discard { words += ["--discard", selector.description] }
         if let asOf { words += ["--as-of", utc(asOf)] }
         for selector in confirm { words += ["--confirm", selector.description] }

@@ -1,5 +1,5 @@
 package import Blobs
-import Encryption
+package import Encryption
 package import Homeserver
 package import Primitives
 
@@ -49,11 +49,14 @@ package protocol RestoreSource: ~Copyable {
     /// Returns the next item, or nil at the end. Throws if data is missing, corrupt or out of
     /// sequence.
     mutating func next() throws -> SnapshotItem?
-    /// The number of files that `copyMedia` copies. It is valid only after all items have been read.
-    var fileCount: Int { get }
+    /// The sizes of the files that `copyMedia` copies. They are valid only after all items have been
+    /// read.
+    var fileSizes: [Digest: Int] { get }
     /// Copies the uploaded files that are stored separately from the log entries. Returns the
     /// number of missing and corrupt files.
-    func copyMedia(to directory: BlobDirectory) throws -> FileDamage
+    ///
+    /// - Parameter width: The number of files that are in transit at once.
+    func copyMedia(to destination: some FileDestination, width: Int) throws -> FileDamage
 }
 
 extension RestoreSource where Self: ~Copyable {
@@ -72,10 +75,20 @@ extension RestoreSource where Self: ~Copyable {
     package func laterHistory() throws -> BackupReader? { nil }
     package func reopened() -> BackupReader? { nil }
     package func pendingAuditEntries() throws -> PendingAuditEntries { PendingAuditEntries() }
-    package var fileCount: Int { 0 }
-    package func copyMedia(to directory: BlobDirectory) throws -> FileDamage {
+    package var fileSizes: [Digest: Int] { [:] }
+    package func copyMedia(to destination: some FileDestination, width: Int) throws -> FileDamage {
         FileDamage()
     }
+}
+
+/// The place to which a restore copies uploaded files.
+package protocol FileDestination: Sendable {
+    /// The directory in which the files arrive.
+    var directory: BlobDirectory { get }
+    /// Returns whether an earlier attempt has restored a file.
+    func has(_ blob: Digest, bytes: Int) throws -> Bool
+    /// Moves a file that has arrived to its final place.
+    func store(_ blob: Digest) throws
 }
 
 /// The time up to which a source is complete, and the last entry of each partition for which no

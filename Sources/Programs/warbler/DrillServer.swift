@@ -72,7 +72,9 @@ final class DrillServer {
         asOf: WallTime?
     ) throws -> JSONValue {
         try configure(serverName: "drill", partitions: nil)
-        var arguments = ["--restore", fullPath(recoveryFile), "--wait-for-files"]
+        var arguments = [
+            "--restore", fullPath(recoveryFile), "--wait-for-files", "--only-verify-files",
+        ]
         if let location { arguments += ["--from", location] }
         if let asOf { arguments += ["--as-of", utc(asOf)] }
         let output = directory + "/answer"

@@ -90,16 +90,7 @@ extension Service {
         services.add(start: commands.startUpgradeCoordinator, stop: core.view.upgrades.stop)
         services.add(stop: egress.stop)
         services.add(start: { [pushing.job] }, stop: pushing.stop)
-        services.add(start: { core.replicator.start(gateway.commands) })
-        services.add(stop: core.replicator.stop)
-        services.add(jobs: [core.fileRestorer.job])
-        services.add(
-            start: { backups.mediaStore.start(after: backups.shipper) },
-            stop: backups.mediaStore.stop
-        )
-        // The shipper's last pass includes everything that the later services have written.
-        services.add(stop: backups.drills.stop)
-        services.add(start: backups.shipper.start, stop: backups.shipper.stop)
+        addFilesAndBackups(core, backups, to: &services)
         services.add(start: audit.start)
         services.add(jobs: [core.view.auditMonitor.job(node, cluster, logger)])
         services.add(jobs: [GroupSync(core.accounts, leadership, logger).job])
@@ -119,6 +110,24 @@ extension Service {
         services.add(jobs: [email.job])
         services.add(running: core.alertJobs)
         return services
+    }
+
+    /// Adds the services that copy data to other nodes, the media store and the backup targets.
+    private func addFilesAndBackups(
+        _ core: Core,
+        _ backups: Backups,
+        to services: inout ServiceList
+    ) {
+        services.add(start: { core.replicator.start(core.gateway.commands) })
+        services.add(stop: core.replicator.stop)
+        services.add(jobs: [core.fileRestorer.job])
+        services.add(
+            start: { backups.mediaStore.start(after: backups.shipper) },
+            stop: backups.mediaStore.stop
+        )
+        // The shipper's last pass includes everything that the later services have written.
+        services.add(stop: backups.drills.stop)
+        services.add(start: backups.shipper.start, stop: backups.shipper.stop)
     }
 
     /// Adds the components that must outlive every other service.

@@ -7,6 +7,7 @@ extension ErrorCatalogue {
         Entry(
             .mediaStore,
             "The media store cannot be used",
+            exit: 78,
             """
             The storage is unreachable, full or read-only, rejects the credentials, or contains a \
             backup or the files of another cluster. The message gives the reason.

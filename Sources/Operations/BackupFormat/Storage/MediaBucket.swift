@@ -33,12 +33,9 @@ package struct MediaBucket: Sendable {
     /// Creates a store in an unused location, or returns the store that `owner` already has there.
     package static func claim(_ storage: any BackupStorage, for owner: String) throws -> MediaBucket
     {
-        let found = try storage.read(marker).flatMap {
-            UInt64(
-                String(decoding: $0.prefix { $0 != UInt8(ascii: " ") }, as: UTF8.self),
-                radix: 16
-            )
-        }
+        let text = String(decoding: try storage.read(marker) ?? [], as: UTF8.self)
+        let found =
+            text.hasSuffix(" \(owner)\n") ? UInt64(text.prefix { $0 != " " }, radix: 16) : nil
         let bucket = MediaBucket(storage, id: found ?? .random(in: .min ... .max), owner: owner)
         try bucket.prepare()
         return bucket
@@ -61,13 +58,11 @@ package struct MediaBucket: Sendable {
     private var markerText: [UInt8] { Array("\(String(id, radix: 16)) \(owner)\n".utf8) }
 
     /// Marks the location as this store, and tests the permissions.
-    ///
-    /// - Parameter takingOver: Whether to replace the marker of another owner.
-    package func prepare(takingOver: Bool = false) throws {
+    package func prepare() throws {
         guard try storage.read(BackupTarget.identity) == nil else {
             throw StorageError(message: "the location contains a backup; choose an empty one")
         }
-        let isMarked = try !takingOver && hasMarker()
+        let isMarked = try hasMarker()
         try storage.prepare([])
         try storage.write(markerText, as: "canary")
         try storage.remove("canary")
@@ -82,10 +77,22 @@ package struct MediaBucket: Sendable {
         throw StorageError(message: "the location contains a media store; choose an empty one")
     }
 
+    /// Splits a marker into the IDs of the store and the cluster, and the timeline.
+    private static func parts(of text: [UInt8]) -> (ids: [Substring], timeline: UInt64) {
+        let words = String(decoding: text, as: UTF8.self).split(separator: "-").dropLast()
+        return (Array(words.dropLast()), words.last.flatMap { UInt64($0) } ?? .max)
+    }
+
     /// Returns whether the marker exists. Throws if it is the marker of another store.
+    ///
+    /// Only a quorum loss recovery passes a store's ID on to a later timeline. That timeline
+    /// replaces the marker, so that nodes that were left behind no longer change the store.
     package func hasMarker() throws -> Bool {
         guard let found = try storage.read(Self.marker) else { return false }
-        guard found == markerText else {
+        let (old, own) = (Self.parts(of: found), Self.parts(of: markerText))
+        if old.ids == own.ids, old.timeline < own.timeline {
+            try storage.write(markerText, as: Self.marker)
+        } else if found != markerText {
             throw StorageError(
                 message: "the location is the media store of another cluster, or of this cluster "
                     + "before a restore; choose an empty one"

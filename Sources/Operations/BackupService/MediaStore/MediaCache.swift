@@ -85,7 +85,7 @@ final class MediaCache: @unchecked Sendable {
         try node.readBlobChanges(of: partition, after: start) { changes, last in
             for change in changes where change.index <= end {
                 if let file = change.file(in: partition), directory.has(file.blob) {
-                    // Among the files that nobody has read, the oldest is evicted first.
+                    // Among the files that no client has read, the oldest is evicted first.
                     let order = MonotonicTime.zero.adding(nanoseconds: file.index.raw)
                     entries.insert(file.blob, bytes: file.bytes, usedAt: order)
                 } else {

@@ -82,24 +82,21 @@ extension MediaStore {
 
     /// Registers the metrics, which have no samples while the cluster has no store.
     package func register(with metrics: Metrics) {
-        func add(_ name: MetricName, _ value: @escaping @Sendable (MediaStoreReport) -> UInt64) {
-            metrics.family(name) { self.ownReport.map { [.init(Double(value($0)))] } ?? [] }
+        @Sendable func reported(_ value: (MediaStoreReport) -> UInt64) -> [Metrics.Sample] {
+            ownReport.map { [.init(Double(value($0)))] } ?? []
         }
-        func addTotals(_ name: MetricName, _ value: @escaping @Sendable (Totals) -> Int) {
-            metrics.family(name) {
-                guard let (stored, pending) = self.totals.withLock({ $0 }) else { return [] }
-                return [
-                    .init(Double(value(stored)), "stored"),
-                    .init(Double(value(pending)), "pending"),
-                ]
-            }
+        @Sendable func counted(_ value: (Totals) -> Int) -> [Metrics.Sample] {
+            guard let (stored, pending) = totals.withLock({ $0 }) else { return [] }
+            return [
+                .init(Double(value(stored)), "stored"), .init(Double(value(pending)), "pending"),
+            ]
         }
-        add(.mediaStoreHealthy) { $0.problem == nil ? 1 : 0 }
-        add(.mediaStoreDamaged) { _ in self.damagedCount }
-        add(.mediaStoreRepairs) { $0.repairedCount }
-        add(.mediaCacheBytes) { $0.cachedBytes }
-        addTotals(.mediaStoreFiles) { $0.files }
-        addTotals(.mediaStoreBytes) { $0.bytes }
+        metrics.family(.mediaStoreHealthy) { reported { $0.problem == nil ? 1 : 0 } }
+        metrics.family(.mediaStoreDamaged) { reported { _ in self.damagedCount } }
+        metrics.family(.mediaStoreRepairs) { reported(\.repairedCount) }
+        metrics.family(.mediaCacheBytes) { reported(\.cachedBytes) }
+        metrics.family(.mediaStoreFiles) { counted(\.files) }
+        metrics.family(.mediaStoreBytes) { counted(\.bytes) }
     }
 }
 

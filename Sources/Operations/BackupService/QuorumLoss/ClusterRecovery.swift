@@ -4,6 +4,7 @@ package import ClusterService
 package import Configuration
 import Encryption
 import Glibc
+import Homeserver
 import KeyFiles
 package import MatrixModel
 import MultiRaft
@@ -11,6 +12,7 @@ package import NodeStorage
 import Partitions
 import Platform
 import Primitives
+import Projections
 import RocksKeyValue
 import Synchronization
 
@@ -106,7 +108,13 @@ package struct ClusterRecovery: Sendable {
         // The new key rings must accept the root key with which the node restarts.
         try files.completeRootRotation(configuration)
         let root = RootKey(secret: files.keyRings.root, warnings: [])
-        let restored = RestoredDirectory(configuration: settings, mode: mode, root: root)
+        var restored = RestoredDirectory(configuration: settings, mode: mode, root: root)
+        restored.keptStore = .kept(
+            floors: node.map.all.reduce(into: [:]) { floors, partition in
+                let rows = node.storedView().reader(partition)
+                floors[partition] = try? rows.counter(rows.keys.outboxFloor)
+            }
+        )
         let written = try restored.fill(from: &survivor, until: end) {
             progress(["percent": .integer(Int64($0)), "remaining_seconds": .integer(Int64($1))])
         }

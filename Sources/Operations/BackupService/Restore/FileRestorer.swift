@@ -16,6 +16,8 @@ import Projections
 ///
 /// It downloads the files that the state store references and the node lacks. It therefore stores
 /// no progress, and never brings back a purged file.
+///
+/// With a media store, the offloader requests the files batch by batch, so that the disk never fills.
 package final class FileRestorer: Sendable {
     private typealias Waiter = @Sendable (_ isSettled: Bool) -> Void
 
@@ -164,16 +166,17 @@ package final class FileRestorer: Sendable {
     private func downloadAll(_ current: Session, _ run: JobRun) throws {
         // A series of files that always fail must not end every pass at the same place.
         let failed = current.failed.withLock { $0 }
-        let files = try replicator.missingFiles().sorted {
+        let missing = try replicator.missingFiles()
+        let isOnRequest = try source.node.mediaStoreState()?.row.phase == .active
+        let files = missing.filter { !isOnRequest || failed[$0] != nil }.sorted {
             (failed[$0] ?? .zero) < (failed[$1] ?? .zero)
         }
-        current.pass.withLock { $0 = (.now, 0) }
+        if !isOnRequest { current.pass.withLock { $0 = (.now, 0) } }
         let failures = Shared<(last: (any Error)?, consecutive: Int)>((nil, 0))
         try ParallelTransfers.map(files) { [self] (blob: Digest) -> Void in
             guard !run.isCancelled, isCurrent(current) else { throw CancellationError() }
             do {
                 try download(blob, current)
-                current.pass.withLock { $0.count += 1 }
                 failures.withLock { $0.consecutive = 0 }
             } catch {
                 current.failed.withLock { $0[blob] = MonotonicTime.now }
@@ -187,6 +190,7 @@ package final class FileRestorer: Sendable {
         }
         if let error = failures.withLock({ $0.last }) { throw error }
         let absent = current.absent.withLock { $0 }
+        guard !isOnRequest || absent.isSuperset(of: missing) else { return }
         try session.withLock { session in
             Result { if session === current { session = try store(nil) } }
         }.get()
@@ -218,6 +222,7 @@ package final class FileRestorer: Sendable {
                 }
                 guard isCopied else { continue }
                 current.error.withLock { $0 = nil }
+                current.pass.withLock { $0.count += 1 }
                 return true
             } catch { failure = failure ?? error }
         }
@@ -241,6 +246,7 @@ package final class FileRestorer: Sendable {
             let next = current.requested.withLock { $0.removeLast() }
             // The job reports the error when it tries the same file.
             let isSettled = isCurrent(current) && (try? download(next, current)) != nil
+            if !isSettled { current.failed.withLock { $0[next] = .now } }
             let waiters = current.waiters.withLock { $0.removeValue(forKey: next) }
             for waiter in waiters ?? [] { waiter(isSettled) }
         }

@@ -51,12 +51,19 @@ extension RestoreCluster {
         return target
     }
 
-    /// Creates the cache if the restore can read from a remote.
+    /// Opens the location in `--media-store`, if there is one.
+    func openMediaStore(with recovery: RecoveryFile) throws -> NewMediaStore? {
+        guard let name = options.mediaStore else { return nil }
+        return try NewMediaStore.using {
+            try NewMediaStore(name, of: recovery, directory: cache, spool: spool)
+        }
+    }
+
+    /// Creates the cache if the restore can read from a remote or writes to a media store.
     func prepareDownloads(for recovery: RecoveryFile) throws {
         let names = location.map { [$0] } ?? recovery.targets
-        guard !options.dryRun, names.contains(where: { RecoveryFile.remote(of: $0) != nil }) else {
-            return
-        }
+        let isRemote = names.contains { RecoveryFile.remote(of: $0) != nil }
+        guard !options.dryRun, isRemote || options.mediaStore != nil else { return }
         try claimDirectory()
         try NodeFiles.createDirectory(cache)
         try NodeFiles.createDirectory(spool)

@@ -223,6 +223,8 @@ package struct RestoreCluster {
                 stolenSigners: recovery.stolen
             )
             restored.fileSources = fileSources
+            restored.newStore = try openMediaStore(with: recovery)
+            restored.keepsFiles = !options.onlyVerifyFiles
             written = try restored.fill(from: &reader, until: end)
             spool = AuditSpool(try restored.seal())
         } catch {

@@ -27,6 +27,12 @@ struct RestoredDirectory {
     /// The targets from which the running node downloads the uploaded files, or nil to copy the
     /// files now.
     var fileSources: FileSources?
+    /// The media store for the uploaded files, or nil to use the disk.
+    var newStore: NewMediaStore?
+    /// The media store that a quorum loss recovery keeps.
+    var keptStore: RestoredMediaStore?
+    /// If false, the uploaded files are only verified.
+    var keepsFiles = true
 
     /// Writes the data of `reader` up to `end`.
     ///
@@ -86,7 +92,13 @@ struct RestoredDirectory {
         defer { writer.abandon() }
         writer.changes = changes
         writer.serverKeys.stolenSigners = stolenSigners
-        var media = RestoredMedia(directory)
+        let bucket = try newStore?.claim(after: manifest)
+        var media = try RestoredMedia(
+            directory,
+            DiskReserve(configuration),
+            bucket: bucket,
+            keepsFiles: keepsFiles
+        )
         let begun = WallTime.now
         var lastProgress = begun
         try writer.copy(from: &reader, and: &later) { item, fraction in
@@ -102,9 +114,22 @@ struct RestoredDirectory {
             )
             progress(Int(fraction * 100), left)
         }
+        try media.checkSpace(for: reader.fileSizes)
         if fileSources == nil { writer.fileDamage = try media.copy(from: reader) }
+        writer.mediaStore = keptStore
+        if let newStore, let bucket {
+            let row = MediaStoreRow(
+                id: bucket.id,
+                timeline: manifest.timelineNumber + 1,
+                target: newStore.target,
+                cacheBytes: min(MediaStore.defaultCacheBytes, UInt64(media.availableBytes / 4))
+            )
+            writer.mediaStore = .new(row, access: newStore.access, isFilled: fileSources == nil)
+            writer.historyID = newStore.historyID
+            writer.changes.require(MediaStoreSet.introduced)
+        }
         let watermarks = try writer.finish()
-        if reader.fileCount > 0 {
+        if !reader.fileSizes.isEmpty {
             try fileSources?.write(in: directory, with: writer.serverKeys.backupKeys())
         }
         identity.level = max(identity.level, writer.level)

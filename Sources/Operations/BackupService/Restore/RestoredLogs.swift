@@ -60,6 +60,9 @@ struct RestoredLogs {
     }
     var revivedOwners: [ByteString] { changes.revivedOwners }
     var serverKeys = RestoredServerKeys()
+    var historyID = UInt64.random(in: 1 ... .max)
+    var mediaStore: RestoredMediaStore?
+    private var lastMediaStore: MediaStoreRow?
     var fileDamage = FileDamage()
     var audit = AuditRestoreState()
     /// The partitions of which entries are missing. All their sessions are ended.
@@ -194,6 +197,7 @@ struct RestoredLogs {
         }
         RaftSnapshotStore.put(chunk: number, bytes, of: partition, at: index, into: &batch)
         try snapshotRows(in: bytes) {
+            if $0 == .mediaStore { lastMediaStore = try MediaStoreRow(Array($2)) }
             try changes.recordRestored(rowOf: $0, &$1, $2, of: partition)
         }
         if batch.byteSize > Self.batchBytes { try write() }
@@ -266,7 +270,10 @@ struct RestoredLogs {
         let kept = entries.prefix { $0.clock <= end }
         try append(kept, to: partition)
         for entry in kept where !isBulk(entry) {
-            for fact in try entry.facts { changes.recordRestored(fact, of: partition) }
+            for fact in try entry.facts {
+                if case .mediaStoreSet(let set) = fact { lastMediaStore = set.row }
+                changes.recordRestored(fact, of: partition)
+            }
         }
         try noteLater(entries[kept.endIndex...], of: partition)
         if batch.byteSize > Self.batchBytes { try write() }
@@ -304,7 +311,7 @@ struct RestoredLogs {
         }
         let restored = ClusterRestored(
             timeline: manifest.timelineNumber + 1,
-            historyID: Entropy.bytes(8).reduce(0) { $0 << 8 | UInt64($1) } | 1,
+            historyID: historyID,
             at: WallTime.now,
             restorePoint: (agreed?.pointInTime ?? min(end, manifest.clock)).wallTime,
             ends: logs.keys.sorted().map { partition in
@@ -314,6 +321,8 @@ struct RestoredLogs {
                 return .init(partition, min(agreed?.ends[partition] ?? last, last))
             }
         )
+        let floors = logs.filter { $0.key != .control && $0.key != .audit }
+            .mapValues { numbersFloor(at: $0.lastIndex.next) }
         for partition in logs.keys.sorted() {
             var facts = changes.facts(
                 of: partition,
@@ -354,6 +363,22 @@ struct RestoredLogs {
             try restoration.append(facts: facts, to: &logs[partition]!, into: &batch)
             if batch.byteSize > Self.batchBytes { try write() }
             return logs[partition]!.lastIndex
+        }
+        let row = try mediaStore?.row(
+            after: lastMediaStore,
+            timeline: restored.timeline,
+            floors: floors,
+            ends: agreed == nil
+                ? logs.mapValues(\.lastIndex)
+                : Dictionary(uniqueKeysWithValues: restored.ends.map { ($0.partition, $0.last) }),
+            keys: serverKeys
+        )
+        if let row {
+            try restoration.append(
+                facts: [.mediaStoreSet(.init(row))],
+                to: &logs[.control]!,
+                into: &batch
+            )
         }
         for partition in logs.keys.sorted() { restoration.finish(logs[partition]!) }
     }

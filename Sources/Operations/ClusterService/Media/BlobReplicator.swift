@@ -54,6 +54,8 @@ package final class BlobReplicator: @unchecked Sendable {
         var isUnrecoverable = false
         /// Whether another node had yet to download the file from a backup at the last attempt.
         var isInBackup = false
+        /// Whether the backup from which this node restores files lacks the file.
+        var isAbsentFromBackup = false
         var isFetching = false
         /// The nodes that lacked the file at the last attempt to fetch it.
         var lackingNodes: Set<NodeID> = []
@@ -145,7 +147,8 @@ package final class BlobReplicator: @unchecked Sendable {
 
     /// Returns whether no node has an intact copy of a file.
     package func isLost(_ blob: Digest) -> Bool {
-        !library.isRestoring && missingBlobs.withLock { $0[blob]?.isUnrecoverable == true }
+        guard let state = missingBlobs.withLock({ $0[blob] }) else { return false }
+        return state.isUnrecoverable && (state.isAbsentFromBackup || !library.isRestoring)
     }
 
     /// Counts the files referenced before this call, and those still missing. Passes nil to `done`
@@ -273,7 +276,9 @@ package final class BlobReplicator: @unchecked Sendable {
         if missingBlobs.withLock({ $0[blob] == nil }) { try processCommitted() }
         guard let bytes = missingBlobs.withLock({ $0[blob]?.bytes }) else { return }
         guard disk.level == .enough else { throw BlobError.full }
-        guard try copy(bytes) else { return }
+        guard try copy(bytes) else {
+            return missingBlobs.withLock { $0[blob]?.isAbsentFromBackup = true }
+        }
         exchange.removeIfForgotten(blob)
         note(.here, blob)
     }
