@@ -50,8 +50,11 @@ extension MediaStore {
             }
             // The new settings must lead to the same objects.
             let bucket = MediaBucket(storage, id: old.id, owner: try owner())
-            try bucket.checkMarker()
-            try bucket.prepare()
+            // The exception is the empty replacement of a lost server, which a repair then fills.
+            if try ownReport?.outage.isEmpty != false || bucket.hasMarker() {
+                try bucket.checkMarker()
+                try bucket.prepare()
+            }
             row = old
         } else {
             row = MediaStoreRow(
@@ -114,12 +117,15 @@ extension MediaStore {
     /// Lists the whole store, and returns the objects that are missing, have a wrong size or are
     /// known to be corrupt. It first marks the location again if the bucket has been emptied.
     package func beginRepair() throws -> Set<StoredBlob> {
-        let bucket = try requireStore().downloads.bucket
+        let downloads = try requireStore().downloads
+        let bucket = downloads.bucket
         try bucket.prepare()
         var damaged = Set(try reports.values.flatMap(\.damaged).filter(node.references))
         for first in stride(from: UInt8.min, through: 240, by: 16) {
             damaged.formUnion(try compare(first...first + 15, of: bucket).damaged)
         }
+        // Objects that the repair cannot replace must appear in the status.
+        for file in damaged { downloads.suspect(file) }
         return damaged
     }
 
