@@ -94,6 +94,11 @@ backup:
   # A PersistentVolumeClaim with the access mode ReadWriteMany, mounted at /var/backups/warbler.
   existingClaim: ""
 
+# Gives the nodes access to a directory for `warbler media store add`. For a bucket, use backup.rcloneSecret.
+mediaStore:
+  # A PersistentVolumeClaim with the access mode ReadWriteMany, mounted at /srv/warbler-media.
+  existingClaim: ""
+
 # Restores a backup into the empty volume of pod 0. Only that pod runs while `recoverySecret` is set.
 restore:
   # A Secret with the entry warbler-recovery.txt.

@@ -125,6 +125,10 @@ spec:
     - name: backup
       persistentVolumeClaim: {claimName: {{ quote . }}}
     {{- end }}
+    {{- with (.Values.mediaStore).existingClaim }}
+    - name: media-store
+      persistentVolumeClaim: {claimName: {{ quote . }}}
+    {{- end }}
     {{- with .Values.restore.recoverySecret }}
     - name: recovery
       secret: {secretName: {{ quote . }}, defaultMode: 0440}
@@ -174,6 +178,9 @@ volumeMounts:
   {{- end }}
   {{- if .Values.backup.existingClaim }}
   - {name: backup, mountPath: /var/backups/warbler}
+  {{- end }}
+  {{- if (.Values.mediaStore).existingClaim }}
+  - {name: media-store, mountPath: /srv/warbler-media}
   {{- end }}
   {{- range $index, $secret := .Values.extraSecrets }}
   - {name: secret-{{ $index }}, mountPath: /run/secrets/{{ $secret }}, readOnly: true}

@@ -42,6 +42,7 @@ _EVERYTHING = {
     "networkPolicy": {"clientsFrom": [_PROXY], "metricsFrom": [_PROXY]},
     "serviceMonitor": {"enabled": True, "labels": {"team": "chat"}},
     "backup": {"rcloneSecret": "rclone", "existingClaim": "backup"},
+    "mediaStore": {"existingClaim": "files"},
     "restore": {"recoverySecret": "recovery", "options": ["--to", "2026-12-24 17:30"]},
     "affinity": {"podAntiAffinity": {"requiredDuringSchedulingIgnoredDuringExecution": [{"topologyKey": "rack"}]}},
     "nodeSelector": {"disk": "ssd"},
@@ -107,6 +108,8 @@ def test_selectors_and_ports_match_the_pods_and_services(chart):
     pod, peers = spec["StatefulSet"]["template"], manifests["Service", "warbler-peers"]
     ports = {port["name"]: port["containerPort"] for port in pod["spec"]["containers"][0]["ports"]}
     own_pods = spec["StatefulSet"]["selector"]
+    assert {"name": "media-store", "persistentVolumeClaim": {"claimName": "files"}} in pod["spec"]["volumes"]
+    assert {"name": "media-store", "mountPath": "/srv/warbler-media"} in pod["spec"]["containers"][0]["volumeMounts"]
 
     terms = pod["spec"]["affinity"]["podAntiAffinity"]["preferredDuringSchedulingIgnoredDuringExecution"]
     assert [term["podAffinityTerm"]["labelSelector"] for term in terms] == [own_pods, own_pods]
