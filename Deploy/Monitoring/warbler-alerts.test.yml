@@ -345,6 +345,58 @@ tests:
               runbook: warbler guide Runbook#warblermediafileslost
       - {alertname: WarblerMediaFilesLost, eval_time: 39m}
 
+  - name: WarblerMediaStoreFailing fires and resolves
+    interval: 1m
+    input_series:
+      - series: warbler_media_store_healthy{job="warbler", instance="a:9008"}
+        values: 1x9 0x19 1x9
+    alert_rule_test:
+      - {alertname: WarblerMediaStoreFailing, eval_time: 9m}
+      - alertname: WarblerMediaStoreFailing
+        eval_time: 12m
+        exp_alerts:
+          - exp_labels: {severity: critical, job: warbler}
+            exp_annotations:
+              summary: Cluster warbler cannot use its media store.
+              runbook: warbler guide Runbook#warblermediastorefailing
+      - {alertname: WarblerMediaStoreFailing, eval_time: 39m}
+
+  - name: WarblerMediaStoreDamaged fires and resolves
+    interval: 1m
+    input_series:
+      - series: warbler_media_store_damaged_files{job="warbler", instance="a:9008"}
+        values: 0x9 1x19 0x9
+      - series: warbler_media_store_repairs_total{job="warbler", instance="a:9008"}
+        values: 0x39
+    alert_rule_test:
+      - {alertname: WarblerMediaStoreDamaged, eval_time: 9m}
+      - alertname: WarblerMediaStoreDamaged
+        eval_time: 29m
+        exp_alerts:
+          - exp_labels: {severity: warning, job: warbler}
+            exp_annotations:
+              summary: Cluster warbler has found damage in its media store.
+              runbook: warbler guide Runbook#warblermediastoredamaged
+      - {alertname: WarblerMediaStoreDamaged, eval_time: 39m}
+
+  - name: WarblerMediaStoreDamaged reports a repair between two scrapes
+    interval: 1m
+    input_series:
+      - series: warbler_media_store_damaged_files{job="warbler", instance="a:9008"}
+        values: 0x39
+      - series: warbler_media_store_repairs_total{job="warbler", instance="a:9008"}
+        values: 0x9 1x29
+    alert_rule_test:
+      - {alertname: WarblerMediaStoreDamaged, eval_time: 9m}
+      - alertname: WarblerMediaStoreDamaged
+        eval_time: 12m
+        exp_alerts:
+          - exp_labels: {severity: warning, job: warbler}
+            exp_annotations:
+              summary: Cluster warbler has found damage in its media store.
+              runbook: warbler guide Runbook#warblermediastoredamaged
+      - {alertname: WarblerMediaStoreDamaged, eval_time: 39m}
+
   - name: WarblerBackupMissing fires and resolves
     interval: 1m
     input_series:

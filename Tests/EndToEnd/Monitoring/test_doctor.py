@@ -453,7 +453,7 @@ def test_every_check_is_seeded_and_documented(context):
     report = run_doctor(context.node())
     titles = {one["id"]: one["title"] for section in SECTIONS for one in report[section]}
     assert titles == {check: title for check, (_, title) in DOCUMENTED.items()}
-    elsewhere = ["upgrade-finalized", "file-authentication", "integration-delivery", "email-server", "backup-protection"]
+    elsewhere = ["upgrade-finalized", "file-authentication", "integration-delivery", "email-server", "backup-protection", "media-store"]
     assert sorted([*NODE_SEEDS, *CLUSTER_SEEDS, *elsewhere]) == sorted(titles)
 
 
@@ -477,7 +477,7 @@ def test_doctor_finds_each_misconfiguration_of_a_node(context):
 def test_doctor_passes_a_correct_cluster_and_finds_each_replication_problem(context):
     site = Installation(context, 3)
     for node in site.nodes.values():
-        assert check_ids(site.expect(set(), node), "passed") == set(DOCUMENTED) - {"backup-protection", "email-server"}
+        assert check_ids(site.expect(set(), node), "passed") == set(DOCUMENTED) - {"backup-protection", "email-server", "media-store"}
     owner = site.owners[0]
     assert parse_report(owner.cli("doctor", "--json", "--bundle", "bundle.json", check=False)) == run_doctor(site.node)
     assert len(json.loads((owner.home / "bundle.json").read_text())["cluster"]["nodes"]) == 3

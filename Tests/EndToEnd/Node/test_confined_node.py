@@ -84,8 +84,9 @@ def test_backup_errors_name_their_cause_and_remedy(context, node):
     key = ["--recovery-file", str(context.scratch / "recovery")]
 
     target = context.scratch / "read-only" / "backup"
-    refused = node.cli("backup", "start", str(target), *key, check=False)
-    assert refused.returncode == 1 and f"ReadWritePaths={target}" in refused.stderr, refused
+    for command in (["backup", "start", *key], ["media", "store", "add"]):
+        refused = node.cli(*command, str(target), check=False)
+        assert refused.returncode == 1 and f"ReadWritePaths={target}" in refused.stderr, refused
 
     settings = context.scratch / "rclone.conf"
     settings.write_text("[away]\ntype = memory\n")
