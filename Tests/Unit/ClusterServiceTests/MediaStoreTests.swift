@@ -3,6 +3,7 @@ import BackupService
 import Blobs
 import ClusterService
 import Commands
+import Configuration
 import Encryption
 import GatewayTestSupport
 import Homeserver
@@ -48,6 +49,7 @@ struct MediaStoreTests {
 
     private func withOffloadedFile(
         cacheBytes: UInt64,
+        isDiskLow: Bool = false,
         _ body: (Fixture) async throws -> Void
     ) async throws {
         try await TestNode.run { test in
@@ -69,7 +71,12 @@ struct MediaStoreTests {
                     in: test.node.map.partition(of: alice)
                 )
                 let source = SnapshotSource(node: test.node, directory: test.files.directory)
-                let store = MediaStore(source, replicator, test.commands, test.disk, test.logger) {
+                var settings = Configuration()
+                settings.data.directory = test.files.directory
+                settings.storage.reserveCriticalBytes = 0
+                settings.storage.reserveLowBytes = isDiskLow ? 1 << 60 : 0
+                let disk = DiskReserve(settings)
+                let store = MediaStore(source, replicator, test.commands, disk, test.logger) {
                     _ in
                 }
                 defer { store.stop() }
@@ -133,6 +140,35 @@ struct MediaStoreTests {
             let error = await #expect(throws: BlobError.self) { try await file.read(0..<1) }
             #expect(error?.cause == (isOutage ? .unavailable : .missing))
             #expect(!fixture.isCached)
+        }
+    }
+
+    @Test("The cache shrinks below its limit when the disk is low")
+    func lowDisk() async throws {
+        try await withOffloadedFile(cacheBytes: 1 << 30, isDiskLow: true) { #expect(!$0.isCached) }
+    }
+
+    @Test("Downloads from a store without a marker neither fill the disk nor end the outage")
+    func downloadsDuringOutage() async throws {
+        try await withOffloadedFile(cacheBytes: 0) { fixture in
+            try fixture.storage.remove("media-store")
+            _ = try? await fixture.jobs.run("media-store-probe")
+            _ = try await fixture.library.open(fixture.file, with: key).complete()
+            try await fixture.test.repeatUntil { !fixture.isCached }
+            try await fixture.jobs.run("media-store")
+            #expect(fixture.store.ownReport?.problem != nil)
+        }
+    }
+
+    @Test("A repair does not mark an empty directory that other nodes can read")
+    func unmounted() async throws {
+        try await withOffloadedFile(cacheBytes: 0) { fixture in
+            try fixture.storage.remove("media-store")
+            fixture.store.receive(MediaStoreReport(), from: NodeID(99))
+            await #expect(throws: (any Error).self) {
+                try await call { [store = fixture.store] in _ = try store.beginRepair() }
+            }
+            #expect(try fixture.storage.read("media-store") == nil)
         }
     }
 

@@ -156,6 +156,17 @@ package struct MediaBucket: Sendable {
         try BackupTarget(storage).isIntact(blob, bytes: bytes, as: name(of: blob))
     }
 
+    /// Returns whether an object must be replaced. Throws during an outage.
+    ///
+    /// A storage server that detects corruption itself returns an error instead of the data.
+    package func isDamaged(_ blob: Digest, bytes: Int) throws -> Bool {
+        for _ in 0..<2 {
+            do { if try isIntact(blob, bytes: bytes) { return false } } catch is StorageError {}
+            try checkMarker()
+        }
+        return true
+    }
+
     package func remove(_ blob: Digest) throws { try storage.remove(name(of: blob)) }
 
     /// Copies an object into `directory`. Returns nil if the object is missing or corrupt.

@@ -24,6 +24,7 @@ final class MediaCache: @unchecked Sendable {
     let reachableStore = Shared<UInt64?>(nil)
     private let node: RocksNode
     private let directory: BlobDirectory
+    private let disk: DiskReserve
     private let queue = DispatchQueue(label: "wbl-media-cache")
     private var entries = BlobCache()
     private var state: MediaStoreState?
@@ -32,9 +33,10 @@ final class MediaCache: @unchecked Sendable {
     /// The newest known index of the control partition, or nil before the first read barrier.
     private var newest: LogIndex?
 
-    init(_ node: RocksNode, _ directory: BlobDirectory) {
+    init(_ node: RocksNode, _ directory: BlobDirectory, _ disk: DiskReserve) {
         self.node = node
         self.directory = directory
+        self.disk = disk
     }
 
     /// Reads the store's row, adds the newly offloaded files and evicts. After the call, no file is
@@ -76,7 +78,15 @@ final class MediaCache: @unchecked Sendable {
             guard state?.isOffloaded(file) == true, directory.has(file.blob) else { return }
             let before = entries.bytes
             entries.insert(file.blob, bytes: file.bytes, usedAt: .now)
-            if entries.bytes > before { evict() }
+            guard entries.bytes > before, let row = state?.row, row.phase == .active else { return }
+            // A store that fails the probe may still serve objects, which must not fill the disk.
+            if !isReachable(row), entries.bytes > fitting(Int(min(row.cacheBytes, 1 << 60)) * 2),
+                !pinned.withLock({ $0.contains(file.blob) })
+            {
+                entries.remove(file.blob)
+                directory.remove(file.blob)
+            }
+            evict()
         }
     }
 
@@ -97,9 +107,19 @@ final class MediaCache: @unchecked Sendable {
         }
     }
 
+    private func isReachable(_ row: MediaStoreRow) -> Bool {
+        row.id == reachableStore.withLock { $0 }
+    }
+
+    /// Lowers a size limit so that the cache never causes the node to reject writes.
+    private func fitting(_ limit: Int) -> Int {
+        let spare = Int(clamping: disk.freeBytes) - Int(clamping: disk.lowBytes / 2 * 3)
+        return spare >= 0 ? limit : min(limit, max(entries.bytes + spare, 0))
+    }
+
     private func evict() {
-        if let row = state?.row, row.phase == .active, row.id == reachableStore.withLock({ $0 }) {
-            let (limit, pinned) = (Int(clamping: row.cacheBytes), pinned.withLock { $0 })
+        if let row = state?.row, row.phase == .active, isReachable(row) {
+            let (limit, pinned) = (fitting(Int(clamping: row.cacheBytes)), pinned.withLock { $0 })
             for blob in entries.evict(limit: limit, keeping: pinned, now: .now) {
                 directory.remove(blob)
             }

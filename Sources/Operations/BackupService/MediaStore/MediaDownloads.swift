@@ -29,7 +29,7 @@ final class MediaDownloads: Sendable {
     }
 
     let bucket: MediaBucket
-    /// The reason why the last request to the store failed, or nil if it succeeded.
+    /// The reason why a request to the store failed. Only a successful probe resets it.
     let outage = Shared<String?>(nil)
     /// The objects to report to the offloader.
     let suspects = Shared<Set<StoredBlob>>([])
@@ -104,12 +104,15 @@ final class MediaDownloads: Sendable {
                 if file.size > Self.unstreamedBytesMax { transfer.download.advance(to: partial) }
             }
             progressAt.withLock { $0 = .now }
-            outage.withLock { $0 = nil }
             if let copy { return .success(copy) }
             suspect(file)
             let text = "the object \(bucket.name(of: file.blob)) is missing or corrupt"
             return .failure(BlobError(.missing, text + "; run `warbler media store repair`"))
-        } catch { return .failure(error as? BlobError ?? recordOutage("\(error)")) }
+        } catch let error as BlobError { return .failure(error) } catch {
+            // The failure may affect only this object.
+            if outage.withLock({ $0 == nil }) { suspect(file) }
+            return .failure(recordOutage("\(error)"))
+        }
     }
 
     private func finish(_ transfer: Transfer, of file: StoredBlob, _ outcome: BlobDownload.Outcome)

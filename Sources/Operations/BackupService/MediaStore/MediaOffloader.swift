@@ -29,8 +29,11 @@ final class MediaOffloader {
     private let bucket: MediaBucket
     /// The files after the cursors whose objects have been verified.
     private var verified: [PartitionID: Set<StoredBlob>] = [:]
-    /// The missing or corrupt objects, and the time of the next attempt to repair each.
-    private var damaged: [StoredBlob: MonotonicTime] = [:]
+    /// The missing or corrupt objects.
+    private var damaged: Set<StoredBlob> = []
+    /// The damaged objects that the current round of repairs has yet to try, the next one last.
+    private var repairQueue: [StoredBlob] = []
+    private var retryAt = MonotonicTime.zero
     private var waitsForBackup = false
     private var part = UInt8.random(in: 0..<parts)
     /// The number of checks that run without a pause, after a change of leader or new damage.
@@ -79,14 +82,14 @@ final class MediaOffloader {
             try attempt { try purge(partition, run) }
             if row.phase == .active { try attempt { try offload(partition, run) } }
         }
-        try attempt(repair)
+        try attempt { try repair(run) }
         if urgentChecks > 0 || checkAt <= .now { try attempt(check) }
         if let failure { throw failure }
     }
 
     private func publish() {
         let (waits, count) = (waitsForBackup, UInt64(damaged.count))
-        let sample = Array(damaged.keys.prefix(MediaStoreReport.filesMax))
+        let sample = Array(damaged.prefix(MediaStoreReport.filesMax))
         store.own.withLock {
             ($0.waitsForBackup, $0.damagedCount, $0.damaged) = (waits, count, sample)
         }
@@ -122,9 +125,7 @@ final class MediaOffloader {
         try remove(purged)
         cursor.purged = last.index
         try commit(cursor, of: partition, in: state.row, run)
-        damaged = try damaged.filter {
-            try $0.key.partition != partition || node.references($0.key)
-        }
+        damaged = damaged.filter { [purged = Set(purged)] in !purged.contains($0.blob) }
     }
 
     private func remove(_ blobs: [Digest]) throws {
@@ -168,7 +169,11 @@ final class MediaOffloader {
     }
 
     /// Ensures that the store has intact objects, and returns the files of which it found no copy.
-    private func upload(_ files: Set<StoredBlob>, width: Int) throws -> Set<StoredBlob> {
+    private func upload(
+        _ files: Set<StoredBlob>,
+        width: Int,
+        areDamaged: Bool = false
+    ) throws -> Set<StoredBlob> {
         guard !files.isEmpty else { return [] }
         try bucket.checkMarker()
         let (bucket, replicator, library) = (bucket, store.replicator, store.library)
@@ -178,12 +183,14 @@ final class MediaOffloader {
                 return []
             } catch is BlobError {}
             // The copy is kept, because a backup target may lack the file.
-            if try bucket.download(
-                file.blob,
-                bytes: file.bytes,
-                to: library.directory,
-                progress: { _ in }
-            ) != nil {
+            if !areDamaged,
+                try bucket.download(
+                    file.blob,
+                    bytes: file.bytes,
+                    to: library.directory,
+                    progress: { _ in }
+                ) != nil
+            {
                 library.recordArrival(of: file)
                 return []
             }
@@ -203,34 +210,37 @@ final class MediaOffloader {
     // MARK: Damage
 
     private func recordDamage(_ files: some Sequence<StoredBlob>) {
-        let new = files.filter { damaged[$0] == nil }
+        var new = files.filter { damaged.insert($0).inserted }
         guard let first = new.first else { return }
-        for file in new { damaged[file] = .zero }
+        // Cached files come first, because an eviction may destroy the last copy.
+        _ = new.partition { store.library.directory.has($0.blob) }
+        repairQueue += new
         urgentChecks = Self.parts
         store.logDamage(count: new.count, example: bucket.name(of: first.blob))
         publish()
     }
 
     /// Verifies suspected objects, and replaces damaged ones with any node's copy.
-    private func repair() throws {
-        let (state, now) = (try currentState(), MonotonicTime.now)
+    private func repair(_ run: JobRun) throws {
+        let state = try currentState()
+        if repairQueue.isEmpty, retryAt <= .now { repairQueue = Array(damaged) }
         let suspects = store.suspects.withLock { Array($0.prefix(Self.repairsPerPass)) }
-        let due = damaged.filter { $0.value <= now }.sorted { $0.value < $1.value }
-        let files = Set(suspects + due.prefix(Self.repairsPerPass).map(\.key))
+        let due = (0..<Self.repairsPerPass).compactMap { _ in repairQueue.popLast() }
+        if !due.isEmpty { retryAt = .now.adding(milliseconds: Self.repairRetryMilliseconds) }
+        let files = Set(suspects + due.filter(damaged.contains))
         guard !files.isEmpty else { return }
         try store.awaitCommitted()
         let needed = try files.filter { try state.isOffloaded($0) && node.references($0) }
         let results = try ParallelTransfers.map(Array(needed), width: 4) { [bucket] in
-            try bucket.isIntact($0.blob, bytes: $0.bytes) ? [] : [$0]
+            try bucket.isDamaged($0.blob, bytes: $0.bytes) ? [$0] : []
         }
-        try bucket.checkMarker()
         let bad = Set(results.joined())
         recordDamage(bad)
         store.suspects.withLock { $0.subtract(suspects) }
-        let absent = try upload(bad, width: 4)
-        let retryAt = now.adding(milliseconds: Self.repairRetryMilliseconds)
-        for file in files { damaged[file] = absent.contains(file) ? retryAt : nil }
+        let absent = try upload(bad, width: 4, areDamaged: true)
+        damaged.subtract(files.subtracting(absent))
         store.own.withLock { $0.repairedCount += UInt64(bad.count - absent.count) }
+        if absent.count < files.count { run.runAgain(after: .milliseconds(10)) }
     }
 
     /// Compares one part of the store with the referenced files, and has one object verified.

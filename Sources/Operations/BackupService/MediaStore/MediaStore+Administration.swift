@@ -117,8 +117,17 @@ extension MediaStore {
     /// Lists the whole store, and returns the objects that are missing, have a wrong size or are
     /// known to be corrupt. It first marks the location again if the bucket has been emptied.
     package func beginRepair() throws -> Set<StoredBlob> {
-        let downloads = try requireStore().downloads
+        let (state, downloads) = try requireStore()
         let bucket = downloads.bucket
+        // With a marker below an empty mount point, this node would offload files to its own disk.
+        if state.row.access.isEmpty, try !bucket.hasMarker(),
+            reports.contains(where: { $0.key != node.number && $0.value.outage.isEmpty })
+        {
+            throw AdminFailure.badArgument(
+                "Other nodes can read \(state.row.target), but this node cannot. Mount the "
+                    + "directory. If it has just been emptied, try again in a minute."
+            )
+        }
         try bucket.prepare()
         var damaged = Set(try reports.values.flatMap(\.damaged).filter(node.references))
         for first in stride(from: UInt8.min, through: 240, by: 16) {
@@ -134,7 +143,7 @@ extension MediaStore {
         let (state, downloads) = try requireStore()
         guard state.isOffloaded(file), try node.references(file) else { return }
         try downloads.bucket.checkMarker()
-        if try !downloads.bucket.isIntact(file.blob, bytes: file.bytes) {
+        if try downloads.bucket.isDamaged(file.blob, bytes: file.bytes) {
             try downloads.bucket.put(file.blob, from: copy)
         }
         // The offloader verifies the object, and then no longer counts it as damaged.

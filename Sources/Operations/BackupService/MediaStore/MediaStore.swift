@@ -64,7 +64,7 @@ package final class MediaStore: OffloadedBlobs, @unchecked Sendable {
         self.disk = disk
         self.logger = logger
         self.broadcast = broadcast
-        cache = MediaCache(source.node, replicator.library.directory)
+        cache = MediaCache(source.node, replicator.library.directory, disk)
     }
 
     /// Connects the store to the library and returns its jobs.

@@ -63,7 +63,9 @@ extension RocksNode {
                 of: partition,
                 history: try rows.counter(rows.keys.outboxFloor)
             )
-            guard try rows.applied?.index ?? .zero >= cursor?.offloaded ?? .zero else {
+            // A replica that is being rebuilt may be in an earlier history, which has no cursor.
+            let end = max(cursor?.offloaded ?? .zero, state?.end(of: partition) ?? .zero)
+            guard try rows.applied?.index ?? .zero >= end else {
                 throw BlobError(.system, "partition \(partition) is catching up; try again later")
             }
             var changes = try rows.blobChanges(after: .zero, limit: 1_000)
