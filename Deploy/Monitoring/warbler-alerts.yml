@@ -174,6 +174,21 @@ groups:
           summary: Cluster {{ $labels.job }} has lost media files.
           runbook: warbler guide Runbook#warblermediafileslost
 
+      - alert: WarblerMediaStoreFailing
+        expr: min by (job) (warbler_media_store_healthy) == 0
+        for: 1m
+        labels: {severity: critical}
+        annotations:
+          summary: Cluster {{ $labels.job }} cannot use its media store.
+          runbook: warbler guide Runbook#warblermediastorefailing
+
+      - alert: WarblerMediaStoreDamaged
+        expr: max by (job) (warbler_media_store_damaged_files + increase(warbler_media_store_repairs_total[15m])) > 0
+        labels: {severity: warning}
+        annotations:
+          summary: Cluster {{ $labels.job }} has found damage in its media store.
+          runbook: warbler guide Runbook#warblermediastoredamaged
+
       - alert: WarblerMediaFilesMissing
         expr: warbler_media_missing_files > 0
         for: 1h
