@@ -33,10 +33,8 @@ package struct AuditExpiry: Sendable {
             let all = try rows.expiredAuditCount()..<rows.auditTree().size
             try await submit(.preserve(under: month), for: all) { index in
                 guard let entry = try rows.auditEntry(at: index) else { return false }
-                let before = try rows.entryKeys(of: entry, at: index, by: key)
-                let after = try rows.entryKeys(of: entry, at: index) {
-                    expired.contains($0) ? nil : key($0)
-                }
+                let before = try entryKeys(of: entry, at: index, in: rows)
+                let after = try entryKeys(of: entry, at: index, in: rows, without: expired)
                 return try before != after && holds.covers(entry, entryKeys: before)
             }
             return true
@@ -86,8 +84,26 @@ package struct AuditExpiry: Sendable {
         return try await commands.reading.latestIntegrations().featureLevel() >= .integrations
     }
 
-    private func key(_ id: UInt64) -> SecretKey? {
-        if case .found(let key) = commands.node.key(id) { key } else { nil }
+    /// Returns the keys of an entry that remain if the `expired` keys are destroyed.
+    ///
+    /// Throws if this node cannot read a key yet, for example during a re-wrap. The entry would
+    /// otherwise seem to be erased, and no hold would cover it.
+    private func entryKeys(
+        of entry: AuditEntry,
+        at index: UInt64,
+        in rows: StateReader,
+        without expired: [UInt64] = []
+    ) throws -> [UInt8] {
+        var isKeyAbsent = false
+        let keys = try rows.entryKeys(of: entry, at: index) { id in
+            let lookup = commands.node.key(id)
+            if case .absent = lookup { isKeyAbsent = true }
+            return if case .found(let key) = lookup, !expired.contains(id) { key } else { nil }
+        }
+        guard !isKeyAbsent else {
+            throw MatrixError.unavailable("This node has not received a key of the audit log yet")
+        }
+        return keys
     }
 
     private func isHeld(
@@ -96,7 +112,7 @@ package struct AuditExpiry: Sendable {
         by holds: LegalHoldView
     ) throws -> Bool {
         guard !holds.holds.isEmpty, let entry = try rows.auditEntry(at: index) else { return false }
-        return try holds.covers(entry, entryKeys: rows.entryKeys(of: entry, at: index, by: key))
+        return try holds.covers(entry, entryKeys: entryKeys(of: entry, at: index, in: rows))
     }
 
     private func submit(

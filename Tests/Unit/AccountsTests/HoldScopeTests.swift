@@ -2,6 +2,7 @@ import Accounts
 import AuditLog
 import Commands
 import DataRemoval
+import Encryption
 import GatewayCore
 import GatewayTestSupport
 import Homeserver
@@ -162,6 +163,37 @@ struct HoldScopeTests {
             try await holds.liftLegalHold(on: scene.room, withGrace: false)
             _ = try await expiry.releaseEntries(heldBy: rooms)
             #expect(try await scene.readable() == [scene.former.id])
+        }
+    }
+
+    @Test("Under a hold, a node that cannot read a key yet deletes no audit data")
+    func absentKey() async throws {
+        try await TestServer.run { server in
+            let scene = try await Scene(server)
+            let (commands, expiry) = (scene.commands, AuditExpiry(scene.commands))
+            let month = try await scene.record([scene.member.id])
+            try await expiry.destroyMonthKeys([month.details])
+            let held = try await commands.reading.latestAuditLog().heldAuditIndexes()
+            // The copy now depends on a key that has not reached this node.
+            let part = SealedPart.sealing(
+                [AuditDetail("key", "")],
+                as: .subject,
+                month: (1 << 40, SecretKey(drawnBy: server.gateway.node.random)),
+                user: nil,
+                generation: nil,
+                salt: server.gateway.node.random(SealedPart.saltCount)
+            )
+            var command = SetAuditMetadata("held/\(try #require(held.first))", "")
+            command.metadata.bytes =
+                AuditEntry(time: .zero, action: "held", outcome: "done", sealed: [part]).encoded
+            _ = try await commands.perform(.setAuditMetadata(command), in: .audit)
+
+            await #expect(throws: MatrixError.self) { try await expiry.releaseEntries(heldBy: nil) }
+            await #expect(throws: MatrixError.self) {
+                try await expiry.destroyMonthKeys([month.names])
+            }
+            #expect(try await commands.reading.latestAuditLog().heldAuditIndexes() == held)
+            #expect(try await scene.readable("actor") == ["root"])
         }
     }
 
