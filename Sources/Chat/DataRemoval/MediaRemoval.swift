@@ -74,15 +74,14 @@ package struct MediaRemoval: Sendable {
         return count
     }
 
-    /// Removes the files of a room that is being erased, and returns those that remain because a
-    /// profile or another room uses them.
+    /// Removes the files of a room that is being erased, unless a profile or another room uses
+    /// them.
     ///
     /// - Parameter files: The media IDs by uploader.
-    @discardableResult
     package func removeUnsharedMedia(
         _ files: [UserID: Set<ByteString>],
         of roomID: RoomID
-    ) async throws -> [UserID: Set<ByteString>] {
+    ) async throws {
         let unshared = try await commands.reading.media(files, unusedOutside: roomID)
         for (user, ids) in files where !ids.isDisjoint(with: unshared) {
             let own = ids.intersection(unshared)
@@ -90,7 +89,6 @@ package struct MediaRemoval: Sendable {
                 own.contains(ByteString($0.id.text))
             }
         }
-        return files.mapValues { $0.subtracting(unshared) }.filter { !$0.value.isEmpty }
     }
 
     /// Returns the media IDs of room avatars, which are exempt from the retention limit.

@@ -34,18 +34,19 @@ package struct RoomAdministration: Sendable {
         try await check(gateway.reading.legalHolds())
         // The files must be removed first, because the events that refer to them are unreadable
         // once the key is destroyed.
-        let view = try await gateway.reading.latest([roomID])
+        func files() async throws -> [UserID: Set<ByteString>] {
+            try await gateway.reading.latest([roomID]).mediaReferenced(in: roomID)
+        }
         let removal = MediaRemoval(gateway.commands)
-        let shared = try await removal.removeUnsharedMedia(
-            view.mediaReferenced(in: roomID),
-            of: roomID
-        )
+        try await removal.removeUnsharedMedia(files(), of: roomID)
+        // That step can take minutes, during which members can post more files.
+        let latest = try await files()
         try await LegalHolds(gateway.commands).destroyKeys([keyID]) { holds in
             try check(holds)
             return true
         }
-        // The other rooms that used these files may have been erased at the same time.
-        try await removal.removeUnsharedMedia(shared, of: roomID)
+        // The other rooms that used a file may also have been erased at the same time.
+        try await removal.removeUnsharedMedia(latest, of: roomID)
         // Without its key, the room accepts no new members. The erasure has its audit entry.
         try await AuditScope.recording(nil) { try await close(roomID) }
     }
