@@ -115,3 +115,26 @@ def test_removal_with_a_lost_file_must_be_forced(context):
     eventually(lambda: store_status(node)["nodes"][0].get("files_to_move_back") == 1, "the removal stalls", 30)
     _refused(node, "unchanged", *STORE, "remove", "--force")
     assert "no media store" in node.cli(*STORE, "remove", "--force", "--yes").stdout
+
+
+def test_object_that_the_storage_server_cannot_read_is_reported_and_repaired(context):
+    bucket = Bucket(minio := start_minio(context, delay=0))
+    node = context.node(settings=FEW).start()
+    node.cli("backup", "start", str(context.scratch / "backup"), "--recovery-file", str(context.scratch / "recovery"))
+    anna, data = Client.register(node.port, "anna"), bytes(400_000)
+    uri = anna.post("/_matrix/media/v3/upload", data)["content_uri"]
+    add_store(node, bucket.target, 1)
+    wait_for_eviction([node], 0)
+
+    def download():
+        with anna.clone(node.port) as client:
+            return client.connection.request("GET", "/_matrix/client/v1/media/download/" + uri.removeprefix("mxc://"))
+
+    # MinIO detects the corruption, and responds with status 503.
+    (part,) = minio.root.glob(f"{bucket.name}/**/part.1")
+    part.write_bytes(part.read_bytes()[::-1])
+    assert download().status == 503
+    eventually(lambda: store_status(node)["damaged_files"] == 1, "the damage is reported", 120, interval=1)
+    assert json.loads(node.cli(*STORE, "repair", "--json", timeout=180).stdout) == {"repaired_files": 1, "lost_files": 0}
+    eventually(lambda: store_status(node)["healthy"], "the store is healthy", 120, interval=1)
+    assert download().body == data

@@ -38,6 +38,8 @@ final class MediaDownloads: Sendable {
     private let pool = WorkerPool(name: "media-store", threads: threads)
     private let fairQueue: FairQueue
     private let transfers = Shared<[StoredBlob: Transfer]>([:])
+    /// The unreadable objects are not requested, because rclone delays all requests after an error.
+    private let damaged = Shared<(all: Set<StoredBlob>, unreadable: Set<StoredBlob>)>(([], []))
     private let progressAt = Shared(MonotonicTime.zero)
     private let requestCount = Atomic(0)
 
@@ -83,19 +85,33 @@ final class MediaDownloads: Sendable {
                 self.transfers.withLock { $0[file] = nil }
             }
             let reason = "the store is not responding; check the network and the storage server"
-            finish(transfer, of: file, .failure(recordOutage(reason)))
+            finish(transfer, of: file, .failure(recordFailure(of: file, reason)))
         }
     }
 
     func suspect(_ file: StoredBlob) { suspects.withLock { _ = $0.insert(file) } }
 
-    private func recordOutage(_ reason: String) -> BlobError {
+    /// Sets the objects that the offloader reports as damaged.
+    func setDamaged(_ files: Set<StoredBlob>) {
+        damaged.withLock { $0 = (files, $0.unreadable.intersection(files)) }
+    }
+
+    private func recordFailure(of file: StoredBlob, _ reason: String) -> BlobError {
+        // The failure may affect only this object.
+        suspect(file)
+        damaged.withLock { if $0.all.contains(file) { $0.unreadable.insert(file) } }
         outage.withLock { $0 = reason }
         return BlobError(.unavailable, "cannot read from the media store: \(reason)")
     }
 
     private func copy(_ file: StoredBlob, for transfer: Transfer) -> BlobDownload.Outcome {
         guard disk.level != .critical else { return .failure(.full) }
+        let text =
+            "the object \(bucket.name(of: file.blob)) is missing or corrupt; run "
+            + "`warbler media store repair`"
+        if damaged.withLock({ $0.unreadable.contains(file) }) {
+            return .failure(BlobError(.unavailable, text))
+        }
         do {
             let copy = try bucket.download(file.blob, bytes: file.bytes, to: library.directory) {
                 [self] partial in
@@ -106,12 +122,9 @@ final class MediaDownloads: Sendable {
             progressAt.withLock { $0 = .now }
             if let copy { return .success(copy) }
             suspect(file)
-            let text = "the object \(bucket.name(of: file.blob)) is missing or corrupt"
-            return .failure(BlobError(.missing, text + "; run `warbler media store repair`"))
+            return .failure(BlobError(.missing, text))
         } catch let error as BlobError { return .failure(error) } catch {
-            // The failure may affect only this object.
-            if outage.withLock({ $0 == nil }) { suspect(file) }
-            return .failure(recordOutage("\(error)"))
+            return .failure(recordFailure(of: file, "\(error)"))
         }
     }
 

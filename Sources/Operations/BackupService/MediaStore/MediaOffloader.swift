@@ -183,16 +183,20 @@ final class MediaOffloader {
                 return []
             } catch is BlobError {}
             // The copy is kept, because a backup target may lack the file.
-            if !areDamaged,
-                try bucket.download(
-                    file.blob,
-                    bytes: file.bytes,
-                    to: library.directory,
-                    progress: { _ in }
-                ) != nil
-            {
-                library.recordArrival(of: file)
-                return []
+            do {
+                if !areDamaged,
+                    try bucket.download(
+                        file.blob,
+                        bytes: file.bytes,
+                        to: library.directory,
+                        progress: { _ in }
+                    ) != nil
+                {
+                    library.recordArrival(of: file)
+                    return []
+                }
+            } catch let error as StorageError {
+                guard try bucket.isDamaged(file.blob, bytes: file.bytes) else { throw error }
             }
             guard let copy = try blocking({ await library.fetch(file, replacing: true) }) else {
                 // The replicator determines whether a corrupt file is lost.
@@ -209,12 +213,12 @@ final class MediaOffloader {
 
     // MARK: Damage
 
-    private func recordDamage(_ files: some Sequence<StoredBlob>) {
+    private func recordDamage(_ files: some Sequence<StoredBlob>, queuesRepair: Bool = true) {
         var new = files.filter { damaged.insert($0).inserted }
         guard let first = new.first else { return }
         // Cached files come first, because an eviction may destroy the last copy.
         _ = new.partition { store.library.directory.has($0.blob) }
-        repairQueue += new
+        if queuesRepair { repairQueue += new }
         urgentChecks = Self.parts
         store.logDamage(count: new.count, example: bucket.name(of: first.blob))
         publish()
@@ -226,7 +230,13 @@ final class MediaOffloader {
         if repairQueue.isEmpty, retryAt <= .now { repairQueue = Array(damaged) }
         let suspects = store.suspects.withLock { Array($0.prefix(Self.repairsPerPass)) }
         let due = (0..<Self.repairsPerPass).compactMap { _ in repairQueue.popLast() }
-        if !due.isEmpty { retryAt = .now.adding(milliseconds: Self.repairRetryMilliseconds) }
+        let (begun, startsPause) = (MonotonicTime.now, !due.isEmpty || damaged.isEmpty)
+        defer {
+            // Objects whose requests time out must not occupy the offloader.
+            let pause =
+                Self.repairRetryMilliseconds + 10 * MonotonicTime.now.milliseconds(since: begun)
+            if startsPause { retryAt = .now.adding(milliseconds: pause) }
+        }
         let files = Set(suspects + due.filter(damaged.contains))
         guard !files.isEmpty else { return }
         try store.awaitCommitted()
@@ -235,7 +245,7 @@ final class MediaOffloader {
             try bucket.isDamaged($0.blob, bytes: $0.bytes) ? [$0] : []
         }
         let bad = Set(results.joined())
-        recordDamage(bad)
+        recordDamage(bad, queuesRepair: false)
         store.suspects.withLock { $0.subtract(suspects) }
         let absent = try upload(bad, width: 4, areDamaged: true)
         damaged.subtract(files.subtracting(absent))

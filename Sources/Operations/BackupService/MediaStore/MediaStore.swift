@@ -204,6 +204,7 @@ package final class MediaStore: OffloadedBlobs, @unchecked Sendable {
         }
         receive(report, from: node.number)
         broadcast(report)
+        downloads.setDamaged(Set(reports.values.flatMap(\.damaged)))
         let pinned = Set(reports.values.flatMap { $0.damaged + $0.suspects }.map(\.blob))
         cache.pinned.withLock { $0 = pinned }
     }
