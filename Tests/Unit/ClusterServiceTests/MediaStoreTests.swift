@@ -172,6 +172,18 @@ struct MediaStoreTests {
         }
     }
 
+    @Test("A recovered timeline takes the store over, and a restored one cannot claim it")
+    func laterTimeline() async throws {
+        try await withOffloadedFile(cacheBytes: 0) { fixture in
+            let storage = DirectoryStorage(fixture.storage.path + "/second")
+            let former = try MediaBucket.claim(storage, for: "c-9-0")
+            #expect(throws: StorageError.self) { try MediaBucket.claim(storage, for: "c-10-7") }
+            try former.checkMarker()
+            try MediaBucket(storage, id: former.id, owner: "c-10-7").checkMarker()
+            #expect(throws: StorageError.self) { try former.checkMarker() }
+        }
+    }
+
     @Test("Another cluster cannot claim the store")
     func foreignOwner() async throws {
         try await withOffloadedFile(cacheBytes: 0) { fixture in
