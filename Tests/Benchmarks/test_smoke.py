@@ -78,6 +78,7 @@ def test_logload_appends_to_three_nodes(server_programs, load_generators, contex
         "cluster drain restart join",
         "cluster slow",
         "backups ship sends",
+        "media-store",
         "storage live",
         "storage expired",
         "search latency sends",
