@@ -160,8 +160,14 @@ package struct MediaBucket: Sendable {
     ///
     /// A storage server that detects corruption itself returns an error instead of the data.
     package func isDamaged(_ blob: Digest, bytes: Int) throws -> Bool {
+        var urgent = self
+        if var remote = storage as? RemoteStorage {
+            remote.isUrgent = true
+            urgent.storage = remote
+        }
         for _ in 0..<2 {
-            do { if try isIntact(blob, bytes: bytes) { return false } } catch is StorageError {}
+            do { if try urgent.isIntact(blob, bytes: bytes) { return false } } catch is StorageError
+            {}
             try checkMarker()
         }
         return true

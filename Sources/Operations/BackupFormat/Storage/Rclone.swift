@@ -19,6 +19,8 @@ package final class Rclone: Sendable {
     private static let sizeCheckMilliseconds: UInt64 = 50
     /// The same for a download that a client reads while it arrives.
     private static let pollMilliseconds: UInt64 = 4
+    /// The time within which such a download must begin.
+    private static let firstByteMilliseconds: UInt64 = 15_000
     private static let progressCheckMilliseconds: UInt64 = 5_000
     /// The lowest average rate of a large transfer.
     private static let bytesPerMillisecondMin = 2
@@ -204,6 +206,13 @@ package final class Rclone: Sendable {
             // A remote can send more than it lists, and the spool is on the data disk.
             if case .download(let file, let bytesMax, _) = work, fileSize(file) > bytesMax {
                 throw sizeError(bytesMax)
+            }
+            // rclone can retry a single unreadable object for minutes while other requests succeed.
+            if case .download(let file, _, .some) = work,
+                MonotonicTime.now.milliseconds(since: begun) > Self.firstByteMilliseconds,
+                fileSize(file) <= 0
+            {
+                throw StorageError(message: "the store sent no data; check the storage server")
             }
             // A transient error kills rclone, which would otherwise delete the file.
             if case .upload(_, let fence?) = work, fence.isRevoked {

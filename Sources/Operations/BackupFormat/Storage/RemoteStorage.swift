@@ -41,6 +41,8 @@ struct RemoteStorage: BackupStorage {
     var listing = Rclone.Work.listing
     /// Additional HTTP headers for `put` and `remove`. rclone fixes them when it first opens `root`.
     var headers: [JSONValue] = []
+    /// Whether `open` has the time limit of a download for which a client waits.
+    var isUrgent = false
     private let fence: (any WriteFence)?
 
     init(_ rclone: Rclone, fence: (any WriteFence)?) {
@@ -103,7 +105,8 @@ struct RemoteStorage: BackupStorage {
     private func download(_ name: String, bytesMax: Int) throws -> FileStream {
         let path = spoolPath()
         defer { try? removeFile(path) }
-        try download(name, to: path, bytesMax: bytesMax)
+        let poll: @Sendable () -> Void = {}
+        try download(name, to: path, bytesMax: bytesMax, poll: isUrgent ? poll : nil)
         let file = try FileStream(path)
         guard file.count <= bytesMax else { throw sizeError(bytesMax) }
         return file
