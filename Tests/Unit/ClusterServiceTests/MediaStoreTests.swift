@@ -152,7 +152,9 @@ struct MediaStoreTests {
     func downloadsDuringOutage() async throws {
         try await withOffloadedFile(cacheBytes: 0) { fixture in
             try fixture.storage.remove("media-store")
-            #expect(try await !fixture.jobs.succeeds("media-store-probe"))
+            await #expect(throws: StorageError.self) {
+                try await fixture.jobs.run("media-store-probe")
+            }
             _ = try await fixture.library.open(fixture.file, with: key).complete()
             try await fixture.test.repeatUntil { !fixture.isCached }
             try await fixture.jobs.run("media-store")
