@@ -36,8 +36,10 @@ def test_every_metric_is_exported_and_passes_promtool(context):
     assert node.metric("warbler_commit_duration_seconds_count") > 0
     assert node.metric("warbler_log_sync_duration_seconds_count") > 0
 
+    node.cli("media", "store", "add", str(context.scratch / "store"))
     node.cli("backup", "start", str(context.scratch / "target"), "--recovery-file", str(context.scratch / "recovery"))
     eventually(lambda: node.metric("warbler_backup_drill_success") == 1, "the first restore drill succeeds", 60)
+    eventually(lambda: "warbler_media_store_files{" in node.metrics_text(), "the offloader has counted the files")
 
     text = node.metrics_text()
     checked = subprocess.run([*promtool, "check", "metrics"], input=text, capture_output=True, text=True)
