@@ -19,8 +19,8 @@ struct BaseBackupSize {
     }
 
     private var partitions: [PartitionID: Measured] = [:]
-    /// Whether the last call reached its read limit before it had an answer.
-    private(set) var isUndecided = false
+    /// Whether another call is needed even if the log and the Raft snapshots do not change.
+    var isUndecided = false
 
     /// Returns whether a base backup of `cut` is known to be smaller than `limit` bytes.
     ///

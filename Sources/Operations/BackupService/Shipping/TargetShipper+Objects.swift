@@ -205,6 +205,8 @@ extension TargetShipper {
                 shipment.cut.latestClock >= complete.base.earliest
             else { return }
             next.add(complete.base)
+            // The Raft snapshots that were taken meanwhile have not been measured.
+            baseSize.isUndecided = shipment.snapshots != snapshotsAtBase
             (base, baseFailure, needsListing, awaitsTrustedBase) = (nil, nil, true, false)
         }
     }
