@@ -164,7 +164,7 @@ def test_restore_by_root_uses_the_files_of_root_and_gives_rclone_no_capability(c
     spy.write_text(spy.read_text().replace("exec ", f"{trap}\nexec "))
     assert restore_for_service_account("killed").returncode == -signal.SIGKILL
     leftovers = [path for root in (temporary, context.scratch / "killed") for path in root.rglob("*") if path.is_file()]
-    assert "certificate.pem" in [path.name for path in leftovers]
+    assert any(path.match("certificate-*.pem") for path in leftovers)
     assert not any(b"PRIVATE KEY" in path.read_bytes() for path in leftovers)
 
     # The service account could name any file of root as the key file.

@@ -123,7 +123,7 @@ def test_user_cannot_fail_the_check_with_a_sync_token_from_the_future(context):
                 while check.poll() is None:
                     with pytest.raises(Refused) as refusal:
                         client.sync(token, full_state=True)
-                    assert refusal.value.status == 503
+                    assert refusal.value.status == 400
 
         with ThreadPoolExecutor(4) as pool:
             list(pool.map(attack, range(4)))
