@@ -22,7 +22,7 @@ from harness.http_proxy import HTTPProxy
 from harness.matrix import Client, Refused
 from harness.media import content, upload
 from harness.node import SERVER_NAME, NotReady, binary, free_port
-from harness.raft_snapshots import SHORT_SNAPSHOTS, await_snapshots, control_and_audit
+from harness.raft_snapshots import SHORT_SNAPSHOTS, await_snapshots, stop_after_compactions
 from harness.remote_cli import PUBLIC, RemoteUser
 from harness.sites import Certificate
 from harness.wire import Transport
@@ -380,8 +380,7 @@ def test_partition_without_rows_and_snapshot_raises_an_alert(context):
     for number in range(60):
         anna.send(room, f"t{number}", content(30_000, number).hex())
     await_snapshots(node)
-    await_snapshots(node, partitions=control_and_audit)
-    node.stop()
+    stop_after_compactions(node)
     # A further snapshot would cause a compaction, which stops the node when it reads the corrupt table.
     node.settings["testing"] = {"alert_hold_seconds": 1}
     node.write_config()

@@ -18,7 +18,7 @@ from harness.eventually import eventually
 from harness.matrix import Client
 from harness.messages import read_messages
 from harness.node import Release
-from harness.raft_snapshots import SHORT_SNAPSHOTS, await_snapshots
+from harness.raft_snapshots import SHORT_SNAPSHOTS, await_snapshots, stop_after_compactions
 
 AUTO_SECONDS = 6
 AUTOMATIC = {**FEW, "testing": {"auto_finalize_seconds": AUTO_SECONDS}}
@@ -240,7 +240,7 @@ def test_partition_that_the_upgrade_put_out_of_service_prevents_finalization(con
         anna.send(room, f"t{number}", random.randbytes(30_000).hex())
     await_snapshots(node)
     messages = read_messages(anna, room)
-    node.stop()
+    stop_after_compactions(node)
     # The new release cannot build its rows from a corrupt Raft snapshot, but the old rows are intact.
     table = corrupt_snapshot(node)
     node.release = Release.NEXT

@@ -16,7 +16,7 @@ from harness.eventually import eventually
 from harness.matrix import Client
 from harness.messages import read_messages
 from harness.node import Release
-from harness.raft_snapshots import await_snapshots, control_and_audit
+from harness.raft_snapshots import await_snapshots, stop_after_compactions
 
 #: Truncation still waits for the backup, because a restore across missing entries ends all sessions.
 SETTINGS = {**FEW, "testing": {"snapshot_interval_seconds": 1}}
@@ -103,7 +103,7 @@ def test_first_backup_succeeds_with_a_raft_snapshot_that_was_corrupted_during_th
         anna.send(room, f"t{number}", random.randbytes(2_000).hex())
     await_snapshots(node)
     # A pending compaction would read the corrupt table and stop the node.
-    await_snapshots(node, partitions=control_and_audit)
+    stop_after_compactions(node)
     node.restart_as(Release.NEXT).stop()
     corrupt_snapshot(node)
     anna = anna.clone(node.start().port)

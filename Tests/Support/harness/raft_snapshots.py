@@ -41,3 +41,23 @@ def await_snapshots(node, seconds=120, earlier=None, partitions=data_partitions)
         until=lambda seen: all(number in seen and is_done(seen[number], end) for number, end in ends.items()),
         interval=0.2,
     )
+
+
+def stop_after_compactions(node):
+    """Stops a node so that its next start has no compaction to finish, which would read every table of the log.
+
+    With a short snapshot interval, any background write causes another compaction. The node therefore first runs
+    with the default interval.
+    """
+    node.stop()
+    settings, node.settings = node.settings, {**node.settings, "testing": {}}
+    node.write_config()
+    node.start()
+    eventually(
+        lambda: {**data_partitions(node), **control_and_audit(node)},
+        "every truncated entry has left the disk",
+        until=lambda seen: all(status["compacted_index"] == status["snapshot_index"] for status in seen.values()),
+    )
+    node.stop()
+    node.settings = settings
+    node.write_config()
