@@ -41,11 +41,15 @@ package struct MediaBucket: Sendable {
         return bucket
     }
 
-    /// Returns the same store with a fence for its changes. Both share one rclone process.
+    /// Returns the same store with a fence for its changes. The result has its own rclone process,
+    /// because revoking the fence during an upload kills that process.
     package func fenced(by fence: any WriteFence) -> MediaBucket {
         var copy = self
         switch storage {
-        case let remote as RemoteStorage: copy.storage = RemoteStorage(remote.rclone, fence: fence)
+        case let remote as RemoteStorage:
+            let shared = remote.rclone
+            let own = Rclone(shared.settings, path: shared.path, spool: shared.spool)
+            copy.storage = RemoteStorage(own, fence: fence)
         case let local as DirectoryStorage:
             copy.storage = DirectoryStorage(local.path, fence: fence)
         default: preconditionFailure("this storage cannot be written")
