@@ -77,14 +77,18 @@ extension MediaStore {
 
     /// Starts to move all files back to the nodes. The store is then emptied and forgotten.
     package func remove() throws {
-        let old = try requireStore().state.row
+        let (state, downloads) = try requireStore()
+        let old = state.row
         guard old.phase == .active else { return }
-        let needed = UInt64(try progress().offloaded.bytes)
+        // Lost files need no space.
+        let lost = damagedCount > 0 && isReachable ? try findDamage(in: downloads.bucket) : []
+        let needed = UInt64(clamping: try lost.reduce(progress().offloaded.bytes) { $0 - $1.bytes })
         for (node, report) in reports
         where needed - min(needed, report.cachedBytes) > report.freeBytes {
             throw AdminFailure.badArgument(
                 "Node \(node) has no space for the \(needed >> 20) MiB in the media store. "
-                    + "Enlarge its disk, or purge files."
+                    + "Enlarge its disk, or purge files. If the store is permanently lost, see "
+                    + "`warbler guide UseMediaStore`."
             )
         }
         var row = old
@@ -92,13 +96,16 @@ extension MediaStore {
         try commit(from: old, to: row)
     }
 
-    /// Ends a removal that cannot finish, without changing the store. Files that no node has are
-    /// unavailable until the same store is added again or a backup supplies them.
+    /// Forgets a store that is being removed or that no node can reach, without changing it. Files
+    /// that no node has are unavailable until the same store is added again or a backup supplies
+    /// them.
     package func abandon() throws {
         let old = try requireStore().state.row
-        guard old.phase != .active else {
+        let isLost = !isReachable && Set(reports.values.map(\.outage.isEmpty)) == [false]
+        guard old.phase != .active || isLost else {
             throw AdminFailure.badArgument(
-                "The media store is in use. Run `warbler media store remove` first."
+                "The media store is in use, and not every node reports an outage. Run `warbler "
+                    + "media store remove` first."
             )
         }
         try commit(from: old, to: nil)
@@ -129,10 +136,7 @@ extension MediaStore {
             )
         }
         try bucket.prepare()
-        var damaged = Set(try reports.values.flatMap(\.damaged).filter(node.references))
-        for first in stride(from: UInt8.min, through: 240, by: 16) {
-            damaged.formUnion(try compare(first...first + 15, of: bucket).damaged)
-        }
+        let damaged = try findDamage(in: bucket)
         // Objects that the repair cannot replace must appear in the status.
         for file in damaged { downloads.suspect(file) }
         return damaged
@@ -148,6 +152,17 @@ extension MediaStore {
         }
         // The offloader verifies the object, and then no longer counts it as damaged.
         downloads.suspect(file)
+    }
+
+    /// Whether this node's last probe reached the store.
+    private var isReachable: Bool { cache.reachableStore.withLock { $0 != nil } }
+
+    private func findDamage(in bucket: MediaBucket) throws -> Set<StoredBlob> {
+        var damaged = Set(try reports.values.flatMap(\.damaged).filter(node.references))
+        for first in stride(from: UInt8.min, through: 240, by: 16) {
+            damaged.formUnion(try compare(first...first + 15, of: bucket).damaged)
+        }
+        return damaged
     }
 
     private func requireStore() throws -> (state: MediaStoreState, downloads: MediaDownloads) {
