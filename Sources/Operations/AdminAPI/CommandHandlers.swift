@@ -161,7 +161,7 @@ package struct CommandHandlers: Sendable {
         add(\.mediaStoreStatus) { try $0.server.mediaStoreStatus() }
         add(\.mediaStoreAdd) { try $0.server.addMediaStore($1) }
         add(\.mediaStoreRemove) { try $0.server.removeMediaStore($1) }
-        add(\.mediaStoreRepair) { try $0.server.repairMediaStore($0.progress) }
+        add(\.mediaStoreRepair) { try $0.server.repairMediaStore(by: $0.caller, $0.progress) }
         add(\.auditList) { try $0.server.listAuditEntries($1) }
         add(\.auditShow) { try $0.server.showAuditEntry($1) }
         add(\.auditExport) { try $0.server.exportAuditEntries($1) }

@@ -1,6 +1,7 @@
 import AdminProtocol
 import BackupFormat
 import BackupService
+import Homeserver
 import MatrixModel
 import MultiRaft
 import Platform
@@ -39,15 +40,25 @@ extension AdminCommands {
         return try mediaStoreStatus()
     }
 
+    /// Repairs the store. A complete URI permits a download, so a remote caller receives none.
     func repairMediaStore(
+        by caller: AdminCaller,
         _ progress: (JSONValue) -> Void
     ) throws(AdminFailure) -> MediaStoreRepairResponse {
         let result = try usingMediaStore {
             try source.repairMediaStore {
-                progress(["files": .integer(Int64($0)), "total": .integer(Int64($1))])
+                progress([
+                    "processed_files": .integer(Int64($0)), "damaged_files": .integer(Int64($1)),
+                ])
             }
         }
-        return .init(repairedFiles: Int64(result.repaired), lostFiles: Int64(result.unrepaired))
+        return .init(
+            repairedFiles: Int64(result.repaired),
+            lostFiles: Int64(result.lost),
+            lostUris: result.lostIDs.map {
+                "mxc://\(node.serverName)/\(caller.remoteUser == nil ? $0.text : $0.abbreviation)"
+            }.sorted()
+        )
     }
 
     private func usingMediaStore<Value>(_ body: () throws -> Value) throws(AdminFailure) -> Value {

@@ -3,7 +3,7 @@ import BackupFormat
 import Blobs
 import ClusterService
 import Encryption
-import Homeserver
+package import Homeserver
 import Media
 import MultiRaft
 import Platform
@@ -14,6 +14,8 @@ import Projections
 extension SnapshotSource {
     /// The number of files that are in transit at once.
     static let transfersMax = 4
+    /// The number of lost files that a repair names.
+    private static let namedFilesMax = 100
 
     /// Returns an intact copy of a file from the disk or the media store, or nil if neither has one.
     ///
@@ -37,12 +39,13 @@ extension SnapshotSource {
     /// from the backup targets.
     ///
     /// - Parameter progress: Receives the number of processed objects and the total.
-    /// - Returns: The number of repaired objects, and of those of which no copy was found.
+    /// - Returns: The number of repaired objects, the number of those of which no copy was found,
+    ///   and the IDs of some of the latter.
     /// - Throws: After all other repairs, if a target that may have a needed copy is unreadable.
     package func repairMediaStore(
         progress: (_ done: Int, _ total: Int) -> Void = { _, _ in }
-    ) throws -> (repaired: Int, unrepaired: Int) {
-        guard let mediaStore else { return (0, 0) }
+    ) throws -> (repaired: Int, lost: Int, lostIDs: [MediaID]) {
+        guard let mediaStore else { return (0, 0, []) }
         let damaged = Array(try mediaStore.beginRepair())
         let failure = Shared<String?>(nil)
         let plans = damaged.isEmpty ? [] : try node.view().reader(.control).backupPlans()
@@ -67,20 +70,24 @@ extension SnapshotSource {
             if let copy { try mediaStore.repair(file, from: copy) }
             return copy != nil
         }
-        var repaired = 0
+        var lost: [StoredBlob] = []
         for start in stride(from: 0, to: damaged.count, by: ParallelTransfers.countMax) {
-            progress(start, damaged.count)
             let batch = Array(damaged[start...].prefix(ParallelTransfers.countMax))
-            repaired += try ParallelTransfers.map(batch, width: Self.transfersMax, repair)
-                .count { $0 }
+            lost += try ParallelTransfers.map(batch, width: Self.transfersMax) {
+                try repair($0) ? [] : [$0]
+            }.joined()
+            progress(start + batch.count, damaged.count)
         }
-        if repaired < damaged.count, let reason = failure.withLock({ $0 }) {
+        let repaired = damaged.count - lost.count
+        if !lost.isEmpty, let reason = failure.withLock({ $0 }) {
             throw AdminFailure(
                 .backupTarget,
                 "Repaired \(repaired) of \(damaged.count) objects. Cannot read the backup target "
                     + "\(reason). Run the command again when the target is available."
             )
         }
-        return (repaired, damaged.count - repaired)
+        let ids = try Dictionary(grouping: lost.prefix(Self.namedFilesMax), by: \.partition)
+            .flatMap { try node.view().reader($0).mediaIDs(storedIn: Set($1.map(\.blob))) }
+        return (repaired, lost.count, ids)
     }
 }

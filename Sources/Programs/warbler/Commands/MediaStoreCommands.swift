@@ -45,7 +45,7 @@ struct MediaStoreAdd: ParsableCommand {
 
     func run() throws {
         let (name, access) = try resolveTarget(target, of: "media store")
-        node.showStore(
+        node.showChange(
             try node.call(\.mediaStoreAdd, .init(target: name, access: access, cacheBytes: cache))
         )
     }
@@ -115,11 +115,27 @@ struct MediaStoreRemove: ParsableCommand {
                 cancelled: "Cancelled. The media store is unchanged."
             )
         }
-        node.showStore(try node.call(\.mediaStoreRemove, .init(force: force)))
+        node.showChange(try node.call(\.mediaStoreRemove, .init(force: force)))
     }
 }
 
 extension NodeOptions {
+    /// Prints a summary, because the nodes have not yet reported on the changed store.
+    fileprivate func showChange(_ status: MediaStoreStatus) {
+        guard let target = status.target else { return showStore(status) }
+        let state =
+            status.state == .active
+            ? "active, with a cache of \(Report.size(status.cacheLimitBytes)) on each node"
+            : "being removed. Keep all nodes running"
+        show(
+            status,
+            asText: [
+                "The media store \(target) is \(state).",
+                "Follow the progress with `warbler media store status`.",
+            ]
+        )
+    }
+
     fileprivate func showStore(_ status: MediaStoreStatus) {
         guard status.state == .absent else { return show(status) }
         show(status, asText: "The cluster has no media store. Every node keeps all files.")

@@ -49,8 +49,11 @@ package struct MediaStoreStatus: Codable, Sendable {
 /// The result of `media.store.repair`. Lost files have no intact copy on a node or in a backup.
 package struct MediaStoreRepairResponse: Codable, Sendable {
     package let repairedFiles, lostFiles: Int64
+    /// The URIs of up to 100 lost files, or nil if there are none.
+    package let lostUris: [String]?
 
-    package init(repairedFiles: Int64, lostFiles: Int64) {
+    package init(repairedFiles: Int64, lostFiles: Int64, lostUris: [String]) {
         (self.repairedFiles, self.lostFiles) = (repairedFiles, lostFiles)
+        self.lostUris = lostUris.isEmpty ? nil : lostUris
     }
 }

@@ -224,6 +224,20 @@ extension StateReader {
         return found
     }
 
+    /// Returns the IDs of the files that consist of one of `blobs`. It may read every file's row.
+    package func mediaIDs(storedIn blobs: Set<Digest>) throws -> [MediaID] {
+        var found: [MediaID] = []
+        try rows(keys.allMedia) { key, row in
+            if case .stored(let file) = row.content, blobs.contains(file.blob),
+                let text = key.last(), let id = MediaID(text)
+            {
+                found.append(id)
+            }
+            return found.count < blobs.count
+        }
+        return found
+    }
+
     package func mediaUsage(of user: UserID) throws -> MediaUsageRow {
         try self[keys.mediaUsage(user)] ?? MediaUsageRow()
     }
