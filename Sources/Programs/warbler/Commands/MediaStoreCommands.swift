@@ -103,7 +103,10 @@ struct MediaStoreRemove: ParsableCommand {
             """
     )
 
-    @Flag(help: "End a removal that cannot finish. Files that no node has become unavailable.")
+    @Flag(
+        help:
+            "Give up a lost store or a stalled removal. Files that no node has become unavailable."
+    )
     var force = false
     @Flag(help: "Do not ask for confirmation of --force.") var yes = false
     @OptionGroup var node: NodeOptions
