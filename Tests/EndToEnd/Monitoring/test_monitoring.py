@@ -12,6 +12,7 @@ import yaml
 from harness.eventually import eventually
 from harness.faults import FaultCluster
 from harness.matrix import Client
+from harness.media_store import add_store
 from harness.node import free_port
 from harness.prerequisites import unpacked_command
 from harness.prometheus import MONITORING, SPEEDUP, Prometheus
@@ -78,6 +79,7 @@ def _dashboard_queries():
 @pytest.mark.timeout(600)
 def test_healthy_cluster_fires_no_alert_and_every_dashboard_query_returns_data(context):
     cluster, prometheus = _monitored_cluster(context)
+    add_store(cluster.running()[0], context.scratch / "store", "1MiB")
     clients = [Client.register(node.port, f"user-{name}") for name, node in cluster.nodes.items()]
     rooms = [client.create_room() for client in clients]
     sent = 0
