@@ -11,6 +11,7 @@ from dataclasses import dataclass
 import pytest
 
 from harness.alerts import firing
+from harness.backups import control_leader
 from harness.clock import ahead, restart_all
 from harness.cluster import Cluster
 from harness.directories import blob_names
@@ -186,6 +187,28 @@ def test_twenty_kills_and_an_outage_during_uploads_and_migration_lose_no_file(co
     with ThreadPoolExecutor(6) as pool:
         list(pool.map(lambda file, node: _assert_exact([file], [node]), files, itertools.cycle(nodes)))
     context.note(f"{len(files)} acknowledged files")
+
+
+@pytest.mark.timeout(400)
+def test_change_of_leader_during_an_upload_to_the_bucket_does_not_interrupt_a_download(context):
+    cluster, nodes, bucket = _start(context)
+    anna = Client.register(nodes[0].port, "anna")
+    file = _upload(anna, nodes[0], _content(20 * MB))
+    _offload(nodes, bucket.target)
+    leader, proxy = control_leader(cluster), bucket.proxy
+    proxy.bytes_per_second = MB // 2
+    proxy.reset_counts()
+    _upload(anna, leader, _content(20 * MB))
+    eventually(lambda: proxy.uploaded_bytes > MB, "the leader uploads an object", 120)
+    before = local_bytes(leader)
+    with ThreadPoolExecutor(1) as pool:
+        download = pool.submit(_assert_exact, [file], [leader])
+        eventually(lambda: local_bytes(leader) > before, "the download has begun")
+        leader.cli("cluster", "transfer-leadership", "2" if leader is nodes[0] else "1")
+        assert not download.done() and proxy.uploaded_bytes < 20 * MB
+        download.result()
+    proxy.bytes_per_second = None
+    wait_for_offload(leader)
 
 
 @pytest.mark.timeout(400)

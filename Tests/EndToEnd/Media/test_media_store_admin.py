@@ -26,10 +26,19 @@ def _refused(node, message, *words):
 
 def _offload_one_file(node, bucket):
     node.create_account("anna", PASSWORD)
-    Client.login(node.port, "anna", PASSWORD).post("/_matrix/media/v3/upload", bytes(2 << 20))
+    uri = Client.login(node.port, "anna", PASSWORD).post("/_matrix/media/v3/upload", bytes(2 << 20))["content_uri"]
     add_store(node, bucket.target, "1MiB")
     assert wait_for_offload(node)["stored_files"] == 1
     wait_for_eviction([node], 1 << 20)
+    return uri
+
+
+def _restart_without_space(node):
+    node.stop()
+    node.settings = {**node.settings, "storage": {"reserve_low_bytes": 1 << 44}}
+    node.write_config()
+    node.start()
+    eventually(lambda: store_status(node)["nodes"][0].get("reachable"), "the node reports", 30)
 
 
 def test_store_is_refused_until_the_upgrade_is_finalized(context):
@@ -38,7 +47,8 @@ def test_store_is_refused_until_the_upgrade_is_finalized(context):
     _refused(node, "warbler cluster finalize", *STORE, "add", str(target))
     assert not target.exists()
     node.cli("cluster", "finalize", "--without-backup")
-    assert str(target) in node.cli(*STORE, "add", str(target)).stdout
+    text = node.cli(*STORE, "add", str(target)).stdout
+    assert f"{target} is active, with a cache of 10.0 GiB" in text and "NAME" not in text
 
 
 def test_unusable_stores_are_refused_and_no_credential_is_recorded(context):
@@ -105,16 +115,37 @@ def test_lost_storage_server_is_reported_and_its_replacement_is_filled_from_the_
 def test_removal_with_a_lost_file_must_be_forced(context):
     bucket = Bucket(start_minio(context, delay=0))
     node = context.node(settings=FEW).start()
-    _offload_one_file(node, bucket)
+    uri = _offload_one_file(node, bucket)
+    _restart_without_space(node)
+    _refused(node, "has no space", *STORE, "remove")
     bucket.delete(*bucket.objects())
     done = node.cli(*STORE, "repair", "--json", check=False, timeout=120)
-    assert (done.returncode, json.loads(done.stdout)) == (2, {"repaired_files": 0, "lost_files": 1})
+    assert (done.returncode, json.loads(done.stdout)) == (2, {"repaired_files": 0, "lost_files": 1, "lost_uris": [uri]})
+    done = node.cli(*STORE, "repair", check=False, timeout=120)
+    assert uri in done.stdout and "processed files 1, damaged files 1" in done.stderr
     eventually(lambda: node.metric("warbler_media_store_damaged_files") == 1, "the damage is reported", 30)
     assert "corrupt files: 1" in finding_of(run_doctor(node), "media-store")["evidence"]
-    node.cli(*STORE, "remove")
+    text = node.cli(*STORE, "remove", timeout=120).stdout
+    assert "is being removed" in text and "NAME" not in text
     eventually(lambda: store_status(node)["nodes"][0].get("files_to_move_back") == 1, "the removal stalls", 30)
     _refused(node, "unchanged", *STORE, "remove", "--force")
     assert "no media store" in node.cli(*STORE, "remove", "--force", "--yes").stdout
+
+
+def test_store_that_exceeds_the_disk_can_be_given_up_only_while_it_is_unreachable(context):
+    bucket = Bucket(start_minio(context, delay=0))
+    node = context.node(settings=FEW).start()
+    _offload_one_file(node, bucket)
+    _restart_without_space(node)
+    _refused(node, "is in use", *STORE, "remove", "--force", "--yes")
+    with bucket.proxy.outage():
+        eventually(lambda: store_status(node)["nodes"][0]["reachable"] is False, "the outage is reported", 120, interval=0.5)
+        _refused(node, "has no space", *STORE, "remove")
+        _refused(node, "unchanged", *STORE, "remove", "--force")
+        assert "no media store" in node.cli(*STORE, "remove", "--force", "--yes").stdout
+    add_store(node, bucket.target, "1MiB")
+    status = wait_for_offload(node)
+    assert (status["stored_files"], status["damaged_files"], len(bucket.objects())) == (1, 0, 1)
 
 
 def test_object_that_the_storage_server_cannot_read_is_reported_and_repaired(context):
