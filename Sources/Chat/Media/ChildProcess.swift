@@ -9,9 +9,10 @@ package enum ChildProcess {
         enum Cause {
             /// The program exited with a nonzero status.
             case errorStatus
-            /// The program was killed, or exceeded its time or output limit.
+            /// The program was killed, or exceeded its CPU time or output limit.
             case limit
-            /// A system call of this process failed.
+            /// A system call of this process failed, or the deadline passed before the program had
+            /// used its CPU time. The same input may succeed later.
             case system
         }
 
@@ -84,7 +85,7 @@ package enum ChildProcess {
         until deadline: MonotonicTime
     ) throws {
         guard try Subprocess.poll(&descriptors, until: deadline) else {
-            throw Failure(description: "the program timed out")
+            throw Failure(cause: .system, description: "the program timed out")
         }
     }
 

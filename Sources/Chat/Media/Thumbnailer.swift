@@ -12,9 +12,9 @@ package final class Thumbnailer: Sendable {
     package enum Failure: Error {
         /// The file is corrupt or is not in a supported image format.
         case invalidImage
-        /// The image has too many pixels, or decoding it exceeded the time or memory limit.
+        /// The image has too many pixels, or decoding it exceeded the CPU time or memory limit.
         case tooLarge
-        /// The queue is full, or the system lacks processes, descriptors or memory.
+        /// The queue is full, or the system lacks CPU time, processes, descriptors or memory.
         case overloaded
         /// The image could not be read from disk, or its thumbnail could not be written.
         case storage(BlobError)
@@ -40,8 +40,8 @@ package final class Thumbnailer: Sendable {
     /// The minimum size charged to the cache, because even a tiny file uses a block and an inode.
     private static let countedBytesMin = 16 << 10
 
-    /// The time for which a rejected image is not decoded again. It is limited because a busy
-    /// machine can also exceed the decoder's time limit.
+    /// The time for which a rejected image is not decoded again. It is limited because the kernel
+    /// can also kill the decoder when the machine is out of memory.
     private static let failureMilliseconds: UInt64 = 600_000
     private static let failuresMax = 10_000
 

@@ -3,6 +3,7 @@
 import json
 import os
 import re
+import shutil
 import subprocess
 import time
 
@@ -145,3 +146,18 @@ def test_failed_thumbnail_is_not_attempted_again(context):
         return time.monotonic() - began
 
     assert seconds() >= 2 > min(seconds() for _ in range(3))
+
+
+@pytest.mark.timeout(120)
+def test_thumbnail_that_timed_out_is_a_temporary_failure(context):
+    program("vipsheader", "libvips-tools")
+    decoder = compile_c(context, "bin/vipsthumbnail", _SLOW_FAILURE.replace("sleep(2)", "sleep(60)"))
+    node = context.node(settings=FEW)
+    node.wrapper = ["env", f"PATH={decoder.parent}:{os.environ['PATH']}"]
+    anna = Client.register(node.start().port, "anna")
+    media = upload(anna, png(64, 64))
+    with pytest.raises(Refused) as refusal:
+        thumbnail(anna, media, 32, 32)
+    assert refusal.value.status == 503
+    shutil.copyfile(shutil.which("vipsthumbnail"), decoder)
+    assert png_size(thumbnail(anna, media, 32, 32)[0]) == (64, 64)
