@@ -105,6 +105,29 @@ struct VoterEligibilityTests {
         try cluster.perform(upload(2), in: home)
     }
 
+    @Test(
+        "A blocked change of the voters names the awaited nodes and pauses uploads ever less often"
+    )
+    func blockedChange() throws {
+        let cluster = try GrowingCluster()
+        try uploadFirstFile(to: cluster)
+        let index = try node(1, of: cluster).applied(home)
+        report(index, of: [1], to: cluster)
+        for number in 2...3 as ClosedRange<UInt32> { try cluster.join(number) }
+        func pause() -> UploadPause? {
+            cluster.machines[NodeID(1)]?.node?.partitionStatuses().first { $0.partition == home }?
+                .uploadPause
+        }
+        try cluster.run { _ in pause() != nil }
+        // Further pauses begin after 10, 30 and 70 seconds.
+        try cluster.run(for: 60)
+        #expect(pause()?.retries == 2)
+        #expect(pause()?.awaitedNodes.sorted() == [NodeID(2), NodeID(3)])
+        report(index, of: [2, 3], to: cluster)
+        try cluster.run { try $0.voters(home, at: 1) == [1, 2, 3] }
+        #expect(pause() == nil)
+    }
+
     @Test("The voters shrink only after a majority of the remaining ones has every file")
     func fewerVoters() throws {
         let cluster = try GrowingCluster()

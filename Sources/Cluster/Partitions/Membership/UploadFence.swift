@@ -1,6 +1,15 @@
 import Homeserver
-import Primitives
+package import Primitives
 import Raft
+
+/// A pause of a partition's uploads, during which a change of the voters waits for files.
+package struct UploadPause: Hashable, Sendable {
+    let startTick: UInt64
+    /// The number of earlier pauses that did not unblock the change.
+    package let retries: Int
+    /// The future voters that have not reported all files.
+    package let awaitedNodes: [NodeID]
+}
 
 /// A leader's state for keeping every uploaded file on a majority while the voters change.
 ///
@@ -10,19 +19,28 @@ import Raft
 struct UploadFence: Sendable {
     /// The length of a pause. It is shorter than the time for which a command is retried.
     private static let pauseTicks: UInt64 = 30
-    /// The minimum time between the starts of two pauses for one change.
+    /// The time between the starts of the first two pauses. It doubles with each further pause.
     private static let periodTicks: UInt64 = 100
+    private static let doublingsMax = 5
 
     /// The index of the last upload that this leader has proposed.
     var lastUpload = LogIndex.zero
-    fileprivate var pausedAtTick: UInt64?
+    fileprivate(set) var lastPause: UploadPause?
 
     func isPaused(at tick: UInt64) -> Bool {
-        pausedAtTick.map { tick < $0 + Self.pauseTicks } ?? false
+        lastPause.map { tick < $0.startTick + Self.pauseTicks } ?? false
     }
 
-    fileprivate mutating func pause(at tick: UInt64) {
-        if pausedAtTick.map({ tick >= $0 + Self.periodTicks }) ?? true { pausedAtTick = tick }
+    fileprivate mutating func pause(at tick: UInt64, awaiting nodes: [NodeID]) {
+        var retries = 0
+        // A much older pause belongs to a change that was abandoned.
+        if let last = lastPause, tick < last.startTick + 2 * (Self.periodTicks << Self.doublingsMax)
+        {
+            let period = Self.periodTicks << min(last.retries, Self.doublingsMax)
+            guard tick >= last.startTick + period else { return }
+            retries = last.retries + 1
+        }
+        lastPause = UploadPause(startTick: tick, retries: retries, awaitedNodes: nodes)
     }
 }
 
@@ -50,10 +68,13 @@ extension PartitionReplica {
         let complete = try voters.filter { try !hasUploads(after: progress[$0.node]?[id] ?? .zero) }
         let losesNoCopy = entering.count >= leaving.count && entering.allSatisfy(complete.contains)
         guard losesNoCopy || complete.count > voters.count / 2 else {
-            uploadFence.pause(at: tick)
+            uploadFence.pause(
+                at: tick,
+                awaiting: voters.filter { !complete.contains($0) }.map(\.node)
+            )
             return false
         }
-        uploadFence.pausedAtTick = nil
+        uploadFence.lastPause = nil
         return true
     }
 

@@ -20,7 +20,8 @@ extension ReplicaScheduler {
                     last: status.last.index,
                     committed: status.committed,
                     applied: replica.applied,
-                    snapshot: replica.snapshotStatus
+                    snapshot: replica.snapshotStatus,
+                    uploadPause: replica.uploadFence.lastPause
                 )
             }
         }

@@ -127,6 +127,8 @@ package struct PartitionStatus: Sendable {
     package var committed: LogIndex
     package var applied: LogIndex
     package var snapshot = SnapshotStatus()
+    /// The latest pause of uploads, until this leader proposes a change of the voters.
+    package var uploadPause: UploadPause?
 }
 
 /// The error thrown when a replica must apply a corrupt entry and cannot get past it.

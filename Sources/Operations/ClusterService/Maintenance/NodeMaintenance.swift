@@ -51,6 +51,7 @@ package final class NodeMaintenance: @unchecked Sendable {
     /// closing the store cancels it.
     private let oldRowsQueue = DispatchQueue(label: "wbl-old-rows")
     private var closedTime: ClosedTimestampFile
+    private var uploadPauses: [PartitionID: UploadPause] = [:]
     private var snapshotAlarms = SnapshotAlarms()
 
     package init(
@@ -251,6 +252,19 @@ package final class NodeMaintenance: @unchecked Sendable {
         }
     }
 
+    private func logUploadPauses() {
+        for status in partitions where uploadPauses[status.partition] != status.uploadPause {
+            uploadPauses[status.partition] = status.uploadPause
+            guard let pause = status.uploadPause else { continue }
+            let nodes = pause.awaitedNodes.map { "\($0.raw)" }.joined(separator: ",")
+            logger.log(
+                pause.retries == 0 ? .info : .warning,
+                "voter change waits for nodes to copy files; check their disk space and network",
+                [.partition: LogValue(status.partition.description), .node: LogValue(nodes)]
+            )
+        }
+    }
+
     private func logTransfers() {
         for (id, event) in node.takeTransferEvents() {
             let partition = LogValue(id.description)
@@ -304,6 +318,7 @@ package final class NodeMaintenance: @unchecked Sendable {
         snapshotAlarms.update(partitions, logger)
         logFaults()
         logTransfers()
+        logUploadPauses()
         feed.sweep(now: WallTime.now)
     }
 
