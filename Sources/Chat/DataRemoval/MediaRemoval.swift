@@ -1,5 +1,5 @@
 package import Commands
-import Homeserver
+package import Homeserver
 package import MatrixModel
 package import Primitives
 import Projections
@@ -74,14 +74,15 @@ package struct MediaRemoval: Sendable {
         return count
     }
 
-    /// Removes the files of a room that is being erased, unless a profile or another room uses
-    /// them.
+    /// Removes the files of a room that is being erased, unless their uploader also uses them
+    /// elsewhere or a legal hold preserves them.
     ///
     /// - Parameter files: The media IDs by uploader.
+    /// - Returns: The files that remain.
     package func removeUnsharedMedia(
         _ files: [UserID: Set<ByteString>],
         of roomID: RoomID
-    ) async throws {
+    ) async throws -> Set<MediaID> {
         let unshared = try await commands.reading.media(files, unusedOutside: roomID)
         for (user, ids) in files where !ids.isDisjoint(with: unshared) {
             let own = ids.intersection(unshared)
@@ -89,6 +90,14 @@ package struct MediaRemoval: Sendable {
                 own.contains(ByteString($0.id.text))
             }
         }
+        var kept: Set<MediaID> = []
+        for (user, ids) in files {
+            let remaining = try await commands.reading.latest([user]).media(of: user, limit: .max)
+            for file in remaining where ids.contains(ByteString(file.id.text)) {
+                kept.insert(file.id)
+            }
+        }
+        return kept
     }
 
     /// Returns the media IDs of room avatars, which are exempt from the retention limit.

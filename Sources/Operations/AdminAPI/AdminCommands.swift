@@ -133,14 +133,16 @@ package struct AdminCommands: Sendable {
         _ progress: (JSONValue) -> Void
     ) throws(AdminFailure) -> ShredRoomResponse {
         let room = try request.room()
-        let erasure = try trackingErasure(progress) { [gateway] in
+        let (erasure, keptFiles, nextStep) = try trackingErasureAndFiles(progress) { [gateway] in
             try await RoomAdministration(gateway).shred(room)
         }
-        return ShredRoomResponse(
+        var response = ShredRoomResponse(
             roomID: room.raw,
             erasure: erasure?.state ?? Self.deferredErasure,
             pendingNodes: erasure?.pendingNodes
         )
+        (response.keptFiles, response.nextStep) = (keptFiles, nextStep)
+        return response
     }
 
     func rebuild(_ progress: (JSONValue) -> Void) throws(AdminFailure) -> RebuildResponse {

@@ -1,6 +1,7 @@
 """Legal holds against redaction, erasure and media purges, and the export of held content."""
 
 import itertools
+import json
 from concurrent.futures import ThreadPoolExecutor
 
 import pytest
@@ -144,16 +145,23 @@ def test_erasure_that_races_with_a_hold_has_no_effect_after_the_hold_is_placed(c
 
 
 @pytest.mark.timeout(300)
-def test_erasing_a_room_keeps_the_files_that_other_rooms_use(context):
+def test_erasing_a_room_keeps_and_reports_the_files_that_their_uploader_uses_elsewhere(context):
     first, second, third = Cluster(context, 3, SETTINGS).nodes.values()
     anna, bert = Client.register(first.port, "anna"), Client.register(second.port, "bert")
-    erased, other = anna.create_room(), bert.create_room()
-    shared, redacted, _ = (post_file(anna, erased, text)[0] for text in (b"shared", b"redacted", b"single"))
-    bert.send(other, "1", shared)
-    redact(bert, other, bert.send(other, "2", redacted))
-    third.cli("keys", "shred-room", erased, "--yes", timeout=90)
+    erased, other = anna.create_room(), anna.create_room()
+    shared, redacted, forwarded = (post_file(anna, erased, text)[0] for text in (b"shared", b"redacted", b"forwarded"))
+    anna.send(other, "shared-again", shared)
+    redact(anna, other, anna.send(other, "redacted-again", redacted))
+    bert.send(bert.create_room(), "1", forwarded)
+    result = json.loads(third.cli("keys", "shred-room", erased, "--yes", "--json", timeout=90).stdout)
+    (kept,) = result["kept_files"]
+    assert "warbler media purge" in result["next_step"]
+    wait_for_audit_entry(first, action="media.keep", subject=erased)
+    assert kept in first.cli("audit", "list", "--action", "media.keep", "--json").stdout
     assert [file["uri"] for file in cli_json(first, "media", "list", "anna")["files"]] == [shared]
     assert media.download(bert, shared.removeprefix("mxc://")) == b"shared"
+    first.cli("media", "purge", kept, "--yes")
+    assert cli_json(first, "media", "list", "anna")["files"] == []
 
 
 @pytest.mark.timeout(400)

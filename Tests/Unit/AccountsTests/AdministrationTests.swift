@@ -72,7 +72,9 @@ struct AdministrationTests {
                     continuation.resume(
                         with: Result {
                             try gateway.waiting {
-                                try await RoomAdministration(gateway).shred(RoomID(trusted: room))
+                                _ = try await RoomAdministration(gateway).shred(
+                                    RoomID(trusted: room)
+                                )
                             }
                         }
                     )

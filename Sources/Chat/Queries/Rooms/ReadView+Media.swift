@@ -11,8 +11,9 @@ package struct MediaListItem: Sendable {
 }
 
 extension ReadService {
-    /// Returns the files that are neither their uploader's avatar nor referred to by a readable
-    /// event of another room. In the worst case, this reads the events of all rooms once.
+    /// Returns the files that their uploader neither uses as an avatar nor has posted in another
+    /// room. Other users' events do not count, because anyone who knows a URI can post it. In the
+    /// worst case, this reads the events of all rooms once.
     ///
     /// - Parameter files: Media IDs by user. IDs that the user did not upload are ignored.
     package func media(
@@ -22,8 +23,10 @@ extension ReadService {
         guard !files.isEmpty else { return [] }
         let view = try await latest(in: Set(map.all), .linearizable)
         var unused: Set<ByteString> = []
+        var uploads: [UserID: Set<ByteString>] = [:]
         for (user, ids) in files {
             let own = try ids.filter { try view.home(of: user).media($0.raw)?.userID == user }
+            uploads[user] = own
             unused.formUnion(own.subtracting(try view.avatarMediaIDs(of: user)))
         }
         for reader in map.all.map({ view.reader($0) }) {
@@ -32,7 +35,9 @@ extension ReadService {
                 while !unused.isEmpty, let start = next.take() {
                     var count = 0
                     try view.heldEvents(in: roomID, from: start, to: .end) { event, redactedBy in
-                        if redactedBy == nil { unused.subtract(view.mediaIDs(in: event.members)) }
+                        if redactedBy == nil, let own = uploads[event.sender] {
+                            unused.subtract(view.mediaIDs(in: event.members).filter(own.contains))
+                        }
                         count += 1
                         if count == 1_000 { next = StreamPosition(event.position) }
                         return next == nil

@@ -1,3 +1,4 @@
+import AuditLog
 import Commands
 import DataRemoval
 package import GatewayCore
@@ -15,13 +16,18 @@ package struct RoomAdministration: Sendable {
 
     /// Erases a room for all users by destroying its room key. Also removes the files that its
     /// members uploaded only for it, its memberships, its aliases and its room directory entry.
-    package func shred(_ roomID: RoomID) async throws {
+    ///
+    /// - Returns: The abbreviated IDs of the room's files that remain.
+    @discardableResult
+    package func shred(_ roomID: RoomID) async throws -> [String] {
         _ = try await room(roomID)
-        try await Erasures(gateway).erasing(ByteString(roomID)) { try await erase(roomID) }
+        var kept: [String] = []
+        try await Erasures(gateway).erasing(ByteString(roomID)) { kept = try await erase(roomID) }
+        return kept
     }
 
     /// Runs the steps of `shred`, all of which can be repeated.
-    func erase(_ roomID: RoomID) async throws {
+    func erase(_ roomID: RoomID) async throws -> [String] {
         let keyID = try await room(roomID).keyID
         func check(_ holds: LegalHoldView) throws {
             // An erasure that destroyed the key before the hold was placed must still finish.
@@ -38,7 +44,8 @@ package struct RoomAdministration: Sendable {
             try await gateway.reading.latest([roomID]).mediaReferenced(in: roomID)
         }
         let removal = MediaRemoval(gateway.commands)
-        try await removal.removeUnsharedMedia(files(), of: roomID)
+        let recorded = try await removal.removeUnsharedMedia(files(), of: roomID)
+        try await recordKeptFiles(recorded, of: roomID)
         // That step can take minutes, during which members can post more files.
         let latest = try await files()
         try await LegalHolds(gateway.commands).destroyKeys([keyID]) { holds in
@@ -46,9 +53,23 @@ package struct RoomAdministration: Sendable {
             return true
         }
         // The other rooms that used a file may also have been erased at the same time.
-        try await removal.removeUnsharedMedia(latest, of: roomID)
+        let kept = try await removal.removeUnsharedMedia(latest, of: roomID)
+        try await recordKeptFiles(kept.subtracting(recorded), of: roomID)
         // Without its key, the room accepts no new members. The erasure has its audit entry.
         try await AuditScope.recording(nil) { try await close(roomID) }
+        return kept.map(\.abbreviation).sorted()
+    }
+
+    /// Lists files in the audit log, because an interrupted erasure returns no result.
+    private func recordKeptFiles(_ files: Set<MediaID>, of roomID: RoomID) async throws {
+        // An audit detail holds 512 bytes.
+        let (ids, countMax) = (files.map(\.abbreviation).sorted(), 30)
+        for start in stride(from: 0, to: ids.count, by: countMax) {
+            var event = AuditEvent("media.keep", subject: roomID)
+            let list = ids[start...].prefix(countMax).joined(separator: " ")
+            event.personal = [AuditDetail("files", list)]
+            try await gateway.commands.record([event])
+        }
     }
 
     private func close(_ roomID: RoomID) async throws {

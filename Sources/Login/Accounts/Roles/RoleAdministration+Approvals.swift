@@ -232,7 +232,10 @@ extension RoleAdministration {
     }
 
     /// Performs an approved erasure. The audit entry names the requester as the actor.
-    package func execute(_ pending: PendingApproval) async throws {
+    ///
+    /// - Returns: The abbreviated IDs of an erased room's files that remain.
+    @discardableResult
+    package func execute(_ pending: PendingApproval) async throws -> [String] {
         let (row, isRoom) = (pending.row, pending.row.action == .eraseRooms)
         let approver = row.approver.map { ByteString($0) } ?? AuditScope.event?.actor
         // A role would keep a user's name in the audit log after their own erasure.
@@ -245,16 +248,19 @@ extension RoleAdministration {
             subject: row.subject,
             details: [AuditDetail("approval", pending.id)]
         )
+        var kept: [String] = []
         try await Erasures(gateway).completing(pending.id, row.subject) {
-            try await AuditScope.recording(event) {
+            kept = try await AuditScope.recording(event) {
                 if isRoom {
                     let room = RoomID(trusted: row.subject.raw)
                     return try await RoomAdministration(gateway).erase(room)
                 }
                 let users = AccountAdministration(accounts)
                 try await users.deactivate(users.find(row.subject.raw), erase: true)
+                return []
             }
         }
+        return kept
     }
 
     /// Performs an audited step and returns the request ID.

@@ -149,7 +149,9 @@ extension AdminCommands {
             response.nextStep = Self.repeatInstruction(approved.row)
             return response
         }
-        let tracked = try trackingErasure(progress) { try await roles.execute(approved) }
+        let (tracked, keptFiles, nextStep) = try trackingErasureAndFiles(progress) {
+            try await roles.execute(approved)
+        }
         guard let erasure = tracked else {
             response.erasure = Self.deferredErasure
             return response
@@ -157,6 +159,7 @@ extension AdminCommands {
         response.erased = request.target
         response.erasure = erasure.state
         response.pendingNodes = erasure.pendingNodes
+        (response.keptFiles, response.nextStep) = (keptFiles, nextStep)
         return response
     }
 

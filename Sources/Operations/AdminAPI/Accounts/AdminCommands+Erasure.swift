@@ -18,6 +18,26 @@ extension AdminCommands {
     /// The value of `erasure` in the result of a command whose erasure waits for a legal hold.
     static var deferredErasure: String { "deferred by a legal hold" }
 
+    /// Like `trackingErasure`, for a `body` that returns the IDs of the files that it has kept.
+    func trackingErasureAndFiles(
+        _ progress: (JSONValue) -> Void,
+        _ body: @escaping @Sendable () async throws -> [String]
+    ) throws(AdminFailure) -> (Erasure?, keptFiles: [String]?, nextStep: String?) {
+        let result = Mutex<[String]>([])
+        let erasure = try trackingErasure(progress) {
+            let kept = try await body()
+            result.withLock { $0 = kept }
+        }
+        let kept = result.withLock { $0 }
+        guard !kept.isEmpty else { return (erasure, nil, nil) }
+        let nextStep = """
+            Files that their uploader also uses elsewhere, or that a legal hold preserves, were \
+            kept (\(kept.count) in total). The audit log lists them under media.keep. To delete \
+            one, run `warbler media purge ID`.
+            """
+        return (erasure, Array(kept.prefix(100)), nextStep)
+    }
+
     /// Runs `body`, which destroys a content key, and reports the progress of the erasure until it
     /// is complete or the wait times out. Returns nil if a legal hold defers the erasure.
     func trackingErasure(

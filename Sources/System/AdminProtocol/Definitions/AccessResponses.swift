@@ -118,6 +118,8 @@ package struct ApproveResponse: Codable, Sendable {
     package var erased: String?
     package var erasure: String?
     package var pendingNodes: [Int64]?
+    /// The abbreviated IDs of up to 100 files of an erased room that were not deleted.
+    package var keptFiles: [String]?
     package var nextStep: String?
     package init(id: String) { self.id = id }
 }

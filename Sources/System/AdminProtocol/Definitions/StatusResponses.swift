@@ -275,10 +275,12 @@ package struct CompromiseAdvice: Codable, Sendable {
     }
 }
 
-/// The result of `keys.shred-room`. `ApproveResponse` describes `erasure` and `pendingNodes`.
+/// The result of `keys.shred-room`. `ApproveResponse` describes the fields.
 package struct ShredRoomResponse: Codable, Sendable {
     package let roomID, erasure: String
     package let pendingNodes: [Int64]?
+    package var keptFiles: [String]?
+    package var nextStep: String?
     package init(roomID: String, erasure: String, pendingNodes: [Int64]?) {
         (self.roomID, self.erasure, self.pendingNodes) = (roomID, erasure, pendingNodes)
     }

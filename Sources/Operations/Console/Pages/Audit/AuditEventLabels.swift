@@ -43,6 +43,7 @@ extension ConsoleContext {
         case "media.withdraw": t("Withdraw own file")
         case "retention.set-room": t("Change room retention")
         case "hold.read-file": t("Read held file")
+        case "media.keep": t("Keep files of an erased room")
         case "cluster.join": t("Join cluster")
         case "cluster.feature-level": t("Raise feature level")
         case "detection.raise": t("Attack detected")

@@ -87,7 +87,11 @@ extension ConsoleAction {
             } else {
                 c.t("The data has been erased.")
             }
-        return .done(outcome)
+        guard result.keptFiles != nil else { return .done(outcome) }
+        let kept = c.t(
+            "Some files were kept because they are used elsewhere or held. The audit log lists them under media.keep."
+        )
+        return .done("\(outcome) \(kept)")
     }
 
     static let cancelRequest = ConsoleAction(
