@@ -123,6 +123,18 @@ def _back_up(context, project, service, host):
     return project.exec(service, "cat", "/tmp/recovery.txt").stdout
 
 
+def _move_file_to_store(project, client, data):
+    """Adds a media store on the remote of `_back_up`, and returns the place of a file that no node has any more."""
+    place = media.upload(client, data)
+    project.exec("node-1", "warbler", "media", "store", "add", "offsite:media", "--cache", "1MiB")
+    for node in NODES:
+        eventually(
+            lambda: project.exec(node, "du", "-sb", "/var/lib/warbler/data/media").stdout,
+            f"{node} has evicted the file", 120, until=lambda text: int(text.split()[0]) < len(data), interval=1,
+        )  # fmt: skip
+    return place
+
+
 def test_one_node_needs_only_a_server_name_and_survives_down_and_a_restore(context, single):
     _up(single, "warbler")
     status = single.exec("warbler", "cat", "/proc/1/status", "/proc/1/mounts").stdout
@@ -194,6 +206,8 @@ def test_three_nodes_need_only_a_server_name_and_survive_failures(context, clust
     _check_thumbnail(ben)
     _check_forwarded_address(cluster, "node-1")
     _back_up(context, cluster, "node-1", "172.30.93.1")
+    data = media.content(3_000_000)
+    place = _move_file_to_store(cluster, ben.clone(), data)
     secrets = _secrets(cluster, "node-1")
     assert re.findall(r"[^/]+(?=\n)", secrets) == ["join.secret", "root.key"]
 
@@ -214,6 +228,7 @@ def test_three_nodes_need_only_a_server_name_and_survive_failures(context, clust
     assert "@ben:example.org" in cluster.exec("node-1", "warbler", "user", "list").stdout
     for _ in NODES:
         assert _messages(ben, room) == expected
+        assert media.download(ben.clone(), place) == data
 
     cluster.podman("kill", *map(cluster.container, NODES[1:]))
     for service in ("node-1", "balancer"):
