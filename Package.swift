@@ -14,8 +14,12 @@ let (compilerFlags, linkerFlags): ([String], [String]) =
     case "server":
         (
             ["-static-stdlib", "-Xfrontend", "-gline-tables-only", "-assert-config", "Release"],
-            // `-static-stdlib` exports every symbol, which only plug-ins would need.
-            ["-static-stdlib", "-Xlinker", "--no-export-dynamic"]
+            [
+                // `-static-stdlib` exports every symbol, which only plug-ins would need.
+                "-static-stdlib", "-Xlinker", "--no-export-dynamic",
+                // Packed relocations save 3 MB. They need glibc 2.36, and gold cannot write them.
+                "-use-ld=lld", "-Xlinker", "-z", "-Xlinker", "pack-relative-relocs",
+            ]
         )
     // The test build has assertions, the inactive bugs that the simulator must find, and the
     // feature level of an imaginary next release.
