@@ -47,7 +47,11 @@ package final class EventRenderer: Sendable {
         thread: (Relation) throws -> EventID?
     ) throws -> RenderedEvent {
         let key = EventCache.Key(partition: partition.raw, position: position.raw)
-        if let known = cache.find(key, rowBytes: bytes.count) { return known }
+        if let known = cache.find(key, rowBytes: bytes.count) {
+            guard known.threadRoot != nil, !known.namesThread else { return known }
+            // An edit or a reaction leaves its thread when its target expires.
+            if try EventRow(Array(bytes)[...]).relation.flatMap(thread) != nil { return known }
+        }
         let epoch = cache.epoch(key)
         let row = try EventRow(Array(bytes)[...])
         let event = try render(

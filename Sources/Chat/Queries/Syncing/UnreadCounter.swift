@@ -56,10 +56,13 @@ final class UnreadCounter: Sendable {
         /// The room's expiry at the last full count.
         let expiry: Expiry
 
-        /// Returns whether the count may include messages that have expired since.
+        /// Returns whether the count may depend on messages that have expired since.
         func includesExpired(by current: Expiry) -> Bool {
-            current.lastEarly != expiry.lastEarly
-                || current.end != expiry.end && current.end > StreamPosition(read.floor).next
+            guard current != expiry else { return false }
+            // Even a message that was read determines the thread of its edits and reactions.
+            return current.lastEarly != expiry.lastEarly
+                || current.end > StreamPosition(read.floor).next
+                || !read.threads.isEmpty || !counted.counts.threads.isEmpty
         }
 
         /// Applies new receipts by recounting their threads from the new read positions. Returns
