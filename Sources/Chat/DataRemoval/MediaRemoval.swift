@@ -15,6 +15,16 @@ package enum HeldFilePolicy: Sendable {
     case keep
 }
 
+/// The files of an erased room that were not deleted.
+package struct RemainingFiles: Sendable {
+    /// The files that are used elsewhere.
+    package var kept: Set<MediaID> = []
+    /// The files that a legal hold preserves, or that an encrypted message may use.
+    package var quarantined: Set<MediaID> = []
+
+    package init() {}
+}
+
 /// A service that removes uploaded files, either for one user or after erasure or expiry.
 package struct MediaRemoval: Sendable {
     private let commands: CommandClient
@@ -74,30 +84,35 @@ package struct MediaRemoval: Sendable {
         return count
     }
 
-    /// Removes the files of a room that is being erased, unless their uploader also uses them
-    /// elsewhere or a legal hold preserves them.
+    /// Removes the files of a room that is being erased, unless they are used elsewhere or a legal
+    /// hold preserves them. Files that an encrypted message may use are only quarantined.
     ///
     /// - Parameter files: The media IDs by uploader.
-    /// - Returns: The files that remain.
     package func removeUnsharedMedia(
         _ files: [UserID: Set<ByteString>],
         of roomID: RoomID
-    ) async throws -> Set<MediaID> {
-        let unshared = try await commands.reading.media(files, unusedOutside: roomID)
-        for (user, ids) in files where !ids.isDisjoint(with: unshared) {
-            let own = ids.intersection(unshared)
-            try await removeMedia(of: user, ifHeld: .removeLater) {
-                own.contains(ByteString($0.id.text))
-            }
-        }
-        var kept: Set<MediaID> = []
+    ) async throws -> RemainingFiles {
+        let unused = try await commands.reading.media(files, unusedOutside: roomID)
+        var remaining = RemainingFiles()
         for (user, ids) in files {
-            let remaining = try await commands.reading.latest([user]).media(of: user, limit: .max)
-            for file in remaining where ids.contains(ByteString(file.id.text)) {
-                kept.insert(file.id)
+            let unshared = ids.intersection(unused.ids)
+            if unused.isCertain, !unshared.isEmpty {
+                try await removeMedia(of: user, ifHeld: .removeLater) {
+                    unshared.contains(ByteString($0.id.text))
+                }
+            }
+            for file in try await commands.reading.latest([user]).media(of: user, limit: .max) {
+                if unshared.contains(ByteString(file.id.text)) {
+                    remaining.quarantined.insert(file.id)
+                    guard !file.row.isQuarantined else { continue }
+                    let command = QuarantineMedia(mediaID: file.id.text, isQuarantined: true)
+                    _ = try await commands.perform(.quarantineMedia(command), in: file.id.partition)
+                } else if ids.contains(ByteString(file.id.text)) {
+                    remaining.kept.insert(file.id)
+                }
             }
         }
-        return kept
+        return remaining
     }
 
     /// Returns the media IDs of room avatars, which are exempt from the retention limit.

@@ -133,15 +133,17 @@ package struct AdminCommands: Sendable {
         _ progress: (JSONValue) -> Void
     ) throws(AdminFailure) -> ShredRoomResponse {
         let room = try request.room()
-        let (erasure, keptFiles, nextStep) = try trackingErasureAndFiles(progress) { [gateway] in
+        let tracked = try trackingErasure(progress) { [gateway] in
             try await RoomAdministration(gateway).shred(room)
         }
         var response = ShredRoomResponse(
             roomID: room.raw,
-            erasure: erasure?.state ?? Self.deferredErasure,
-            pendingNodes: erasure?.pendingNodes
+            erasure: tracked?.erasure.state ?? Self.deferredErasure,
+            pendingNodes: tracked?.erasure.pendingNodes
         )
-        (response.keptFiles, response.nextStep) = (keptFiles, nextStep)
+        if let files = tracked?.result {
+            (response.keptFiles, response.quarantinedFiles, response.nextStep) = files.fields
+        }
         return response
     }
 

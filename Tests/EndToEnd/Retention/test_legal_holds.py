@@ -145,23 +145,39 @@ def test_erasure_that_races_with_a_hold_has_no_effect_after_the_hold_is_placed(c
 
 
 @pytest.mark.timeout(300)
-def test_erasing_a_room_keeps_and_reports_the_files_that_their_uploader_uses_elsewhere(context):
+def test_erasing_a_room_deletes_no_file_that_another_room_may_use(context):
     first, second, third = Cluster(context, 3, SETTINGS).nodes.values()
     anna, bert = Client.register(first.port, "anna"), Client.register(second.port, "bert")
+
+    def erase(room):
+        return json.loads(third.cli("keys", "shred-room", room, "--yes", "--json", timeout=90).stdout)
+
+    def stored():
+        return {file["uri"]: file["quarantined"] for file in cli_json(first, "media", "list", "anna")["files"]}
+
     erased, other = anna.create_room(), anna.create_room()
     shared, redacted, forwarded = (post_file(anna, erased, text)[0] for text in (b"shared", b"redacted", b"forwarded"))
     anna.send(other, "shared-again", shared)
     redact(anna, other, anna.send(other, "redacted-again", redacted))
     bert.send(bert.create_room(), "1", forwarded)
-    result = json.loads(third.cli("keys", "shred-room", erased, "--yes", "--json", timeout=90).stdout)
-    (kept,) = result["kept_files"]
+    result = erase(erased)
     assert "warbler media purge" in result["next_step"]
     wait_for_audit_entry(first, action="media.keep", subject=erased)
-    assert kept in first.cli("audit", "list", "--action", "media.keep", "--json").stdout
-    assert [file["uri"] for file in cli_json(first, "media", "list", "anna")["files"]] == [shared]
-    assert media.download(bert, shared.removeprefix("mxc://")) == b"shared"
-    first.cli("media", "purge", kept, "--yes")
-    assert cli_json(first, "media", "list", "anna")["files"] == []
+    assert stored() == {shared: False, forwarded: False}
+    assert media.download(bert, forwarded.removeprefix("mxc://")) == b"forwarded"
+    for kept in result["kept_files"]:
+        assert kept in first.cli("audit", "list", "--action", "media.keep", "--json").stdout
+        first.cli("media", "purge", kept, "--yes")
+    assert stored() == {}
+
+    # The server cannot see whether an encrypted message forwards the file.
+    hidden = post_file(anna, other, b"hidden")[0]
+    bert.put(bert.room_path(bert.create_room(), "send/m.room.encrypted/2"), {"algorithm": "m.megolm.v1.aes-sha2", "ciphertext": "x"})
+    (quarantined,) = erase(other)["quarantined_files"]
+    assert stored() == {hidden: True}
+    wait_for_audit_entry(first, action="media.keep", subject=other, quarantined=quarantined)
+    second.cli("media", "release", quarantined)
+    assert media.download(bert, hidden.removeprefix("mxc://")) == b"hidden"
 
 
 @pytest.mark.timeout(400)

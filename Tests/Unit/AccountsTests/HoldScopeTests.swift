@@ -127,7 +127,7 @@ struct HoldScopeTests {
         }
     }
 
-    @Test("Erasing a room keeps and reports only the files that their uploader uses elsewhere")
+    @Test("Erasing a room keeps and reports the files that are used elsewhere")
     func sharedFiles() async throws {
         try await TestServer.run { server in
             let (alice, bob) = (try await server.user("alice"), try await server.user("bob"))
@@ -141,10 +141,11 @@ struct HoldScopeTests {
             _ = try await bob.say(uris[2], in: bob.createRoom("{}"))
             try await alice.put("/profile/\(alice.id)/avatar_url", #"{"avatar_url":"\#(uris[3])"}"#)
             let kept = try await RoomAdministration(server.gateway).shred(RoomID(trusted: first))
-            #expect(kept == [uris[1], uris[3]].map { "\($0.suffix(24).prefix(12))..." }.sorted())
-            #expect(try await statuses(uris, for: bob) == [404, 200, 404, 200])
+            #expect(kept.kept == Set(uris[1...].compactMap { MediaID(String($0.suffix(24))) }))
+            #expect(kept.quarantined.isEmpty)
+            #expect(try await statuses(uris, for: bob) == [404, 200, 200, 200])
             try await RoomAdministration(server.gateway).shred(RoomID(trusted: second))
-            #expect(try await statuses(uris, for: bob) == [404, 404, 404, 200])
+            #expect(try await statuses(uris, for: bob) == [404, 404, 200, 200])
         }
     }
 

@@ -11,22 +11,21 @@ package struct MediaListItem: Sendable {
 }
 
 extension ReadService {
-    /// Returns the files that their uploader neither uses as an avatar nor has posted in another
-    /// room. Other users' events do not count, because anyone who knows a URI can post it. In the
-    /// worst case, this reads the events of all rooms once.
+    /// Returns the files that are not their uploader's avatar, and to which no readable event of
+    /// another room refers. In the worst case, this reads the events of all rooms once.
     ///
     /// - Parameter files: Media IDs by user. IDs that the user did not upload are ignored.
+    /// - Returns: `isCertain` is false if another room has an end-to-end encrypted event, which
+    ///   could refer to any of the files.
     package func media(
         _ files: [UserID: Set<ByteString>],
         unusedOutside excluded: RoomID
-    ) async throws -> Set<ByteString> {
-        guard !files.isEmpty else { return [] }
+    ) async throws -> (ids: Set<ByteString>, isCertain: Bool) {
+        var (unused, isCertain) = (Set<ByteString>(), true)
+        guard !files.isEmpty else { return (unused, isCertain) }
         let view = try await latest(in: Set(map.all), .linearizable)
-        var unused: Set<ByteString> = []
-        var uploads: [UserID: Set<ByteString>] = [:]
         for (user, ids) in files {
             let own = try ids.filter { try view.home(of: user).media($0.raw)?.userID == user }
-            uploads[user] = own
             unused.formUnion(own.subtracting(try view.avatarMediaIDs(of: user)))
         }
         for reader in map.all.map({ view.reader($0) }) {
@@ -35,8 +34,9 @@ extension ReadService {
                 while !unused.isEmpty, let start = next.take() {
                     var count = 0
                     try view.heldEvents(in: roomID, from: start, to: .end) { event, redactedBy in
-                        if redactedBy == nil, let own = uploads[event.sender] {
-                            unused.subtract(view.mediaIDs(in: event.members).filter(own.contains))
+                        if redactedBy == nil, !event.isErased {
+                            unused.subtract(view.mediaIDs(in: event.members))
+                            if event.type == "m.room.encrypted" { isCertain = false }
                         }
                         count += 1
                         if count == 1_000 { next = StreamPosition(event.position) }
@@ -47,7 +47,7 @@ extension ReadService {
                 }
             }
         }
-        return unused
+        return (unused, isCertain)
     }
 }
 

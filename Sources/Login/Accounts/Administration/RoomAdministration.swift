@@ -1,6 +1,6 @@
 import AuditLog
 import Commands
-import DataRemoval
+package import DataRemoval
 package import GatewayCore
 import Homeserver
 package import MatrixModel
@@ -16,18 +16,16 @@ package struct RoomAdministration: Sendable {
 
     /// Erases a room for all users by destroying its room key. Also removes the files that its
     /// members uploaded only for it, its memberships, its aliases and its room directory entry.
-    ///
-    /// - Returns: The abbreviated IDs of the room's files that remain.
     @discardableResult
-    package func shred(_ roomID: RoomID) async throws -> [String] {
+    package func shred(_ roomID: RoomID) async throws -> RemainingFiles {
         _ = try await room(roomID)
-        var kept: [String] = []
+        var kept = RemainingFiles()
         try await Erasures(gateway).erasing(ByteString(roomID)) { kept = try await erase(roomID) }
         return kept
     }
 
     /// Runs the steps of `shred`, all of which can be repeated.
-    func erase(_ roomID: RoomID) async throws -> [String] {
+    func erase(_ roomID: RoomID) async throws -> RemainingFiles {
         let keyID = try await room(roomID).keyID
         func check(_ holds: LegalHoldView) throws {
             // An erasure that destroyed the key before the hold was placed must still finish.
@@ -45,7 +43,7 @@ package struct RoomAdministration: Sendable {
         }
         let removal = MediaRemoval(gateway.commands)
         let recorded = try await removal.removeUnsharedMedia(files(), of: roomID)
-        try await recordKeptFiles(recorded, of: roomID)
+        try await record(recorded, except: RemainingFiles(), of: roomID)
         // That step can take minutes, during which members can post more files.
         let latest = try await files()
         try await LegalHolds(gateway.commands).destroyKeys([keyID]) { holds in
@@ -54,21 +52,28 @@ package struct RoomAdministration: Sendable {
         }
         // The other rooms that used a file may also have been erased at the same time.
         let kept = try await removal.removeUnsharedMedia(latest, of: roomID)
-        try await recordKeptFiles(kept.subtracting(recorded), of: roomID)
+        try await record(kept, except: recorded, of: roomID)
         // Without its key, the room accepts no new members. The erasure has its audit entry.
         try await AuditScope.recording(nil) { try await close(roomID) }
-        return kept.map(\.abbreviation).sorted()
+        return kept
     }
 
     /// Lists files in the audit log, because an interrupted erasure returns no result.
-    private func recordKeptFiles(_ files: Set<MediaID>, of roomID: RoomID) async throws {
-        // An audit detail holds 512 bytes.
-        let (ids, countMax) = (files.map(\.abbreviation).sorted(), 30)
-        for start in stride(from: 0, to: ids.count, by: countMax) {
-            var event = AuditEvent("media.keep", subject: roomID)
-            let list = ids[start...].prefix(countMax).joined(separator: " ")
-            event.personal = [AuditDetail("files", list)]
-            try await gateway.commands.record([event])
+    private func record(
+        _ files: RemainingFiles,
+        except recorded: RemainingFiles,
+        of roomID: RoomID
+    ) async throws {
+        for (name, list) in [("files", \RemainingFiles.kept), ("quarantined", \.quarantined)] {
+            let new = files[keyPath: list].subtracting(recorded[keyPath: list])
+            // An audit detail holds 512 bytes.
+            let (ids, countMax) = (new.map(\.abbreviation).sorted(), 30)
+            for start in stride(from: 0, to: ids.count, by: countMax) {
+                var event = AuditEvent("media.keep", subject: roomID)
+                let text = ids[start...].prefix(countMax).joined(separator: " ")
+                event.personal = [AuditDetail(name, text)]
+                try await gateway.commands.record([event])
+            }
         }
     }
 

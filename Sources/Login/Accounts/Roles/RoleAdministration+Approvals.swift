@@ -1,6 +1,6 @@
+package import DataRemoval
 import AuditLog
 import Commands
-import DataRemoval
 import GatewayCore
 package import Homeserver
 package import MatrixModel
@@ -232,10 +232,8 @@ extension RoleAdministration {
     }
 
     /// Performs an approved erasure. The audit entry names the requester as the actor.
-    ///
-    /// - Returns: The abbreviated IDs of an erased room's files that remain.
     @discardableResult
-    package func execute(_ pending: PendingApproval) async throws -> [String] {
+    package func execute(_ pending: PendingApproval) async throws -> RemainingFiles {
         let (row, isRoom) = (pending.row, pending.row.action == .eraseRooms)
         let approver = row.approver.map { ByteString($0) } ?? AuditScope.event?.actor
         // A role would keep a user's name in the audit log after their own erasure.
@@ -248,7 +246,7 @@ extension RoleAdministration {
             subject: row.subject,
             details: [AuditDetail("approval", pending.id)]
         )
-        var kept: [String] = []
+        var kept = RemainingFiles()
         try await Erasures(gateway).completing(pending.id, row.subject) {
             kept = try await AuditScope.recording(event) {
                 if isRoom {
@@ -257,7 +255,7 @@ extension RoleAdministration {
                 }
                 let users = AccountAdministration(accounts)
                 try await users.deactivate(users.find(row.subject.raw), erase: true)
-                return []
+                return RemainingFiles()
             }
         }
         return kept

@@ -149,17 +149,17 @@ extension AdminCommands {
             response.nextStep = Self.repeatInstruction(approved.row)
             return response
         }
-        let (tracked, keptFiles, nextStep) = try trackingErasureAndFiles(progress) {
+        let tracked = try trackingErasure(progress) {
             try await roles.execute(approved)
         }
-        guard let erasure = tracked else {
+        guard let (erasure, files) = tracked else {
             response.erasure = Self.deferredErasure
             return response
         }
         response.erased = request.target
         response.erasure = erasure.state
         response.pendingNodes = erasure.pendingNodes
-        (response.keptFiles, response.nextStep) = (keptFiles, nextStep)
+        (response.keptFiles, response.quarantinedFiles, response.nextStep) = files.fields
         return response
     }
 

@@ -2,6 +2,7 @@ import AdminProtocol
 import DataRemoval
 import Dispatch
 import GatewayCore
+import Homeserver
 import MatrixModel
 import MultiRaft
 import NodeStorage
@@ -18,32 +19,12 @@ extension AdminCommands {
     /// The value of `erasure` in the result of a command whose erasure waits for a legal hold.
     static var deferredErasure: String { "deferred by a legal hold" }
 
-    /// Like `trackingErasure`, for a `body` that returns the IDs of the files that it has kept.
-    func trackingErasureAndFiles(
-        _ progress: (JSONValue) -> Void,
-        _ body: @escaping @Sendable () async throws -> [String]
-    ) throws(AdminFailure) -> (Erasure?, keptFiles: [String]?, nextStep: String?) {
-        let result = Mutex<[String]>([])
-        let erasure = try trackingErasure(progress) {
-            let kept = try await body()
-            result.withLock { $0 = kept }
-        }
-        let kept = result.withLock { $0 }
-        guard !kept.isEmpty else { return (erasure, nil, nil) }
-        let nextStep = """
-            Files that their uploader also uses elsewhere, or that a legal hold preserves, were \
-            kept (\(kept.count) in total). The audit log lists them under media.keep. To delete \
-            one, run `warbler media purge ID`.
-            """
-        return (erasure, Array(kept.prefix(100)), nextStep)
-    }
-
     /// Runs `body`, which destroys a content key, and reports the progress of the erasure until it
     /// is complete or the wait times out. Returns nil if a legal hold defers the erasure.
-    func trackingErasure(
+    func trackingErasure<Result: Sendable>(
         _ progress: (JSONValue) -> Void,
-        _ body: @escaping @Sendable () async throws -> Void
-    ) throws(AdminFailure) -> Erasure? {
+        _ body: @escaping @Sendable () async throws -> Result
+    ) throws(AdminFailure) -> (erasure: Erasure, result: Result)? {
         let progressed = DispatchSemaphore(value: 0)
         let steps = Mutex<[KeyRingLoop<RocksKeyValueStore>.Step]>([])
         let observer = keyRings.thread.addObserver { step in
@@ -51,11 +32,10 @@ extension AdminCommands {
             progressed.signal()
         }
         defer { keyRings.thread.removeObserver(observer) }
-        let isDeferred = try waiting { () -> Bool in
-            do { try await body() } catch is ErasureDeferred { return true }
-            return false
+        let result = try waiting { () -> Result? in
+            do { return try await body() } catch is ErasureDeferred { return nil }
         }
-        guard !isDeferred else { return nil }
+        guard let result else { return nil }
         // Another node may have committed the destruction. This node must apply it before reading
         // the erasure's state.
         try waiting { [node] in try await node.readBarrier([.keys]) }
@@ -64,7 +44,7 @@ extension AdminCommands {
         while true {
             let erasure = try reading { try keyRings.erasure() }
             guard !erasure.isFinal, progressed.wait(timeout: deadline) == .success else {
-                return erasure
+                return (erasure, result)
             }
             let next = steps.withLock { $0.isEmpty ? nil : $0.removeFirst() }
             if let next, let value = value(of: next) { progress(value) }
@@ -84,5 +64,21 @@ extension AdminCommands {
         case .filesRewritten: "Rewrote the files that contained the old keys"
         case .epochsDropped: "Destroyed the old wrap keys"
         }
+    }
+}
+
+extension RemainingFiles {
+    /// The fields of a command's result that describe the files.
+    var fields: (kept: [String]?, quarantined: [String]?, nextStep: String?) {
+        func list(_ ids: Set<MediaID>) -> [String]? {
+            ids.isEmpty ? nil : Array(ids.map(\.abbreviation).sorted().prefix(100))
+        }
+        let nextStep = """
+            Some files were not deleted. Kept because they are used elsewhere: \(kept.count). \
+            Quarantined because they are held or an encrypted message may use them: \
+            \(quarantined.count). The audit log lists them under media.keep. To delete a file, \
+            run `warbler media purge ID`.
+            """
+        return (list(kept), list(quarantined), kept.isEmpty && quarantined.isEmpty ? nil : nextStep)
     }
 }

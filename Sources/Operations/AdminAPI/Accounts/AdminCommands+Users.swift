@@ -152,7 +152,7 @@ extension AdminCommands {
         let user = try waiting { [accounts] in try accounts.userID(name) }
         let erasure = try trackingErasure(progress) { [accounts] in
             _ = try await accounts.deactivate(name, erase: true)
-        }
+        }?.erasure
         let response = DeactivationResponse(
             userID: user,
             erasure: erasure?.state ?? Self.deferredErasure,

@@ -113,8 +113,9 @@ struct KeysShredRoom: ParsableCommand {
             This operation, also called crypto-shredding, cannot be undone on this server. The \
             server can no longer decrypt the room's messages. All members leave the room, and its \
             invitations, aliases and directory entry are removed. The command also deletes each \
-            file that its uploader posted in the room, unless the uploader also posted it in \
-            another room. The result lists such files, which `warbler media purge` can delete. \
+            file that its uploader posted in the room, unless another room uses the file. If \
+            another room has end-to-end encrypted messages, the files are quarantined instead. \
+            The result lists the remaining files, which `warbler media purge` can delete. \
             Stickers, user avatars and files in end-to-end encrypted messages \
             are not deleted. Backup targets keep the key for 7 days. Existing snapshots, stopped \
             backups and copies that clients have already downloaded are not affected.

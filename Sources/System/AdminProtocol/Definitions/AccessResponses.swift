@@ -118,8 +118,10 @@ package struct ApproveResponse: Codable, Sendable {
     package var erased: String?
     package var erasure: String?
     package var pendingNodes: [Int64]?
-    /// The abbreviated IDs of up to 100 files of an erased room that were not deleted.
+    /// The abbreviated IDs of up to 100 files of an erased room that are used elsewhere.
     package var keptFiles: [String]?
+    /// Likewise, the files that are held, or that an encrypted message may use.
+    package var quarantinedFiles: [String]?
     package var nextStep: String?
     package init(id: String) { self.id = id }
 }

@@ -279,7 +279,7 @@ package struct CompromiseAdvice: Codable, Sendable {
 package struct ShredRoomResponse: Codable, Sendable {
     package let roomID, erasure: String
     package let pendingNodes: [Int64]?
-    package var keptFiles: [String]?
+    package var keptFiles, quarantinedFiles: [String]?
     package var nextStep: String?
     package init(roomID: String, erasure: String, pendingNodes: [Int64]?) {
         (self.roomID, self.erasure, self.pendingNodes) = (roomID, erasure, pendingNodes)

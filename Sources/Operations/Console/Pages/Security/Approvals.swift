@@ -87,9 +87,9 @@ extension ConsoleAction {
             } else {
                 c.t("The data has been erased.")
             }
-        guard result.keptFiles != nil else { return .done(outcome) }
+        guard result.keptFiles ?? result.quarantinedFiles != nil else { return .done(outcome) }
         let kept = c.t(
-            "Some files were kept because they are used elsewhere or held. The audit log lists them under media.keep."
+            "Some files were not deleted because they may be used elsewhere or are held. The audit log lists them under media.keep."
         )
         return .done("\(outcome) \(kept)")
     }
