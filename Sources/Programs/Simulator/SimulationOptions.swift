@@ -1,3 +1,4 @@
+import Homeserver
 import Credentials
 import Partitions
 import Primitives
@@ -150,7 +151,7 @@ package struct SimulationOptions: Sendable {
     /// - Parameter layout: The layout, or nil to draw it from the seed.
     package mutating func useRegions(_ layout: RegionLayout? = nil) {
         var random = RandomStreams(seed, .regions)
-        let drawn = random.one(of: RegionLayout.allCases)
+        let drawn = random.one(of: RegionLayout.allCases.filter { $0.goal != .mixed })
         let scenario = RegionScenario(layout ?? drawn, &random)
         regions = scenario
         members.isOn = false

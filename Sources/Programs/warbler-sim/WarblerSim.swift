@@ -45,7 +45,8 @@ struct WarblerSim: ParsableCommand {
 
     @Option(
         help: """
-            With --regions, the number of nodes in each region: 3+3, 3+1, 1+1+1 or 2+2+1. By \
+            With --regions, the number of nodes in each region: 3+3, 3+1, 1+1+1 or 2+2+1, or \
+            3+1+1 or 3+3+1 for the mixed goal. By \
             default, the seed determines it.
             """
     )
@@ -119,7 +120,7 @@ struct WarblerSim: ParsableCommand {
         }
         if let layout, !regions || RegionLayout(rawValue: layout) == nil {
             throw ValidationError(
-                "--layout requires --regions, and must be 3+3, 3+1, 1+1+1 or 2+2+1"
+                "--layout requires --regions, and must be 3+3, 3+1, 1+1+1, 2+2+1, 3+1+1 or 3+3+1"
             )
         }
         guard !regions || (nodes == nil && members == nil) else {

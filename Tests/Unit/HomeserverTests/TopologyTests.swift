@@ -46,6 +46,27 @@ struct TopologyTests {
         #expect(topology.roomPartitions(in: "us") == map.shared)
     }
 
+    @Test("Under the mixed goal, only the blocks of regions with three nodes use the zone goal")
+    func mixedGoal() {
+        let topology = self.topology(["eu", "eu", "eu", "us", "us", "us", "asia"], .mixed)
+        let partitions = [PartitionID.control] + [1, 5, 6, 7].map { PartitionID($0) }
+        #expect(partitions.map(topology.goal) == [.region, .region, .zone, .zone, .region])
+        #expect(partitions.map(topology.followsControl) == [true, true, false, false, true])
+        #expect(topology.needsVote(of: NodeID(4)) && topology.needsVote(of: NodeID(7)))
+        let policy = PlacementPolicy(homeRegion: "eu", goal: .mixed)
+        #expect(topology.problem(with: policy) == nil)
+        #expect(topology.without(NodeID(7)).problem(with: policy) != nil)
+        #expect(SetPlacementPolicy(policy).requiredLevel == .integrations)
+        #expect(PlacementSet(PlacementRow(policy: policy)).requiredLevel == .integrations)
+    }
+
+    @Test("The largest surviving region replaces a lost home region")
+    func homeAfterLoss() {
+        let topology = self.topology(["eu", "eu", "eu", "asia", "us", "us", "af", "af"], .mixed)
+        #expect(topology.homeRegion(afterLossOf: "eu") == "us")
+        #expect(topology.homeRegion(afterLossOf: "us") == "eu")
+    }
+
     @Test("Under the zone goal, a region needs three nodes for its own rooms")
     func zoneEligibility() {
         let full = topology(["eu", "eu", "eu", "us", "us", "us"], .zone, draining: [4])

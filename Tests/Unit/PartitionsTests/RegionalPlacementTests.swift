@@ -134,6 +134,14 @@ struct RegionalPlacementTests {
         #expect(between.next(towards: target) == .transferLeadership(to: ReplicaID(4)))
     }
 
+    @Test("Under the mixed goal, a block votes in its region and the control partition in three")
+    func mixedGoal() {
+        let topology = Topology(threeRegions, .mixed)
+        #expect(chosen(topology, voters: [1, 2, 3]) == [1, 2, 4, 5, 7])
+        #expect(chosen(topology, voters: [1, 4, 7], of: PartitionID(9)) == [1, 2, 3])
+        #expect(chosen(topology, voters: [1, 4, 7], of: american) == [4, 5, 6])
+    }
+
     @Test("Repeated choices come to rest, whichever voter leads", arguments: SurvivalGoal.allCases)
     func convergence(goal: SurvivalGoal) {
         var generator = SeededGenerator(seed: 1)

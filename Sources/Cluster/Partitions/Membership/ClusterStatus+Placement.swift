@@ -11,8 +11,13 @@ extension ClusterStatus {
         guard awaited == 0 else {
             return ["This node is still receiving partitions. Ask another node, or wait."]
         }
+        return placementProblems(topology, .region) + placementProblems(topology, .zone)
+    }
+
+    /// Returns the problems of the partitions that have this goal.
+    private func placementProblems(_ topology: Topology, _ goal: PartitionGoal) -> [String] {
         var problems: [String] = []
-        let goal = policy.goal
+        let groups = self.groups.filter { topology.goal(of: $0.partition) == goal }
         let regions = Dictionary(grouping: groups) { topology.region(of: $0.partition) ?? "" }
         for (region, groups) in regions.sorted(by: { $0.key < $1.key }) {
             let zones = Set(topology.members(in: region).map { $0.failureDomain(.zone) }).count
@@ -51,10 +56,9 @@ extension ClusterStatus {
     ///
     /// A node without a region may not have published its labels yet, so it waits for any vote.
     package func isAwaitingVote(_ topology: Topology) -> Bool {
-        guard let goal = topology.effectivePolicy?.goal else { return false }
-        return groups.contains { group in
+        groups.contains { group in
             guard let region = topology.region(of: group.partition), !group.voters.contains(own),
-                group.failuresLeft(isUp) >= 0
+                let goal = topology.goal(of: group.partition), group.failuresLeft(isUp) >= 0
             else { return false }
             return group.voters.enumerated().contains { position, voter in
                 guard !isUp(voter), topology.member(voter)?.isDraining ?? true else { return false }
@@ -78,8 +82,11 @@ extension ClusterStatus {
 
 extension ClusterStatus.Group {
     /// Returns whether the voters are located as `goal` requires, whether or not they are up.
-    fileprivate func isPlaced(in region: String, _ goal: SurvivalGoal, _ topology: Topology) -> Bool
-    {
+    fileprivate func isPlaced(
+        in region: String,
+        _ goal: PartitionGoal,
+        _ topology: Topology
+    ) -> Bool {
         let local = voters.count { topology.region(of: $0) == region }
         let isNear = goal == .zone ? local == voters.count : local > 0
         return outgoing.isEmpty && isNear
@@ -88,7 +95,7 @@ extension ClusterStatus.Group {
 
     /// Returns whether a quorum is up, and remains up if any one zone or region fails.
     fileprivate func survivesLoss(
-        of goal: SurvivalGoal,
+        of goal: PartitionGoal,
         _ topology: Topology,
         _ isUp: (NodeID) -> Bool
     ) -> Bool {

@@ -18,7 +18,7 @@ extension Placement {
         among candidates: [PlacedNode],
         expected: [PlacedNode]
     ) -> [PlacedNode]? {
-        guard let goal = topology.effectivePolicy?.goal, candidates.count >= 3 else { return nil }
+        guard let goal = topology.goal(of: partition), candidates.count >= 3 else { return nil }
         guard let three = spread(3, over: candidates, goal) else {
             return bestEffortVoters(among: candidates, goal)
         }
@@ -33,7 +33,7 @@ extension Placement {
     /// Returns whether `incoming` can take the vote of `outgoing` before other new voters are
     /// ready. Under the region goal, that must not give one region a majority.
     func canReplaceEarly(_ outgoing: NodeID, with incoming: NodeID) -> Bool {
-        topology.effectivePolicy?.goal != .region
+        topology.goal(of: partition) != .region
             || topology.region(of: outgoing) == topology.region(of: incoming)
     }
 
@@ -42,7 +42,7 @@ extension Placement {
     private func spread(
         _ count: Int,
         over candidates: [PlacedNode],
-        _ goal: SurvivalGoal
+        _ goal: PartitionGoal
     ) -> [PlacedNode]? {
         let eligible = candidates.filter { isEligible($0, goal) }
         // The partition's own region comes first, so that it can lead. It keeps one vote even
@@ -60,7 +60,7 @@ extension Placement {
     /// on a single disk.
     private func bestEffortVoters(
         among candidates: [PlacedNode],
-        _ goal: SurvivalGoal
+        _ goal: PartitionGoal
     ) -> [PlacedNode] {
         let eligible = candidates.filter { isEligible($0, goal) }
         var voters: [PlacedNode] = []
@@ -78,7 +78,7 @@ extension Placement {
         to voters: inout [PlacedNode],
         countMax: Int,
         domainMax: Int,
-        _ goal: SurvivalGoal
+        _ goal: PartitionGoal
     ) {
         func domain(_ node: PlacedNode) -> String? { topology.member(node.id)?.failureDomain(goal) }
         for node in candidates where voters.count < countMax && !voters.contains(node) {
@@ -87,7 +87,7 @@ extension Placement {
         }
     }
 
-    private func isEligible(_ node: PlacedNode, _ goal: SurvivalGoal) -> Bool {
+    private func isEligible(_ node: PlacedNode, _ goal: PartitionGoal) -> Bool {
         goal == .zone ? isLocal(node) : topology.region(of: node.id) != nil
     }
 

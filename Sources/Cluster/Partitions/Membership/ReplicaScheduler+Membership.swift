@@ -212,8 +212,7 @@ extension ReplicaScheduler {
                 guard replica.isReady, !isSingleNode else { return nil }
                 if let settled {
                     let joiningReplicas = view.joining[id] ?? [:]
-                    let home = view.topology.effectivePolicy?.homeRegion
-                    let aim = id != .control && view.topology.region(of: id) == home ? pattern : nil
+                    let aim = id != .control && view.topology.followsControl(id) ? pattern : nil
                     let unknown = replica.raft.configuration.members.map(\.node).filter { node in
                         !view.removed.contains(node) && !clusterMembers.contains { $0.id == node }
                     }

@@ -68,7 +68,7 @@ extension PlacementRequest {
         guard homeRegion != nil || survive != nil else { return nil }
         guard let homeRegion else { throw .missingArgument("home_region") }
         guard let goal = SurvivalGoal.allCases.first(where: { "\($0)" == survive }) else {
-            throw .badArgument("The survival goal must be `zone` or `region`.")
+            throw .badArgument("The survival goal must be `zone`, `region` or `mixed`.")
         }
         return PlacementPolicy(homeRegion: homeRegion, goal: goal)
     }

@@ -27,13 +27,12 @@ extension ClusterView {
 
     /// Returns the regions whose own rooms have no quorum, in sorted order.
     ///
-    /// The result is empty if a partition of the home region has no quorum either, because that
-    /// affects all users.
+    /// The result is empty if a partition with the control partition's voters has no quorum either,
+    /// because that affects all users.
     func regionsWithoutQuorum(_ status: ClusterStatus) -> [String] {
         let topology = node.topology
-        guard let home = topology.effectivePolicy?.homeRegion else { return [] }
-        let regions = Set(status.withoutQuorum.map { topology.region(of: $0) ?? home })
-        return regions.contains(home) ? [] : regions.sorted()
+        guard !status.withoutQuorum.contains(where: topology.followsControl) else { return [] }
+        return Set(status.withoutQuorum.compactMap { topology.region(of: $0) }).sorted()
     }
 
     /// Returns the `quorum` field of `cluster.status`.

@@ -70,10 +70,9 @@ package final class SeedMembership: Sendable {
 
     private func reconcile(_ seeds: SeedList, _ seconds: UInt64) throws {
         let topology = view.node.topology
-        let home = topology.effectivePolicy?.homeRegion
         // An outage of another region must not keep this node from becoming ready.
         guard let status = view.node.cluster(), status.awaited == 0,
-            !status.withoutQuorum.contains(where: { topology.region(of: $0) == home })
+            !status.withoutQuorum.contains(where: topology.followsControl)
         else { return }
         let rows = try view.node.view().reader(.control).nodes().filter { !$0.row.state.isRemoved }
         // A retired node that runs again before its removal takes back its name and address.
@@ -99,7 +98,7 @@ package final class SeedMembership: Sendable {
         let staying = rows.filter { $0.row.state == .member && !isLongDown($0.id) }
         let voters = staying.count { votes($0.id) == status.groups.count }
         let hasVotesInPlace =
-            home == nil
+            topology.effectivePolicy == nil
             ? votes(status.own) == status.groups.count
                 || voters >= Placement.voterCount(of: staying.count)
             : !status.isAwaitingVote(topology)

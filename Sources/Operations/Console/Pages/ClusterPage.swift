@@ -138,7 +138,7 @@ private struct ClusterPage {
             return c.stat(label, "–", note)
         }
         let note =
-            goal == "zone"
+            goal != "region"
             ? c.t("Survive the loss of one zone", context: "cluster")
             : c.t("Survive the loss of one region", context: "cluster")
         return placement.goalMet == true

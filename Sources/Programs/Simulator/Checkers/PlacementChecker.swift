@@ -12,12 +12,21 @@ package struct PlacementChecker: Sendable {
         var region: Int
         var voters: [Int]
         var leader: Int
+        /// Under the mixed goal, whether all voters must be in `region`.
+        var isConfined: Bool
 
-        package init(_ name: String, region: Int = 0, voters: [Int], leader: Int) {
+        package init(
+            _ name: String,
+            region: Int = 0,
+            voters: [Int],
+            leader: Int,
+            isConfined: Bool = false
+        ) {
             self.name = name
             self.region = region
             self.voters = voters.sorted()
             self.leader = leader
+            self.isConfined = isConfined
         }
     }
 
@@ -48,8 +57,11 @@ package struct PlacementChecker: Sendable {
             guard regions[group.leader] == group.region else {
                 return "\(group.name) is led outside its region"
             }
+            // A region's partitions cannot always be balanced if their voters differ.
+            let peers = groups.filter { $0.region == group.region }
+            guard peers.allSatisfy({ $0.isConfined == group.isConfined }) else { continue }
             let loads = group.voters.filter { regions[$0] == group.region }.map { voter in
-                groups.count { $0.region == group.region && $0.leader == voter }
+                peers.count { $0.leader == voter }
             }
             guard (loads.max() ?? 0) - (loads.min() ?? 0) <= 1 else {
                 return "the voters of \(group.name) lead \(loads) partitions"
@@ -61,7 +73,10 @@ package struct PlacementChecker: Sendable {
     private func hasExpectedVoters(_ group: Group) -> Bool {
         switch layout?.goal {
         case nil: true
-        case .zone?: group.voters == regions.indices.filter { regions[$0] == group.region }
+        case .mixed? where !group.isConfined:
+            survivesAnyRegion(group.voters)
+                && (lostRegion != nil || group.voters.count == (layout?.sizes[1] == 1 ? 3 : 5))
+        case .zone?, .mixed?: group.voters == regions.indices.filter { regions[$0] == group.region }
         case .region? where lostRegion != nil: survivesAnyRegion(group.voters)
         case .region?: group.voters == Array(regions.indices)
         }

@@ -26,7 +26,8 @@ extension Simulation {
                     "\(history.partition)",
                     region: options.regions?.region(of: history.partition, in: map) ?? 0,
                     voters: members.voters.map(\.machine),
-                    leader: leader.machine
+                    leader: leader.machine,
+                    isConfined: options.regions?.isConfined(history.partition, in: map) == true
                 )
             )
         }
@@ -56,9 +57,10 @@ extension Simulation {
     /// down. Together with the check that a majority stores each committed entry, this shows that
     /// no entry depends on one region.
     func checkRegionGoal() throws(Violation) {
-        guard options.regions?.layout.goal == .region else { return }
+        guard let scenario = options.regions, scenario.layout.goal != .zone else { return }
         let exposed = histories.first { history in
-            [history.members.voters, history.members.outgoingVoters].contains {
+            guard !scenario.isConfined(history.partition, in: map) else { return false }
+            return [history.members.voters, history.members.outgoingVoters].contains {
                 !$0.isEmpty && !placement.survivesAnyRegion($0.map(\.machine))
             }
         }

@@ -3,12 +3,14 @@ import Primitives
 import Projections
 
 /// The number of nodes in each region of a simulated cluster. Two regions use the `zone` goal, and
-/// three regions use the `region` goal.
+/// three regions use the `region` goal, or the `mixed` goal if one of them has three nodes.
 package enum RegionLayout: String, CaseIterable, Sendable {
     case threeAndThree = "3+3"
     case threeAndOne = "3+1"
     case oneInEach = "1+1+1"
     case twoTwoAndOne = "2+2+1"
+    case threeOneAndOne = "3+1+1"
+    case threeThreeAndOne = "3+3+1"
 
     var sizes: [Int] {
         switch self {
@@ -16,10 +18,12 @@ package enum RegionLayout: String, CaseIterable, Sendable {
         case .threeAndOne: [3, 1]
         case .oneInEach: [1, 1, 1]
         case .twoTwoAndOne: [2, 2, 1]
+        case .threeOneAndOne: [3, 1, 1]
+        case .threeThreeAndOne: [3, 3, 1]
         }
     }
 
-    var goal: SurvivalGoal { sizes.count == 2 ? .zone : .region }
+    var goal: SurvivalGoal { sizes.count == 2 ? .zone : sizes.contains(3) ? .mixed : .region }
 }
 
 /// The locations of the nodes in a run with regions, and the placement policy of that run.
@@ -77,8 +81,17 @@ struct RegionScenario: Sendable {
 
     /// Returns the region that must lead a partition.
     func region(of partition: PartitionID, in map: PartitionMap) -> Int {
+        owner(of: partition, in: map) ?? home
+    }
+
+    /// Returns whether all voters of a partition must be in one region.
+    func isConfined(_ partition: PartitionID, in map: PartitionMap) -> Bool {
+        layout.goal == .zone || (layout.goal == .mixed && owner(of: partition, in: map) != nil)
+    }
+
+    private func owner(of partition: PartitionID, in map: PartitionMap) -> Int? {
         let owner = layout.sizes.indices.first { map.reservedBlock($0).contains(partition) }
-        guard let owner, layout.goal == .region || nodes(in: owner).count >= 3 else { return home }
+        guard let owner, layout.goal == .region || nodes(in: owner).count >= 3 else { return nil }
         return owner
     }
 }

@@ -137,12 +137,16 @@ struct ClusterPlacement: ParsableCommand {
             With the goal `region`, the voters are in at least three regions. The loss of any one \
             region loses no acknowledged write, but every write waits for a second region.
 
-            Every node stores all data under either goal. See `warbler guide MultiRegion`.
+            With the goal `mixed`, each region's own partitions use `zone`, and all other \
+            partitions use `region`. It needs nodes in three regions. Any one region can then be \
+            recovered while the others keep serving.
+
+            Every node stores all data under every goal. See `warbler guide MultiRegion`.
             """
     )
 
     /// The values of `--survive`.
-    enum Goal: String, CaseIterable, ExpressibleByArgument { case zone, region }
+    enum Goal: String, CaseIterable, ExpressibleByArgument { case zone, region, mixed }
 
     @Option(
         help: ArgumentHelp(

@@ -343,7 +343,7 @@ package struct ServerKeyRotationRequest: Codable, Sendable {
 /// The arguments of `cluster.placement.set`. Without arguments, the command clears the policy.
 package struct PlacementRequest: Codable, Sendable {
     package let homeRegion: String?
-    /// The survival goal: `zone` or `region`.
+    /// The survival goal: `zone`, `region` or `mixed`.
     package let survive: String?
     package init(homeRegion: String? = nil, survive: String? = nil) {
         (self.homeRegion, self.survive) = (homeRegion, survive)

@@ -6,6 +6,19 @@ package enum SurvivalGoal: UInt8, Sendable, CaseIterable {
     case zone = 1
     /// The voters of a partition are in at least three regions.
     case region = 2
+    /// The reserved partitions of each region use `zone`, and all other partitions use `region`.
+    case mixed = 3
+
+    /// The goal of the control, key, audit and shared partitions.
+    var forSharedPartitions: PartitionGoal { self == .zone ? .zone : .region }
+    /// The goal of the reserved partitions that belong to a region.
+    var forRegionalPartitions: PartitionGoal { self == .region ? .region : .zone }
+    var requiredLevel: FeatureLevel { self == .mixed ? .integrations : .first }
+}
+
+/// The largest failure that the voters of one partition must survive.
+package enum PartitionGoal: Sendable {
+    case zone, region
 }
 
 /// The administrator's choice of where partitions have their voters and leaders.

@@ -44,6 +44,7 @@ package struct PlacementRow: Row {
 package struct PlacementSet: FactPayload {
     package static var kind: UInt8 { 95 }
     package static var introduced: FeatureLevel { .first }
+    package var requiredLevel: FeatureLevel { row.policy?.goal.requiredLevel ?? .first }
     package var restoreRule: RestoreRule { .undo }
     package var row: PlacementRow
 

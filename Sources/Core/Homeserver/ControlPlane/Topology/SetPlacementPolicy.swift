@@ -13,6 +13,7 @@ package struct SetPlacementPolicy: CommandPayload {
 
     package static var kind: UInt8 { 75 }
     package static var introduced: FeatureLevel { .first }
+    package var requiredLevel: FeatureLevel { policy?.goal.requiredLevel ?? .first }
 
     package func encode(into writer: inout ByteWriter) {
         PlacementPolicy.encode(policy, into: &writer)

@@ -22,7 +22,7 @@ package struct Topology: Hashable, Sendable {
 
         /// Returns a name that the nodes share which fail together under `goal`. A node without a
         /// zone counts as a zone of its own.
-        package func failureDomain(_ goal: SurvivalGoal) -> String {
+        package func failureDomain(_ goal: PartitionGoal) -> String {
             switch goal {
             case .region: region
             case .zone: zone.isEmpty ? "node \(id)" : "\(region) \(zone)"
@@ -71,7 +71,7 @@ package struct Topology: Hashable, Sendable {
         }
         let effectivePolicy = policy.flatMap { occupied.contains($0.homeRegion) ? $0 : nil }
         var owners: [PartitionID: String] = [:]
-        if let goal = effectivePolicy?.goal {
+        if let goal = effectivePolicy?.goal.forRegionalPartitions {
             for (index, region) in (regions ?? occupied).enumerated() {
                 let local = members.filter { $0.region == region }
                 guard local.count >= (goal == .zone ? Self.failureDomainsMin : 1),
@@ -120,6 +120,26 @@ package struct Topology: Hashable, Sendable {
         owners[partition] ?? effectivePolicy?.homeRegion
     }
 
+    /// Returns the failure that the voters of a partition must survive, or nil if no policy applies.
+    package func goal(of partition: PartitionID) -> PartitionGoal? {
+        guard let goal = effectivePolicy?.goal else { return nil }
+        return owners[partition] == nil ? goal.forSharedPartitions : goal.forRegionalPartitions
+    }
+
+    /// Returns whether a partition should have the same voters as the control partition.
+    package func followsControl(_ partition: PartitionID) -> Bool {
+        region(of: partition) == effectivePolicy?.homeRegion
+            && goal(of: partition) == goal(of: .control)
+    }
+
+    /// Returns the home region after the loss of a region. The surviving region with the most nodes
+    /// replaces a lost home region, and the older region wins a tie.
+    package func homeRegion(afterLossOf lost: String) -> String? {
+        guard policy?.homeRegion == lost else { return policy?.homeRegion }
+        return regions.filter { $0 != lost && !members(in: $0).isEmpty }
+            .min { members(in: $0).count > members(in: $1).count }
+    }
+
     /// Returns the partitions for a new room in `region`, in sorted order: the region's reserved
     /// partitions if it can have its own rooms, and otherwise the shared ones. It is never empty.
     package func roomPartitions(in region: String?) -> [PartitionID] {
@@ -131,12 +151,20 @@ package struct Topology: Hashable, Sendable {
     /// no other member can replace it.
     package func needsVote(of node: NodeID) -> Bool {
         guard let policy = effectivePolicy, let own = region(of: node) else { return false }
-        let hasPartitions = own == policy.homeRegion || owners.values.contains(own)
-        guard policy.goal == .region || hasPartitions else { return false }
-        let peers = policy.goal == .zone ? members(in: own) : members.filter { !$0.region.isEmpty }
+        let (shared, regional) = (
+            policy.goal.forSharedPartitions, policy.goal.forRegionalPartitions
+        )
+        if shared == .region || own == policy.homeRegion, needsVote(of: node, in: own, shared) {
+            return true
+        }
+        return owners.values.contains(own) && needsVote(of: node, in: own, regional)
+    }
+
+    private func needsVote(of node: NodeID, in own: String, _ goal: PartitionGoal) -> Bool {
+        let peers = goal == .zone ? members(in: own) : members.filter { !$0.region.isEmpty }
         let staying = peers.filter { $0.id != node && !$0.isDraining }
-        let domains = Set(peers.map { $0.failureDomain(policy.goal) }).count
-        let domainsLeft = Set(staying.map { $0.failureDomain(policy.goal) }).count
+        let domains = Set(peers.map { $0.failureDomain(goal) }).count
+        let domainsLeft = Set(staying.map { $0.failureDomain(goal) }).count
         return staying.count < Self.failureDomainsMin
             || (domains >= Self.failureDomainsMin && domainsLeft < Self.failureDomainsMin)
     }
@@ -156,13 +184,14 @@ package struct Topology: Hashable, Sendable {
             return "No node is in the home region \(home). Set `cluster.region` on its nodes, or "
                 + "choose another home region."
         }
-        let candidates = policy.goal == .zone ? local : members.filter { !$0.region.isEmpty }
-        let domains = Set(candidates.map { $0.failureDomain(policy.goal) }).count
+        let goal = policy.goal.forSharedPartitions
+        let candidates = goal == .zone ? local : members.filter { !$0.region.isEmpty }
+        let domains = Set(candidates.map { $0.failureDomain(goal) }).count
         guard domains < Self.failureDomainsMin else { return nil }
-        switch policy.goal {
+        switch goal {
         case .region:
-            return "The goal `region` needs nodes in three regions, but the nodes are in only "
-                + "\(domains). Add a node in another region, or choose the goal `zone`."
+            return "The goal `\(policy.goal)` needs nodes in three regions, but the nodes are in "
+                + "only \(domains). Add a node in another region, or choose the goal `zone`."
         case .zone where local.count < Self.failureDomainsMin:
             return "The goal `zone` needs three nodes in the home region, but \(home) has only "
                 + "\(local.count). Add nodes in \(home)."
@@ -174,6 +203,16 @@ package struct Topology: Hashable, Sendable {
 }
 
 extension StateReader {
+    /// Returns the facts that keep the policy in force after the removal of a region's nodes.
+    func placementFacts(afterLossOf region: String, _ map: PartitionMap) throws -> [Fact] {
+        var row = try placement()
+        guard let home = try topology(map).homeRegion(afterLossOf: region),
+            home != row.policy?.homeRegion
+        else { return [] }
+        row.policy?.homeRegion = home
+        return [.placementSet(PlacementSet(row))]
+    }
+
     /// Returns the topology that the control partition describes.
     package func topology(_ map: PartitionMap) throws -> Topology {
         let stored = try placement()
