@@ -119,7 +119,7 @@ package struct AgentGrantStore: Sendable {
         )
         _ = try await commands.perform(
             .addAgentGrant(command),
-            in: commands.node.map.partition(of: grant.userID)
+            in: commands.node.partition(of: grant.userID)
         )
     }
 
@@ -129,7 +129,7 @@ package struct AgentGrantStore: Sendable {
         let command = RevokeAgentGrant(userID: userID, id: id)
         _ = try await commands.perform(
             .revokeAgentGrant(command),
-            in: commands.node.map.partition(of: userID)
+            in: commands.node.partition(of: userID)
         )
     }
 }

@@ -128,7 +128,7 @@ package struct Proposals: Sendable {
         _ = try await AuditScope.recording(event) {
             try await self.commands.perform(
                 action,
-                in: self.commands.node.map.partition(of: userID)
+                in: self.commands.node.partition(of: userID)
             )
         }
     }

@@ -5,6 +5,7 @@ import MultiRaft
 package import Partitions
 package import Platform
 package import Primitives
+import Projections
 package import Queries
 import Synchronization
 
@@ -109,8 +110,13 @@ package final class CommandClient: Sendable {
         in partition: PartitionID
     ) async throws(MatrixError) -> CommandResult {
         let confined = command.action.isConfinedToPartition ? partition : nil
-        return try await submitWithRetries(confinedTo: confined) { [node] in
-            node.submit(command, partition, $0)
+        do {
+            return try await submitWithRetries(confinedTo: confined) { [node] in
+                node.submit(command, partition, $0)
+            }
+        } catch {
+            guard let home = error.movedTo, node.map.isShared(partition) else { throw error }
+            return try await commit(command, in: home)
         }
     }
 

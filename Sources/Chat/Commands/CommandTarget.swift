@@ -7,6 +7,10 @@ package import Projections
 /// The node to which a `CommandClient` submits commands, independent of the type of its state store.
 package protocol CommandTarget: Sendable {
     var map: PartitionMap { get }
+    /// The partitions that store accounts and their files.
+    var accountPartitions: [PartitionID] { get }
+    /// Returns the partition of an account, a room or an alias.
+    func partition(of id: some ByteStringRepresentable) -> PartitionID
     /// Submits a command. The callback runs once, on a thread that must not be blocked.
     var submit:
         @Sendable (Command, PartitionID, @escaping @Sendable (CommandOutcome) -> Void) -> Void

@@ -59,7 +59,7 @@ package struct MediaRemoval: Sendable {
         of user: UserID,
         ifHeld policy: HeldFilePolicy
     ) async throws -> Int {
-        let partition = commands.node.map.partition(of: user)
+        let partition = commands.node.partition(of: user)
         var count = 0
         try await LegalHolds(commands).checkingHolds(toDeleteIn: partition) { holds, index in
             let held = try holds.rooms(preserving: ids, of: user, cache: references)

@@ -14,6 +14,7 @@ package import Projections
 /// change data only through `submit`, `submitInline` and `submitReceipts`. Reads use `ReadService`.
 package struct GatewayNode: CommandTarget {
     package let map: PartitionMap
+    package let directory: AccountDirectory
     package let release: Release
     let sessionLifetime: SessionLifetime
     /// Returns the regions of the nodes and partitions, as far as this node knows them.
@@ -60,8 +61,17 @@ package struct GatewayNode: CommandTarget {
     /// revokes all tokens at once. Do not keep a copy.
     package var tokenKey: SecretKey { rotatingKey.oldest.key }
 
+    /// Returns the partition of an account, a room or an alias, without reading the store.
+    package func partition(of id: some ByteStringRepresentable) -> PartitionID {
+        directory.partition(of: id)
+    }
+
+    /// The partitions that store accounts and their files.
+    package var accountPartitions: [PartitionID] { directory.partitions }
+
     package init<Store: KeyValueStore>(_ node: Node<Store>) {
         map = node.map
+        directory = node.directory
         release = node.release
         sessionLifetime = node.settings.accounts.sessionLifetime
         topology = { node.topology }

@@ -50,7 +50,7 @@ package struct IssuedCredentials: Sendable {
         }
         let name = ExpiringName(hash.bytes, until: end)
         let command = RecordCredential(hash.kind, of: hash.userID, hash: name)
-        let partition = commands.node.map.partition(of: hash.userID)
+        let partition = commands.node.partition(of: hash.userID)
         // The action that issues the credential has its own audit entry.
         _ = try await AuditScope.recording(nil) {
             try await commands.perform(.recordCredential(command), in: partition)

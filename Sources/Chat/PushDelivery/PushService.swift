@@ -201,7 +201,7 @@ package final class PushService: @unchecked Sendable {
         isNeeded.store(true, ordering: .sequentiallyConsistent)
         defer { isNeeded.store(!sessions.isEmpty, ordering: .releasing) }
         let failures = loadFailures.removeValue(forKey: user) ?? 0
-        guard active.contains(readService.map.partition(of: user)) else { return }
+        guard active.contains(readService.partition(of: user)) else { return }
         let before = sessions[user]
         end(user)
         do {
@@ -239,7 +239,7 @@ package final class PushService: @unchecked Sendable {
         let found = try view.pushers(of: user)
         guard !found.isEmpty else { return nil }
         var session =
-            before ?? Session(partition: readService.map.partition(of: user), reader: reader)
+            before ?? Session(partition: readService.partition(of: user), reader: reader)
         session.reader = reader
         session.badge = BadgeCounter()
         let hasMissedChanges = session.hasMissedChanges
@@ -525,7 +525,7 @@ package final class PushService: @unchecked Sendable {
         to request: PushRequest
     ) {
         let (user, id, serial) = (request.user, request.id, request.serial)
-        let partition = readService.map.partition(of: user)
+        let partition = readService.partition(of: user)
         let isCurrent = sessions[user]?.pushers[id]?.serial == serial
         guard case .success(let response) = result, response.status / 100 == 2 else {
             failed.add(1, ordering: .relaxed)

@@ -20,10 +20,11 @@ extension ReadService {
         onCorruption: @escaping @Sendable (StoreError) -> Void = { _ in },
         failed: @escaping @Sendable (any Error) -> Void = { _ in }
     ) {
-        let map = node.map
+        let (map, homes) = (node.map, node.directory.storage)
         self.init(
             settings: settings,
             map: map,
+            homes: homes,
             feed: feed,
             keys: { node.key($0) },
             barrier: { node.readBarrier($0, $1) },
@@ -36,6 +37,7 @@ extension ReadService {
                     CorruptionReportingReader(view.store, onCorruption: onCorruption),
                     spaces: view.spaces,
                     map: map,
+                    homes: homes,
                     withheld: view.withheld
                 ) {
                     positions[$0] ?? .zero
@@ -54,7 +56,7 @@ extension ReadService {
                     action: .acknowledgeToDevice(taken)
                 )
                 // The result is ignored, because the next sync finds any messages that remain.
-                node.submit(command, to: map.partition(of: taken.userID)) { _ in done() }
+                node.submit(command, to: node.partition(of: taken.userID)) { _ in done() }
             },
             failed: failed
         )

@@ -36,6 +36,7 @@ package final class ReadService: Sendable {
 
     package let settings: ReadSettings
     package let map: PartitionMap
+    let directory: AccountDirectory
     /// The numbers of sync responses and room sections since the start.
     package let counters = SyncCounters()
     let feed: ChangeFeed
@@ -72,6 +73,7 @@ package final class ReadService: Sendable {
     package init(
         settings: ReadSettings,
         map: PartitionMap,
+        homes: (any AccountDirectory.Storage)? = nil,
         feed: ChangeFeed,
         keys: @escaping @Sendable (UInt64) -> KeyLookup,
         barrier: @escaping Barrier,
@@ -86,6 +88,7 @@ package final class ReadService: Sendable {
     ) {
         self.settings = settings
         self.map = map
+        directory = AccountDirectory(map, storage: homes)
         self.feed = feed
         self.barrier = barrier
         self.broadcastTyping = broadcastTyping
@@ -150,6 +153,14 @@ package final class ReadService: Sendable {
     /// Removes all decrypted content from memory. For tests.
     package func clearDecryptedCaches() { caches.removeAll() }
 
+    /// Returns the partition of an account, a room or an alias, without reading the store.
+    package func partition(of id: some ByteStringRepresentable) -> PartitionID {
+        directory.partition(of: id)
+    }
+
+    /// The partitions that store accounts and their files.
+    package var accountPartitions: [PartitionID] { directory.partitions }
+
     // MARK: Views
 
     /// Returns a view of the local rows without a read barrier. Use it for syncs, or after a
@@ -166,7 +177,12 @@ package final class ReadService: Sendable {
         _ ids: some Sequence<some ByteStringRepresentable>,
         _ consistency: ReadConsistency = .linearizable
     ) async throws -> ReadView {
-        try await latest(in: Set(ids.map { map.partition(of: $0) }), consistency)
+        let ids = Array(ids)
+        let known = Set(ids.map { partition(of: $0) })
+        let view = try await latest(in: known, consistency)
+        let moved = ids.filter { !known.contains(partition(of: $0)) }
+        // The barrier on a name's hash partition has revealed a new regional account.
+        return moved.isEmpty ? view : try await latest(moved, consistency)
     }
 
     /// Like `latest`, for all partitions that are in service.
@@ -176,10 +192,22 @@ package final class ReadService: Sendable {
         try await latest(in: Set(makeStoreView().served), consistency)
     }
 
-    /// Returns a view that contains all acknowledged writes to accounts and aliases. It does not
-    /// depend on the partitions that hold only the rooms of a region.
+    /// Returns a view that contains all acknowledged writes to aliases. It does not depend on the
+    /// partitions of regions.
     package func latestOfShared() async throws -> ReadView {
         try await latest(in: Set(makeStoreView().served.filter(map.isShared)), .linearizable)
+    }
+
+    /// Returns a view of all accounts and aliases.
+    ///
+    /// - Parameter consistency: By default, the view contains all acknowledged writes, except those
+    ///   to the accounts of an unreachable region. Pass `.linearizable` before a destructive step.
+    package func latestOfAccounts(_ consistency: ReadConsistency? = nil) async throws -> ReadView {
+        let served = Set(makeStoreView().served)
+        let view = try await latest(in: served.filter(map.isShared), consistency ?? .linearizable)
+        let regional = served.intersection(accountPartitions).filter { !map.isShared($0) }
+        guard !regional.isEmpty else { return view }
+        return try await latest(in: regional, consistency ?? .confirmedIfReachable)
     }
 
     func latest(
@@ -211,8 +239,12 @@ package final class ReadService: Sendable {
         _ consistency: ReadConsistency = .linearizable,
         _ done: @escaping @Sendable (Result<ReadView, NodeError>) -> Void
     ) {
-        catchUp(Set(ids.map { map.partition(of: $0) }), consistency) { [self] error in
-            done(error.map { .failure($0) } ?? .success(view()))
+        let ids = Array(ids)
+        let known = Set(ids.map { partition(of: $0) })
+        catchUp(known, consistency) { [self] error in
+            if let error { return done(.failure(error)) }
+            let moved = ids.filter { !known.contains(partition(of: $0)) }
+            if moved.isEmpty { done(.success(view())) } else { latest(moved, consistency, done) }
         }
     }
 
@@ -288,12 +320,12 @@ package final class ReadService: Sendable {
         on execute: @escaping Execute,
         _ done: @escaping @Sendable ((any Error)?) -> Void
     ) {
-        catchUp([map.partition(of: userID)], .local(userID)) { [self] error in
+        catchUp([partition(of: userID)], .local(userID)) { [self] error in
             execute { [self] in
                 if let error { return done(error) }
                 do {
                     let view = view()
-                    let partitions = Set(try view.rooms(of: userID).map { map.partition(of: $0) })
+                    let partitions = Set(try view.rooms(of: userID).map { partition(of: $0) })
                     // Partitions that are out of service are omitted from the response.
                     catchUp(partitions.intersection(view.served), .local(userID)) { error in
                         execute { done(error) }

@@ -1,3 +1,4 @@
+package import Homeserver
 import KeyValue
 package import Primitives
 package import Projections
@@ -6,7 +7,8 @@ package import Projections
 package final class StoreView: Sendable {
     private let store: CorruptionReportingReader
     private let spaces: RowSpaces
-    package let map: PartitionMap
+    let directory: AccountDirectory
+    package var map: PartitionMap { directory.map }
     /// The partitions that are out of service. Reading their rows fails.
     let withheld: Set<PartitionID>
     private let positions: @Sendable (PartitionID) -> LogIndex
@@ -18,12 +20,13 @@ package final class StoreView: Sendable {
         _ store: CorruptionReportingReader,
         spaces: RowSpaces,
         map: PartitionMap,
+        homes: (any AccountDirectory.Storage)? = nil,
         withheld: Set<PartitionID> = [],
         applied: @escaping @Sendable (PartitionID) -> LogIndex
     ) {
         self.store = store
         self.spaces = spaces
-        self.map = map
+        directory = AccountDirectory(map, storage: homes)
         self.withheld = withheld
         positions = applied
     }
@@ -37,9 +40,17 @@ package final class StoreView: Sendable {
         withheld.isEmpty ? map.all : map.all.filter { !withheld.contains($0) }
     }
 
+    /// Returns the partition of an account, a room or an alias, without reading the store.
+    package func partition(of id: some ByteStringRepresentable) -> PartitionID {
+        directory.partition(of: id)
+    }
+
+    /// The partitions that store accounts and their files.
+    package var accountPartitions: [PartitionID] { directory.partitions }
+
     /// Returns a reader for the partition of a room, a user or an alias.
     package func home(of id: some ByteStringRepresentable) -> StateReader {
-        reader(map.partition(of: id))
+        reader(directory.partition(of: id))
     }
 
     func applied(_ partition: PartitionID) -> LogIndex { positions(partition) }
@@ -50,6 +61,7 @@ package final class StoreView: Sendable {
             CorruptionReportingReader(NoRows()),
             spaces: spaces,
             map: map,
+            homes: directory.storage,
             withheld: withheld,
             applied: positions
         )

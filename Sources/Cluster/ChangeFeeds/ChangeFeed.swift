@@ -407,7 +407,7 @@ extension ChangeFeed {
             case .ipRules, .pendingIPRuleChange, .accessReplaced, .integrations, .deliveryCursor,
                 .delayedEvent, .initialOwnersReplaced:
                 break
-            case .policy, .policiesReplaced: break
+            case .policy, .policiesReplaced, .accountHome: break
             case .messagesDropped(let count): messagesDropped += count
             case .outbox, .keyBlock, .keysDestroyed, .media, .role, .initialOwner, .profile: break
             case .groups, .linkedRoom, .toDevice, .keysClaimed: break

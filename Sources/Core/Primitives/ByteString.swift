@@ -24,6 +24,10 @@ extension ByteStringRepresentable {
     @inlinable package func hash(into hasher: inout Hasher) { raw.hashBytes(into: &hasher) }
 }
 
+/// An identifier whose hash alone determines its partition. A type that can hold a user ID must not
+/// conform, because an account can be stored in a partition of its region.
+package protocol HashPartitioned: ByteStringRepresentable {}
+
 /// Arbitrary text with byte semantics, for client-chosen keys that have no grammar of their own,
 /// such as state keys, event types, transaction IDs and tags.
 package struct ByteString: ByteStringRepresentable, ExpressibleByStringInterpolation {

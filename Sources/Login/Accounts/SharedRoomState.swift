@@ -55,7 +55,7 @@ struct SharedRoomState: Sendable {
         do {
             let owner = try await ServerNotices(gateway).noticesUser(named: "").userID
             let id = MediaID(
-                in: gateway.node.map.partition(of: owner),
+                in: gateway.node.partition(of: owner),
                 random: gateway.node.random(MediaID.randomCount)
             )
             let reader = try await media.open(file.stored, with: file.key).complete()

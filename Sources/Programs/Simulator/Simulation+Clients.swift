@@ -10,6 +10,9 @@ import Queries
 extension Simulation {
     private static var requestTimeout: UInt64 { Span.seconds(10) }
 
+    /// Returns the partition of an account, which a node's directory may not know yet.
+    func partition(of user: UserID) -> PartitionID { population.partition(of: user) }
+
     func beginOperation(_ number: Int) throws {
         guard population.clients[number].operation == nil else { return }
         if population.isClosing {
@@ -38,7 +41,7 @@ extension Simulation {
         for node in nodes {
             guard let process = node.process else { continue }
             let view = process.node.view()
-            let home = map.partition(of: client.user)
+            let home = partition(of: client.user)
             guard !view.withheld.contains(home) else { continue }
             let rows = view.reader(home)
             if let account = try rows.account(client.user) {

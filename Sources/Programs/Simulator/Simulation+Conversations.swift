@@ -153,7 +153,7 @@ extension Simulation {
                 isAdministrator: false,
                 device: nil
             )
-            return submit(.createAccount(account), to: map.partition(of: account.userID))
+            return submit(.createAccount(account), to: partition(of: account.userID))
         }
         guard let recent = retention.rooms[room]?.events.suffix(5) else {
             let creation = Population.creation(of: room, by: owner)
@@ -170,7 +170,7 @@ extension Simulation {
         case 35: send(Conversation.membership("join", of: user, name: name), as: member)
         case 36:
             let preference = Conversation.anyPreference(of: user, &random)
-            submit(.setAccountData(preference), to: map.partition(of: user))
+            submit(.setAccountData(preference), to: partition(of: user))
         case 37..<60:
             let end = node.time.wall().adding(milliseconds: random.within(300...3_000))
             try service.setTyping(user, in: room, until: random.one(of: [end, end, nil]))

@@ -73,7 +73,7 @@ extension Simulation {
                 resultLifetime: Command.generatedIDLifetime,
                 action: action
             )
-            process.node.submit(command, to: map.partition(of: user)) {
+            process.node.submit(command, to: partition(of: user)) {
                 if case .completed(let result, _) = $0 { completed(result) }
             }
             wake(number)

@@ -48,7 +48,7 @@ extension Simulation {
         guard !isHealed, let user = population.clients.first?.user else { return }
         let pause = delivery.random.within(Span.milliseconds(200)...Span.milliseconds(1_500))
         events.add(.delivery, at: now + pause)
-        let partition = map.partition(of: user)
+        let partition = self.partition(of: user)
         for _ in 0..<2 {
             let number = delivery.random.one(of: present)
             guard let process = nodes[number].process, process.readPath != nil,

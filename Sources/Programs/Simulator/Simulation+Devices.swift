@@ -26,7 +26,7 @@ extension Simulation {
         }
         guard !population.isClosing else { return }
         let work = devices.nextWork(of: device, owner)
-        devices.all[number].begin(work, of: owner, home: map.partition(of: owner.user))
+        devices.all[number].begin(work, of: owner, home: partition(of: owner.user))
         send(number, after: 0)
     }
 

@@ -13,7 +13,7 @@ extension Simulation {
         let invitee = UserID(
             trusted: "@invitee\(number)\(GroupChecker.owner.raw.drop { $0 != ":" })"
         )
-        let (home, time) = (map.partition(of: invitee), MachineClock.firstDate)
+        let (home, time) = (partition(of: invitee), MachineClock.firstDate)
         switch groups.random.below(16) as Int {
         case 0, 1:
             let id = QueuedEmailID(userID: invitee, number: groups.random.within(0...1_000_000))
@@ -40,7 +40,7 @@ extension Simulation {
             return [
                 (
                     choice == 3 ? .createAccount(account) : .advanceEmail(step),
-                    map.partition(of: user)
+                    partition(of: user)
                 )
             ]
         default: return []

@@ -87,7 +87,7 @@ extension Simulation {
             )
         }
         groups.planned += screening.map { ($0, PartitionID.control) }
-        for batch in plan.batches(map) {
+        for batch in plan.batches(AccountDirectory(map)) {
             guard let command = try? batch.command(of: plan, views.groups.view) else { return }
             groups.planned.append((.syncLinkedMembers(command), map.partition(of: batch.roomID)))
         }
@@ -108,10 +108,10 @@ extension Simulation {
                     isAdministrator: false,
                     device: nil
                 )
-                return (.createAccount(account), map.partition(of: $0))
+                return (.createAccount(account), self.partition(of: $0))
             }
         }
-        let (home, partition) = (map.partition(of: user), map.partition(of: room))
+        let (home, partition) = (self.partition(of: user), map.partition(of: room))
         guard try view.room(room) != nil else {
             var creation = Population.creation(of: room, by: owner)
             let levels = Array(#"{"users":{"\#(owner.userID)":200}}"#.utf8)

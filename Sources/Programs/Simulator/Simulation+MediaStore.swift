@@ -80,7 +80,7 @@ extension Simulation {
             )
             process.node.submit(command, to: partition) { _ in }
         }
-        let home = map.partition(of: client.user)
+        let home = partition(of: client.user)
         submit(try anyFileChange(of: client.user, known: view.reader(home)), to: home)
         let row = try view.reader(.control).mediaStore()
         // The administrator's command races with the offloader's.

@@ -66,11 +66,11 @@ extension Simulation {
             let home =
                 switch write {
                 case .event(_, let room), .room(let room): map.partition(of: room)
-                case .accountData: map.partition(of: user)
+                case .accountData: self.partition(of: user)
                 }
             guard !response.withheld.contains(home) else { return false }
             guard options.regions != nil else { return true }
-            let isCutOff = [home, map.partition(of: user)].contains { partition in
+            let isCutOff = [home, self.partition(of: user)].contains { partition in
                 let replica = LocalReadHistory.Replica(
                     node: syncClient.node,
                     slot: slots[partition]

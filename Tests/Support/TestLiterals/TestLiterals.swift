@@ -29,3 +29,6 @@ extension RoomAlias: ExpressibleByStringInterpolation {
 extension WallTime: ExpressibleByIntegerLiteral {
     package init(integerLiteral milliseconds: UInt64) { self.init(milliseconds: milliseconds) }
 }
+
+/// A conformance for tests without regional accounts, in which the hash locates every account.
+extension UserID: HashPartitioned {}

@@ -107,6 +107,7 @@ extension AccountCall {
         in session: String,
         id: CommandID
     ) async throws -> Reply {
+        let partition = try await gateway.placeAccount(user)
         func tokens(_ device: NewDevice) -> DeviceTokens {
             TokenIssuer(gateway).tokens(
                 for: device,
@@ -143,7 +144,7 @@ extension AccountCall {
         var reply: JSONValue = [
             "user_id": .string(user.raw), "home_server": .string(settings.serverName),
         ]
-        if case .device(let id) = try await gateway.perform(command, in: partition(of: user)) {
+        if case .device(let id) = try await gateway.perform(command, in: partition) {
             device.id = id
             reply["device_id"] = .string(id.raw)
             tokens(device).write(into: &reply)

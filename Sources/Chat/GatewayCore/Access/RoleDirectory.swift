@@ -130,7 +130,7 @@ package struct RoleDirectory: Sendable {
             let lock = LockAccount(userID: user, for: reason, isLocked: isLocked)
             _ = try await commands.perform(
                 .lockAccount(lock),
-                in: commands.node.map.partition(of: user)
+                in: commands.node.partition(of: user)
             )
         }
         if isLocked {

@@ -21,7 +21,7 @@ extension Gateway {
     /// The token names the service. The MAC covers that name, so the service cannot remove it.
     package func mintToken(for service: Integration, as user: UserID) -> (String, [UInt8]) {
         let secret = node.installationMark.applied(to: node.random(AccessToken.secretCount))
-        let inner = AccessToken.mint(.access, node.map.partition(of: user), secret: secret)
+        let inner = AccessToken.mint(.access, node.partition(of: user), secret: secret)
         let token = Self.loginTokenPrefix + AppServiceCredential(of: service).text + inner
         return (token, AccessToken.mac(token, key: node.tokenKey))
     }
@@ -130,7 +130,7 @@ extension Gateway {
         on device: DeviceID?,
         for service: Integration
     ) async throws -> Session {
-        let partition = node.map.partition(of: user)
+        let partition = node.partition(of: user)
         func session(in view: ReadView) throws -> Session {
             guard let account = try view.account(user), !account.isDeactivated,
                 service.mayAct(as: account)

@@ -32,10 +32,13 @@ extension Gateway {
             // The reservation would also take the lower-case name from another service.
             try await checkNotReserved(name, by: service)
             let reservation = ReserveSpelling(userID: user)
-            _ = try await perform(.reserveSpelling(reservation), in: node.map.partition(of: name))
+            _ = try await perform(
+                .reserveSpelling(reservation),
+                in: node.map.hashPartition(of: name)
+            )
         }
         let creation = CreateBridgedAccount(userID: user)
-        _ = try await perform(.createBridgedAccount(creation), in: node.map.partition(of: user))
+        _ = try await perform(.createBridgedAccount(creation), in: placeServiceAccount(user))
     }
 
     /// Like `ReadView.spelling(of:)`, after a read barrier.

@@ -89,7 +89,10 @@ extension Gateway {
 
     /// Returns whether `partition`, which a client may have forged, can store accounts.
     package func storesAccounts(_ partition: PartitionID) -> Bool {
-        node.map.isShared(partition)
+        if node.map.isShared(partition) { return true }
+        // This node may not have applied the partition's first account yet.
+        return (1...node.map.count).contains(Int(partition.raw))
+            && (node.topology().regions.count > 1 || node.accountPartitions.contains(partition))
     }
 
     /// Returns a token's session, after this node is current enough to know of any revocation.
@@ -169,7 +172,7 @@ extension Gateway {
             tokenMAC: tokenMAC,
             generation: refreshGeneration
         )
-        _ = try await perform(.confirmRefresh(command), in: node.map.partition(of: owner.userID))
+        _ = try await perform(.confirmRefresh(command), in: node.partition(of: owner.userID))
     }
 
     /// Returns whether a recently valid session is still cached, which shows without a read that it

@@ -150,7 +150,7 @@ package struct Call: Sendable {
     }
 
     package func partition(of id: some ByteStringRepresentable) -> PartitionID {
-        gateway.node.map.partition(of: id)
+        gateway.node.partition(of: id)
     }
 }
 

@@ -78,7 +78,7 @@ extension AssistantBot {
             resultLifetime: Command.clientLifetime,
             action: .chargeQuestion(charge)
         )
-        _ = try await gateway.perform(command, in: gateway.node.map.partition(of: question.asker))
+        _ = try await gateway.perform(command, in: gateway.node.partition(of: question.asker))
     }
 
     /// Throws if the asker has been restricted since the question.

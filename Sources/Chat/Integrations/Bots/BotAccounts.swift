@@ -216,6 +216,7 @@ package struct BotAccounts: Sendable {
                 }
             }
             try await gateway.checkNotReserved(bot)
+            _ = try await gateway.placeServiceAccount(bot)
             let creation = CreateBotAccount(userID: bot, displayName: displayName)
             try await performAsSeparateAction(.createBotAccount(creation), for: bot)
         } catch let error as MatrixError where error.code == .userInUse {
@@ -230,7 +231,7 @@ package struct BotAccounts: Sendable {
     /// Performs a command for a bot account under the command's own audit entry.
     private func performAsSeparateAction(_ action: Command.Action, for bot: UserID) async throws {
         _ = try await AuditScope.recording(nil) {
-            try await commands.perform(action, in: commands.node.map.partition(of: bot))
+            try await commands.perform(action, in: commands.node.partition(of: bot))
         }
     }
 }

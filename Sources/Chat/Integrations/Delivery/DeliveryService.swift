@@ -108,7 +108,7 @@ package final class DeliveryService: Sendable {
         }
         let canDeliver = !active.isEmpty && gateway.node.lag(.control) < Self.contactMilliseconds
         let led = Set(canDeliver ? leads() : [])
-        let own = active.filter { led.contains(gateway.node.map.partition(of: $0.row.account)) }
+        let own = active.filter { led.contains(gateway.node.partition(of: $0.row.account)) }
         state.withLock { state in
             guard !state.isStopped else { return }
             for (id, worker) in state.workers

@@ -427,7 +427,7 @@ struct DeliveryWorker {
             .advanceDeliveryCursor(
                 AdvanceDeliveryCursor(userID: bot, cursor: cursor, setAside: queue.newlySetAside)
             ),
-            in: gateway.node.map.partition(of: bot)
+            in: gateway.node.partition(of: bot)
         )
         (progress.cursor, queue.cursor, checkpointAt) = (cursor, cursor, nil)
         for event in exchange(&queue.newlySetAside, with: []) {

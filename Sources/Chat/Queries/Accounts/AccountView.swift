@@ -305,7 +305,7 @@ package struct AccountView: Sendable {
     /// Returns the session of a device and the stored MAC of its token. The session may have expired.
     package func session(on id: DeviceID) throws -> (tokenMAC: [UInt8], owner: TokenOwner)? {
         guard let mac = try view.home(of: userID).device(userID, id)?.tokenMAC,
-            let owner = try view.owner(of: mac, in: view.store.map.partition(of: userID))
+            let owner = try view.owner(of: mac, in: view.store.partition(of: userID))
         else { return nil }
         return (mac, owner)
     }

@@ -35,7 +35,7 @@ package final class RoleCache: Sendable {
 
     /// Loads the roles of all accounts and subscribes to their changes.
     package func follow(_ service: ReadService) throws {
-        service.feed.observe { [weak self, map = service.map] change in
+        service.feed.observe { [weak self, directory = service.directory] change in
             guard let self else { return }
             switch change {
             case .role(let user, let role):
@@ -46,7 +46,7 @@ package final class RoleCache: Sendable {
                 known.withLock { known in
                     for user in owners { known.changeRole(of: user) { $0.founders.insert(user) } }
                     known.founders = known.founders.filter {
-                        owners.contains($0) || map.partition(of: $0) != partition
+                        owners.contains($0) || directory.partition(of: $0) != partition
                     }
                 }
             case .accessReplaced(let roles, _):

@@ -76,7 +76,7 @@ final class UserDirectoryCache: Sendable {
             if taken.directory?.partitions == view.served, let known = taken.directory.take() {
                 directory = known
                 for user in taken.changed
-                where view.served.contains(service.map.partition(of: user)) {
+                where view.served.contains(service.partition(of: user)) {
                     directory.users[user] = try view.account(user).flatMap {
                         try UserDirectoryEntry($0)
                     }

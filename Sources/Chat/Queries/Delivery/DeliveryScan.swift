@@ -78,7 +78,7 @@ package struct DeliveryScan: Sendable {
     private var queues: [PartitionID: PartitionQueue] = [:]
     /// The position in each partition before which no room with an unexamined event is unknown.
     private var ends: [PartitionID: StreamPosition]
-    private let map: PartitionMap
+    private let directory: AccountDirectory
     private var turns = 0
     /// The first unexamined position of each room that may differ from its partition's position.
     private var ownPositions: [RoomID: StreamPosition] = [:]
@@ -108,7 +108,7 @@ package struct DeliveryScan: Sendable {
     ) {
         bot = integration.account
         filter = namespaces.map { NamespaceFilter($0) }
-        map = view.store.map
+        directory = view.store.directory
         starts = integration.positions(at: cursor)
         ends = Dictionary(uniqueKeysWithValues: view.served.map { ($0, .after(view.applied($0))) })
         for stored in cursor.positions {
@@ -147,7 +147,7 @@ package struct DeliveryScan: Sendable {
 
     /// Returns a scan of the range of a backlog. The only element of its `positions` is its progress.
     package func restricted(to backlog: DeliveryCursor.Backlog, in view: ReadView) -> DeliveryScan {
-        let partition = map.partition(of: backlog.start.roomID)
+        let partition = directory.partition(of: backlog.start.roomID)
         var scan = self
         scan.queues = [partition: PartitionQueue(position: backlog.start.position)]
         (scan.ownPositions, scan.postponed, scan.ends) = ([:], ([], [], []), [:])
@@ -207,14 +207,14 @@ package struct DeliveryScan: Sendable {
     /// Resumes the rooms whose keys are neither unread nor `pending`.
     private mutating func releaseRooms(pending: [DeliveryCursor.PendingEvent]) {
         let pending = Set(pending.filter { $0.roomID.inboxOwner != nil })
-        let released = keyOrder.release { [queues, ends, ownPositions, map] message in
-            let (inbox, partition) = (message.roomID, map.partition(of: message.roomID))
+        let released = keyOrder.release { [queues, ends, ownPositions, directory] message in
+            let (inbox, partition) = (message.roomID, directory.partition(of: message.roomID))
             guard let queue = queues[partition], ends[partition] != nil else { return false }
             return pending.contains(message)
                 || queue.queued.contains(inbox)
                     && message.position >= ownPositions[inbox] ?? queue.position
         }
-        for room in released { queues[map.partition(of: room)]?.unpark(room) }
+        for room in released { queues[directory.partition(of: room)]?.unpark(room) }
     }
 
     /// Whether `takeEphemeralEvents` has further rooms to read.
@@ -233,7 +233,7 @@ package struct DeliveryScan: Sendable {
     }
 
     private mutating func enqueue(_ room: RoomID, at position: StreamPosition) {
-        let partition = map.partition(of: room)
+        let partition = directory.partition(of: room)
         var queue =
             queues.removeValue(forKey: partition)
             ?? PartitionQueue(position: starts[partition] ?? .zero)
@@ -356,7 +356,7 @@ package struct DeliveryScan: Sendable {
             queue.position = max(queue.position, min(limit, queue.heap.first?.position ?? end))
             // The partition's position may have reached rooms that were ahead of it.
             for (room, own) in ownPositions where own <= queue.position && queue.position <= end {
-                if !queue.queued.contains(room), map.partition(of: room) == partition {
+                if !queue.queued.contains(room), directory.partition(of: room) == partition {
                     ownPositions[room] = nil
                 }
             }

@@ -31,7 +31,7 @@ package final class DeliveryWatch: Sendable {
 
     private let bot: UserID
     let namespaces: DeliveryNamespaces?
-    private let map: PartitionMap
+    private let directory: AccountDirectory
     private let state = Mutex(State())
 
     /// - Parameter namespaces: The namespaces of an application service, for which all rooms are
@@ -39,7 +39,7 @@ package final class DeliveryWatch: Sendable {
     package init(bot: UserID, namespaces: DeliveryNamespaces? = nil, _ reading: ReadService) {
         self.namespaces = namespaces
         self.bot = bot
-        map = reading.map
+        directory = reading.directory
     }
 
     /// Records a batch from the change feed, and returns whether the scan has new work.
@@ -53,23 +53,23 @@ package final class DeliveryWatch: Sendable {
                 case .room(let room, let position):
                     let isWatched = namespaces != nil || state.rooms.contains(room)
                     guard isWatched || !state.isLoaded else { continue }
-                    state.updates.ends[map.partition(of: room)] = position.next
+                    state.updates.ends[directory.partition(of: room)] = position.next
                     if isWatched, state.updates.rooms[room] == nil {
                         state.updates.rooms[room] = position
                     }
                     hasWork = true
                 case .deviceLists(let room, let index) where namespaces?.ownsDevices != nil:
                     let position = StreamPosition(deviceListAt: index)
-                    state.updates.ends[map.partition(of: room)] = position.next
+                    state.updates.ends[directory.partition(of: room)] = position.next
                     state.updates.rooms[room] = state.updates.rooms[room] ?? position
                     hasWork = true
                 case .toDevice(let user, let sender, let position) where ownsDevices(of: user):
-                    state.updates.ends[map.partition(of: user)] = position.next
+                    state.updates.ends[directory.partition(of: user)] = position.next
                     state.devices.recordMessage(from: sender, to: user, at: position)
-                    state.devices.partitions.insert(map.partition(of: user))
+                    state.devices.partitions.insert(directory.partition(of: user))
                     hasWork = true
                 case .user(let user, .devices) where ownsDevices(of: user):
-                    state.devices.partitions.insert(map.partition(of: user))
+                    state.devices.partitions.insert(directory.partition(of: user))
                 case .keysClaimed(let user) where ownsDevices(of: user):
                     state.devices.staleKeyCounts.insert(user)
                     hasWork = true

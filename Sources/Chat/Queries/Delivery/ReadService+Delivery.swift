@@ -50,7 +50,7 @@ extension ReadService {
         of integration: IntegrationRow,
         _ watch: DeliveryWatch
     ) async throws -> DeliveryProgress? {
-        let (bot, home) = (integration.account, map.partition(of: integration.account))
+        let (bot, home) = (integration.account, partition(of: integration.account))
         watch.beginLoading()
         // An account learns of a membership through the outbox of the room's partition. A message
         // that is no longer in an outbox is in the account's rows after the barrier.
@@ -85,7 +85,7 @@ extension ReadService {
         namespaces: DeliveryNamespaces?,
         isActive: Bool
     ) async throws -> DeliveryStatus {
-        let (bot, home) = (integration.account, map.partition(of: integration.account))
+        let (bot, home) = (integration.account, partition(of: integration.account))
         let view = try await latest(in: [home, .control], .linearizable)
         let restores = try view.reader(.control).restorations()
         let cursor = try view.deliveryCursor(of: integration, after: restores)
@@ -94,7 +94,7 @@ extension ReadService {
         let devices = try await view.deviceActivity(of: integration, cursor, namespaces)
         let rooms =
             try await view.candidateRooms(of: integration, cursor, namespaces) + devices.inboxes
-        let partitions = Set(rooms.map { map.partition(of: $0) }).intersection(view.served)
+        let partitions = Set(rooms.map { partition(of: $0) }).intersection(view.served)
         let current = try await latest(in: partitions, .confirmedIfReachable)
         var scan = DeliveryScan(
             integration,
@@ -123,7 +123,7 @@ extension ReadView {
     /// Returns an event that is set aside, or nil if a restore has discarded the event.
     package func setAsideEvent(_ number: UInt64, of bot: UserID) throws -> SetAsideEvent? {
         guard let row = try home(of: bot).setAsideEvent(number, of: bot) else { return nil }
-        let partition = store.map.partition(of: row.location.roomID)
+        let partition = store.partition(of: row.location.roomID)
         for restore in try reader(.control).restorations() where restore.timeline > row.timeline {
             for end in restore.ends where end.partition == partition {
                 if row.location.position >= .after(end.last) { return nil }
@@ -136,7 +136,7 @@ extension ReadView {
     package func identity(
         of location: DeliveryCursor.PendingEvent
     ) throws -> (eventID: EventID, sender: UserID)? {
-        guard !store.withheld.contains(store.map.partition(of: location.roomID)) else { return nil }
+        guard !store.withheld.contains(store.partition(of: location.roomID)) else { return nil }
         return try deliveryTimeline(location.roomID)?.identity(at: location.position)
     }
 
@@ -270,7 +270,7 @@ extension ReadView {
                     cursor.positions.append(.init(partition: end.partition, position: limit))
                 }
                 func isDiscarded(_ event: DeliveryCursor.PendingEvent) -> Bool {
-                    store.map.partition(of: event.roomID) == end.partition
+                    store.partition(of: event.roomID) == end.partition
                         && event.position >= limit
                 }
                 cursor.roomPositions = cursor.roomPositions.map {

@@ -1,7 +1,6 @@
 package import Homeserver
 package import MatrixModel
 import Primitives
-package import Projections
 
 /// The steps of a `MembershipPlan` that one command commits.
 package struct MembershipBatch: Sendable {
@@ -32,12 +31,12 @@ package struct MembershipBatch: Sendable {
 
 extension MembershipPlan {
     /// Divides the steps into batches. Removals come first, and then the rooms with few steps.
-    package func batches(_ map: PartitionMap) -> [MembershipBatch] {
+    package func batches(_ directory: AccountDirectory) -> [MembershipBatch] {
         func split(_ steps: Steps, _ purpose: MembershipBatch.Purpose) -> [MembershipBatch] {
             let rooms = steps.sorted { ($0.value.count, $0.key) < ($1.value.count, $1.key) }
             return rooms.flatMap { room, own -> [MembershipBatch] in
                 // Each partition of a batch's users needs its own round of replication.
-                let keys = own.map { (map.partition(of: $0.user), $0.user) }
+                let keys = own.map { (directory.partition(of: $0.user), $0.user) }
                 let sorted = own.indices.sorted { keys[$0] < keys[$1] }.map { own[$0] }
                 return sorted.evenBatches(ofAtMost: SyncLinkedMembers.stepsMax).map {
                     MembershipBatch(roomID: room, purpose: purpose, steps: $0)

@@ -339,7 +339,7 @@ extension ReadView {
         guard let pusher = try rows[rows.keys.pusher(userID, id)],
             let device = try rows.device(userID, pusher.deviceID)
         else { return nil }
-        return try owner(of: device.tokenMAC, in: service.map.partition(of: userID))
+        return try owner(of: device.tokenMAC, in: service.partition(of: userID))
     }
 
     /// Returns all users who have a pusher with this ID.

@@ -209,7 +209,7 @@ extension ReadService {
         }
         return PreparedSync(
             requester: request.requester,
-            account: map.partition(of: request.requester.userID),
+            account: partition(of: request.requester.userID),
             since: sincePosition == nil ? nil : request.since,
             sincePosition: sincePosition,
             sliding: request.sliding,
@@ -230,7 +230,7 @@ extension ReadService {
         else { return nil }
         return PreparedSync(
             requester: request.requester,
-            account: map.partition(of: request.requester.userID),
+            account: partition(of: request.requester.userID),
             since: caughtUp.next,
             sincePosition: caughtUp.position,
             sliding: request.sliding,

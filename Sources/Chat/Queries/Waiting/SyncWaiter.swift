@@ -268,7 +268,7 @@ package final class SyncWaiter: Sendable {
     /// have revoked their tokens. The clients retry, which authenticates them again.
     package func interruptAll(in partition: PartitionID) {
         let all = table.withLock { $0.polls.values.flatMap { $0 } }
-        for poll in all where service.map.partition(of: poll.userID) == partition {
+        for poll in all where service.partition(of: poll.userID) == partition {
             end(poll)?(.failure(.behind))
         }
     }
@@ -355,7 +355,7 @@ package final class SyncWaiter: Sendable {
             poll.trace?.enter(.barrier)
             // Clients upload a filter immediately before using it, so this node may not have
             // applied it yet.
-            service.catchUp([service.map.partition(of: poll.userID)], .linearizable) {
+            service.catchUp([service.partition(of: poll.userID)], .linearizable) {
                 [self] failure in
                 guard failure == nil else {
                     end(poll)?(.failure(.behind))

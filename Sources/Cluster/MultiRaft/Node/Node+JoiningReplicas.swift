@@ -152,6 +152,7 @@ extension Node {
             shared.spaces.use(space)
             return space
         }
+        try shared.homes.load(StateReader(space, stateStore))
         // The previous replica's closed timestamp does not apply to the new rows.
         shared.resetClosedTimestamp(partition)
         let replica = try maker.replica(

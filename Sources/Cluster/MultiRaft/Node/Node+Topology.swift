@@ -9,6 +9,17 @@ extension Node {
     /// is cheap and available without a quorum.
     package var topology: Topology { shared.topology }
 
+    /// The locations of the accounts.
+    package var directory: AccountDirectory { AccountDirectory(map, storage: shared.homes) }
+
+    /// Returns the partition of an account, a room or an alias, without reading the store.
+    package func partition(of id: some ByteStringRepresentable) -> PartitionID {
+        directory.partition(of: id)
+    }
+
+    /// The partitions that store accounts and their files.
+    package var accountPartitions: [PartitionID] { directory.partitions }
+
     /// The release that this node runs.
     package var release: Release { settings.release }
 

@@ -135,7 +135,10 @@ package final class Node<Store: KeyValueStore>: Sendable {
             send: { send($0.peers) },
             read: { [catchUp] in catchUp.inbox.put($0) },
             runSnapshotTask: { [snapshotThread] in snapshotThread.inbox.put($0) },
-            observe: { shared.observe($0) },
+            observe: {
+                shared.observe($0)
+                shared.homes.record($1)
+            },
             rows: state,
             entropy: entropy,
             recordUpToDate: { shared.recordUpToDate($0, at: $1) },
@@ -490,6 +493,7 @@ package final class Node<Store: KeyValueStore>: Sendable {
             server: ServerName(trusted: serverName)
         )
         maker.limits = settings.accounts
+        maker.homes = shared.homes
         maker.layout = settings.layout
         maker.commandObserver = { [shared] in shared.runningCommand = $0 }
         maker.hasPeers = !settings.peers.isEmpty
@@ -521,6 +525,7 @@ package final class Node<Store: KeyValueStore>: Sendable {
             snapshot: snapshot,
             seed: shared.random(32)
         )
+        try shared.homes.load(StateReader(shared.spaces[replica.id], stateStore))
         shared.setApplied(replica.id, replica.applied)
         scheduler.inbox.put(
             .control { turn in

@@ -17,6 +17,7 @@ final class NodeShared: Sendable {
         var bytes = 0
     }
 
+    let homes = AccountHomeCache()
     private let waiting = Mutex(State())
     private let applied = Mutex<[PartitionID: LogIndex]>([:])
     private let rows = Mutex(Unflushed())

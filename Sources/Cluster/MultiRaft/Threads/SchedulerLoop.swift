@@ -49,8 +49,8 @@ final class SchedulerLoop {
         let read: @Sendable (LogRead) -> Void
         /// Starts a step of a Raft snapshot, or a compaction.
         let runSnapshotTask: @Sendable (SnapshotTask) -> Void
-        /// Receives the timestamp of each iteration before the iteration's rows become readable.
-        let observe: @Sendable (HybridTimestamp) -> Void
+        /// Receives the timestamp and the changes of each iteration before its rows become readable.
+        let observe: @Sendable (HybridTimestamp, [AppliedChanges]) -> Void
         let rows: any KeyValueStore
         /// Random bytes from the kernel.
         let entropy: @Sendable (Int) -> [UInt8]
@@ -148,7 +148,7 @@ final class SchedulerLoop {
         if let log = output.log { effects.store(log) }
         if output.hasPeerMessages { effects.send(output) }
         for read in output.logReads { effects.read(read) }
-        effects.observe(output.clock)
+        effects.observe(output.clock, output.applied)
         for cut in output.snapshotCuts {
             try effects.rows.write(cut.rows, sync: false)
             scheduler.beginSnapshot(cut, from: effects.rows.view())

@@ -17,6 +17,8 @@ package struct ReplicaFactory: Sendable {
     package var keys: any KeyReader
     package var server: ServerName
     package var limits = AccountLimits()
+    /// The regional accounts that the node knows.
+    package var homes: (any AccountDirectory.Storage)?
     /// The layout of the rows.
     package var layout = RowLayout.current
     /// Whether the cluster had other nodes, as far as this node last knew.
@@ -85,6 +87,7 @@ package struct ReplicaFactory: Sendable {
             random: random
         )
         decider.limits = limits
+        decider.homes = homes
         return decider
     }
 }

@@ -71,6 +71,7 @@ extension AppliedChanges {
         var changes: [Change] = [
             .partitionReplaced(partition), .initialOwnersReplaced(partition, owners),
         ]
+        changes += try rows.accountHomes().map { .accountHome($0) }
         if partition == .control {
             changes.append(.policiesReplaced(try rows.policies()))
             changes.append(.accessReplaced(try rows.assignedRoles(), try rows.ipRules()))

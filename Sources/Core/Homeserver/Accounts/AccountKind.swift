@@ -92,6 +92,7 @@ package struct SetAccountKind: CommandPayload {
     package var isAllowedOnLowDisk: Bool { true }
 
     package func decide(in decider: inout Decider, _ context: DecisionContext) throws -> Decision {
+        if let moved = decider.redirect(change.userID) { return moved }
         guard try decider.rows.account(change.userID)?.isDeactivated == false else {
             return .rejected(.notFound("User not found"))
         }

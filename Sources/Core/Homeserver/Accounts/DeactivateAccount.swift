@@ -36,6 +36,7 @@ package struct DeactivateAccount: UserCommand {
         in decider: inout Decider,
         _ context: DecisionContext
     ) throws -> Decision {
+        if let moved = decider.redirect(userID) { return moved }
         guard let account = try decider.rows.account(userID) else {
             return .rejected(.notFound("User not found"))
         }

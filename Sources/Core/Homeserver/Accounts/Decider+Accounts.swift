@@ -46,7 +46,7 @@ extension Decider {
         _ context: DecisionContext,
         with additionalFacts: (inout Self, UserKey) throws -> [Fact]
     ) throws -> Decision {
-        guard try rows.account(userID) == nil else {
+        guard try rows.account(userID) == nil, forwardingTarget(userID) == nil else {
             return .rejected(MatrixError(.userInUse, "User ID already taken"))
         }
         if try rows.reservedSpelling(of: userID) != nil { return .rejected(.differsOnlyByCase) }
@@ -64,7 +64,10 @@ extension Decider {
             userID: userID,
             ciphertext: encrypt(Profile(displayName: name).encoded, .profile(userID), key)
         )
-        let facts = [Fact.accountCreated(created), .profileSet(profile)]
+        var facts = [Fact.accountCreated(created), .profileSet(profile)]
+        if map.reserved.contains(partition) {
+            facts.append(.accountHome(AccountHome(of: userID, in: partition)))
+        }
         return .append(facts + (try additionalFacts(&self, key)), .done)
     }
 
@@ -105,7 +108,7 @@ extension Decider {
         _ body: (inout Self, UserKey) throws -> Decision
     ) throws -> Decision {
         guard let account = try rows.account(userID) else {
-            return .rejected(.notFound("User not found"))
+            return redirect(userID) ?? .rejected(.notFound("User not found"))
         }
         let deactivated = MatrixError(.userDeactivated, "This account has been deactivated")
         guard !account.isDeactivated else { return .rejected(deactivated) }

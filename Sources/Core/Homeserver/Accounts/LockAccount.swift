@@ -65,6 +65,7 @@ package struct LockAccount: CommandPayload {
         in decider: inout Decider,
         _ context: DecisionContext
     ) throws -> Decision {
+        if let moved = decider.redirect(userID) { return moved }
         guard let account = try decider.rows.account(userID), !account.isDeactivated else {
             return .rejected(.notFound("User not found"))
         }

@@ -21,6 +21,7 @@ package struct ReactivateAccount: UserCommand {
         in decider: inout Decider,
         _ context: DecisionContext
     ) throws -> Decision {
+        if let moved = decider.redirect(userID) { return moved }
         guard let account = try decider.rows.account(userID), account.isDeactivated else {
             return .rejected(.invalidParam("The account is not deactivated."))
         }

@@ -23,7 +23,9 @@ package struct ReserveSpelling: CommandPayload {
         let name = userID.lowercased
         let reserved = try decider.rows.reservedSpelling(of: name)
         if reserved == userID { return .repeated(.done, after: .zero) }
-        guard reserved == nil, try decider.rows.account(name) == nil else {
+        guard reserved == nil, try decider.rows.account(name) == nil,
+            decider.forwardingTarget(name) == nil
+        else {
             return .rejected(.differsOnlyByCase)
         }
         return .append([.spellingReserved(SpellingReserved(userID: userID))], .done)

@@ -31,6 +31,8 @@ package enum Change: Sendable, Hashable {
     case role(userID: UserID, given: Role)
     /// An account was created as an owner.
     case initialOwner(userID: UserID)
+    /// A name was bound to a partition of a region.
+    case accountHome(AccountHome)
     /// An account was created, or its profile changed.
     case profile(userID: UserID)
     case deactivated(userID: UserID)
@@ -77,7 +79,7 @@ extension Change {
             true
         case .room, .redaction, .receipts, .deviceLists, .recipients, .membership, .user,
             .messagesDropped, .toDevice, .keysClaimed,
-            .groups, .linkedRoom,
+            .groups, .linkedRoom, .accountHome,
             .tokensRevoked, .profile, .deactivated, .locked, .outbox, .delayedEvent, .integrations,
             .deliveryCursor, .keyBlock, .keysDestroyed, .media, .partitionReplaced:
             false

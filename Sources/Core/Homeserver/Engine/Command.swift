@@ -167,6 +167,7 @@ package struct Command: Hashable, Sendable {
         case setAgentsStopped(SetAgentsStopped)
         case createBridgedAccount(CreateBridgedAccount)
         case reserveSpelling(ReserveSpelling)
+        case assignAccountHome(AssignAccountHome)
         case addAppServiceDevice(AddAppServiceDevice)
         case createBotAccount(CreateBotAccount)
         // Retention
@@ -314,6 +315,7 @@ extension Command.Action {
         case .setAgentsStopped(let command): command
         case .createBridgedAccount(let command): command
         case .reserveSpelling(let command): command
+        case .assignAccountHome(let command): command
         case .addAppServiceDevice(let command): command
         case .createBotAccount(let command): command
         case .setRetentionPolicy(let command): command
@@ -477,6 +479,7 @@ extension Command.Action {
         case SetIntegration.kind: self = .setIntegration(try .read(version, from: &reader))
         case SetAgentsStopped.kind: self = .setAgentsStopped(try .read(version, from: &reader))
         case ReserveSpelling.kind: self = .reserveSpelling(try .read(version, from: &reader))
+        case AssignAccountHome.kind: self = .assignAccountHome(try .read(version, from: &reader))
         case CreateBridgedAccount.kind:
             self = .createBridgedAccount(try .read(version, from: &reader))
         case AddAppServiceDevice.kind:

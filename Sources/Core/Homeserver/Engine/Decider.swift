@@ -24,6 +24,8 @@ package struct Decider: Sendable {
     /// The cluster's feature level as far as this node knows, which limits the formats of facts.
     package var featureLevel = FeatureLevel.first
     package var space = StorageSpace.enough
+    /// The regional accounts that this node knows.
+    package var homes: (any AccountDirectory.Storage)?
 
     /// The cached rooms, including changes that are appended but not yet applied.
     var rooms: [RoomID: RoomHead] = [:]
@@ -32,6 +34,8 @@ package struct Decider: Sendable {
     var busyScopes: [ByteString: LogIndex] = [:]
     /// The results of in-flight commands.
     var pendingResults: [CommandID: (result: CommandResult, index: LogIndex)] = [:]
+    /// The homes that in-flight entries assign.
+    var pendingHomes: [UserID: (partition: PartitionID, index: LogIndex)] = [:]
     /// The in-flight events, so that a redaction that follows immediately can find its target.
     var inFlightEvents: [EventID: InFlightEvent] = [:]
     /// The last message accepted from each partition's outbox, and the index of the entry that
@@ -171,6 +175,7 @@ package struct Decider: Sendable {
         if !pendingResults.isEmpty {
             pendingResults = pendingResults.filter { $0.value.index > index }
         }
+        if !pendingHomes.isEmpty { pendingHomes = pendingHomes.filter { $0.value.index > index } }
         if !busyScopes.isEmpty { busyScopes = busyScopes.filter { $0.value > index } }
         if !pendingAuditValues.isEmpty {
             pendingAuditValues = pendingAuditValues.filter { $0.value.index > index }
@@ -188,6 +193,7 @@ package struct Decider: Sendable {
         rooms = [:]
         busyScopes = [:]
         pendingResults = [:]
+        pendingHomes = [:]
         inFlightEvents = [:]
         inbox = [:]
         pendingAuditValues = [:]

@@ -127,6 +127,8 @@ package enum Fact: Sendable, Hashable {
     case integrationSet(IntegrationSet)
     case agentsStopSet(AgentsStopSet)
     case spellingReserved(SpellingReserved)
+    case accountHome(AccountHome)
+    case membershipForwarded(MembershipForwarded)
     // Retention
     case retentionPolicySet(RetentionPolicySet)
     case expiryPauseSet(ExpiryPauseSet)
@@ -259,6 +261,8 @@ package enum Fact: Sendable, Hashable {
         case .integrationSet(let fact): fact
         case .agentsStopSet(let fact): fact
         case .spellingReserved(let fact): fact
+        case .accountHome(let fact): fact
+        case .membershipForwarded(let fact): fact
         case .retentionPolicySet(let fact): fact
         case .expiryPauseSet(let fact): fact
         case .eventsExpired(let fact): fact
@@ -414,6 +418,8 @@ package enum Fact: Sendable, Hashable {
         case FeatureLevelSet.kind: self = .featureLevelSet(try read(version, &reader))
         case IntegrationSet.kind: self = .integrationSet(try read(version, &reader))
         case SpellingReserved.kind: self = .spellingReserved(try read(version, &reader))
+        case AccountHome.kind: self = .accountHome(try read(version, &reader))
+        case MembershipForwarded.kind: self = .membershipForwarded(try read(version, &reader))
         case AgentsStopSet.kind: self = .agentsStopSet(try read(version, &reader))
         case RetentionPolicySet.kind: self = .retentionPolicySet(try read(version, &reader))
         case ExpiryPauseSet.kind: self = .expiryPauseSet(try read(version, &reader))

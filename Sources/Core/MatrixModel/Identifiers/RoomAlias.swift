@@ -2,7 +2,7 @@ import Primitives
 
 /// A room alias, `#localpart:server`. The localpart is not empty and may contain any code point
 /// except `:` and NUL.
-package struct RoomAlias: MatrixIdentifier {
+package struct RoomAlias: MatrixIdentifier, HashPartitioned {
     package let raw: String
 
     package init?(_ text: String) {

@@ -2,7 +2,7 @@ import Primitives
 
 /// A room ID. It is `!opaque:server` up to room version 11. Since version 12 it is `!` and the
 /// create event's reference hash in 43 characters of URL-safe Base64.
-package struct RoomID: MatrixIdentifier {
+package struct RoomID: MatrixIdentifier, HashPartitioned {
     package static var canBeRoomID: Bool { true }
 
     package let raw: String

@@ -199,7 +199,7 @@ extension AccountAdministration {
             }
             action = .removeDevices(RemoveDevices(userID: user, deviceIDs: [device]))
         }
-        _ = try await gateway.perform(action, in: gateway.node.map.partition(of: user))
+        _ = try await gateway.perform(action, in: gateway.node.partition(of: user))
         return (user, device == nil ? devices.count : 1)
     }
 
@@ -248,7 +248,7 @@ extension AccountAdministration {
         let change: (FactorChange) async throws -> Void = { [gateway] change in
             _ = try await gateway.perform(
                 .changeFactors(ChangeFactors(of: user, [change])),
-                in: gateway.node.map.partition(of: user)
+                in: gateway.node.partition(of: user)
             )
         }
         do {

@@ -55,7 +55,6 @@ package struct AccountAdministration: Sendable {
         let user = try newUserID(name)
         try gateway.settings.checkProfile(displayName: displayName)
         let initial = if let kind { kind } else { try await initialKind(nil, role: .user) }
-        let partition = gateway.node.map.partition(of: user)
         try await roles.provisioning(user, by: .manageUsers, isNew: true) {
             _ = try await gateway.perform(
                 .createAccount(
@@ -67,13 +66,13 @@ package struct AccountAdministration: Sendable {
                         device: nil
                     )
                 ),
-                in: partition
+                in: gateway.placeAccount(user)
             )
         }
         if let displayName {
             _ = try await gateway.perform(
                 .setProfile(SetProfile(userID: user, displayName: displayName, avatarURL: nil)),
-                in: partition
+                in: gateway.node.partition(of: user)
             )
         }
         return user
@@ -139,7 +138,7 @@ package struct AccountAdministration: Sendable {
         try await roles.provisioning(user, by: .supportUsers, isNew: false) {
             _ = try await gateway.perform(
                 .revokeCredentials(revocation),
-                in: gateway.node.map.partition(of: user)
+                in: gateway.node.partition(of: user)
             )
         }
         if try account.emailRow().isChosenByUser {
@@ -178,7 +177,7 @@ package struct AccountAdministration: Sendable {
         try await RoleDirectory(gateway).keepingAnOwner(without: account.userID) {
             _ = try await gateway.perform(
                 .deactivateAccount(DeactivateAccount(userID: account.userID, erase: erase)),
-                in: gateway.node.map.partition(of: account.userID)
+                in: gateway.node.partition(of: account.userID)
             )
         }
         await EmailDirectory(accounts).removeEntry(of: account)
@@ -218,7 +217,7 @@ package struct AccountAdministration: Sendable {
         }
         _ = try await gateway.perform(
             .reactivateAccount(ReactivateAccount(userID: user)),
-            in: gateway.node.map.partition(of: user)
+            in: gateway.node.partition(of: user)
         )
         return user
     }

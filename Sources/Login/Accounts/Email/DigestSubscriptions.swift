@@ -38,7 +38,7 @@ package struct DigestSubscriptions: Sendable {
             guard new != old else { return }
             _ = try await gateway.perform(
                 .setEmailDigest(SetEmailDigest(of: user, from: old, to: new)),
-                in: gateway.node.map.partition(of: user)
+                in: gateway.node.partition(of: user)
             )
         }
     }

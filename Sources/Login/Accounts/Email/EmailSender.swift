@@ -124,7 +124,7 @@ package final class EmailSender: Sendable {
 
     private func advance(_ email: inout QueuedEmail, to progress: EmailProgress) throws {
         let command = AdvanceEmail(email, to: progress)
-        let partition = gateway.node.map.partition(of: email.id.userID)
+        let partition = gateway.node.partition(of: email.id.userID)
         _ = try gateway.waiting { [gateway] in
             try await gateway.commands.perform(.advanceEmail(command), in: partition)
         }

@@ -86,6 +86,8 @@ package struct Mailer: Sendable {
             resultLifetime: id == nil ? Command.generatedIDLifetime : Command.clientLifetime,
             action: action(QueueEmail(emailID, header, plaintext: payload))
         )
+        // The message reserves the account's key, which belongs to one partition.
+        if kind == .invitation { _ = try await gateway.placeAccount(user) }
         try await AuditScope.recording(nil) {
             for subject in [user.raw, address.mailbox] where kind.isRequested {
                 let name = accounts.oauth.externalNames.name(
@@ -97,7 +99,7 @@ package struct Mailer: Sendable {
                     in: node.map.partition(of: name)
                 )
             }
-            _ = try await commands.perform(command, in: node.map.partition(of: user))
+            _ = try await commands.perform(command, in: node.partition(of: user))
         }
     }
 

@@ -124,7 +124,7 @@ package final class GroupSync: @unchecked Sendable {
         plan.revisions[batch.roomID] = command.revision + 1
     }
 
-    private var plannedBatches: [MembershipBatch] { plan.batches(accounts.gateway.node.map) }
+    private var plannedBatches: [MembershipBatch] { plan.batches(accounts.gateway.node.directory) }
 
     private func planChangedRooms() throws {
         let rooms = changedRooms.withLock { rooms in

@@ -113,7 +113,7 @@ package struct ServerNotices: Sendable {
             do throws(MatrixError) {
                 _ = try await commands.perform(
                     .createAccount(new),
-                    in: commands.node.map.partition(of: userID)
+                    in: commands.node.partition(of: userID)
                 )
             } catch {
                 // Another node created the account first.
@@ -259,7 +259,7 @@ package struct ServerNotices: Sendable {
         )
         _ = try await commands.perform(
             .setAccountData(data),
-            in: commands.node.map.partition(of: recipient.userID)
+            in: commands.node.partition(of: recipient.userID)
         )
     }
 

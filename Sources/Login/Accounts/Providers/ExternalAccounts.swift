@@ -57,7 +57,7 @@ extension AccountService {
         do throws(MatrixError) {
             _ = try await gateway.perform(
                 .createExternalAccount(create),
-                in: gateway.node.map.partition(of: user)
+                in: gateway.placeAccount(user)
             )
         } catch {
             // Another request created the account first, possibly from the same user in another

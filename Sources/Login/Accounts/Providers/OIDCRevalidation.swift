@@ -51,7 +51,7 @@ extension AccountService {
             guard profile != stored.value, profile.encoded.count <= Profile.bytesMax else { return }
             _ = try await gateway.perform(
                 .setProfile(SetProfile(userID: user, profile, replacing: stored.index)),
-                in: gateway.node.map.partition(of: user)
+                in: gateway.node.partition(of: user)
             )
         }
     }
@@ -61,7 +61,7 @@ extension AccountService {
         let change = ChangeFactors(of: user, [.setIdentityStatus(status, replacing: replacing)])
         _ = try await gateway.perform(
             .changeFactors(change),
-            in: gateway.node.map.partition(of: user)
+            in: gateway.node.partition(of: user)
         )
     }
 

@@ -134,7 +134,7 @@ package struct AccountProvisioning: Sendable {
         } else if let kind = change.kind {
             _ = try await gateway.perform(
                 .setAccountKind(SetAccountKind(AccountKindSet(userID: user, kind: kind))),
-                in: gateway.node.map.partition(of: user)
+                in: gateway.node.partition(of: user)
             )
         }
         // The creation has already recorded the actor as a provisioner.
@@ -152,7 +152,7 @@ package struct AccountProvisioning: Sendable {
                 // This step revokes a sign-in link that was sent to the previous address.
                 _ = try await gateway.perform(
                     .endBrowserSessions(EndBrowserSessions(of: user)),
-                    in: gateway.node.map.partition(of: user)
+                    in: gateway.node.partition(of: user)
                 )
             }
             try await actor.roles.provisioning(user, by: .manageUsers, isNew: false) {

@@ -111,7 +111,7 @@ package struct EmailDirectory: Sendable {
     }
 
     private func perform(_ action: Command.Action, for user: UserID) async throws {
-        _ = try await gateway.perform(action, in: gateway.node.map.partition(of: user))
+        _ = try await gateway.perform(action, in: gateway.node.partition(of: user))
     }
 
     private func key(of address: EmailAddress) -> String {

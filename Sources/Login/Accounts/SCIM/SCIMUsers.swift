@@ -311,6 +311,9 @@ struct SCIMUsers: SCIMWriter {
     }
 
     private func store(_ record: inout SCIMRecord) async throws {
+        if record.state == .creating, record.revision == 0 {
+            _ = try await gateway.placeAccount(record.userID)
+        }
         let command = SetSCIMUser(
             of: record.userID,
             replacing: record.revision,
@@ -319,7 +322,7 @@ struct SCIMUsers: SCIMWriter {
         )
         _ = try await gateway.perform(
             .setSCIMUser(command),
-            in: gateway.node.map.partition(of: record.userID)
+            in: gateway.node.partition(of: record.userID)
         )
         record.revision += 1
     }

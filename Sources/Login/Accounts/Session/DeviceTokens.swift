@@ -45,7 +45,7 @@ package struct TokenIssuer: Sendable {
     /// - Parameter secret: 32 secret bytes that are unique to this login.
     package func tokens(for device: NewDevice, of user: UserID, secret: [UInt8]) -> DeviceTokens {
         let secret = node.installationMark.applied(to: secret)
-        let partition = node.map.partition(of: user)
+        let partition = node.partition(of: user)
         guard !device.usesRefreshTokens else { return tokens(secret, in: partition, refresh: 0) }
         let token = AccessToken.mint(.access, partition, secret: secret)
         return DeviceTokens(mac: AccessToken.mac(token, key: node.tokenKey), access: token)

@@ -254,7 +254,7 @@ extension AdminCommands {
         // The accounts of one partition share their read barriers and their rounds of replication.
         let accounts = AccountAdministration(accountService)
         let homes = items.map { item in
-            (try? accounts.userID(name(item))).map { gateway.node.map.partition(of: $0) }
+            (try? accounts.userID(name(item))).map { gateway.node.partition(of: $0) }
                 ?? .control
         }
         var values: [(Int, Value)] = []

@@ -143,7 +143,7 @@ extension AdminCommands {
                 let changes = ended.map { FactorChange.discardAppPassword($0.mac) }
                 _ = try await gateway.perform(
                     .changeFactors(ChangeFactors(of: account.userID, changes)),
-                    in: gateway.node.map.partition(of: account.userID)
+                    in: gateway.node.partition(of: account.userID)
                 )
             }
         }

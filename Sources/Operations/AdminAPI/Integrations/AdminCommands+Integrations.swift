@@ -62,7 +62,7 @@ extension AdminCommands {
             let repair = RepairDelivery(userID: integration.row.account, step: step)
             _ = try await gateway.perform(
                 .repairDelivery(repair),
-                in: gateway.node.map.partition(of: repair.userID)
+                in: gateway.node.partition(of: repair.userID)
             )
             return await IntegrationHealth(gateway).describe(integration)
         }

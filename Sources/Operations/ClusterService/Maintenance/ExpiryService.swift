@@ -97,7 +97,7 @@ package final class ExpiryService<Store: KeyValueStore>: @unchecked Sendable {
     private func expire(_ rooms: ArraySlice<RoomID>) throws -> [RoomID] {
         guard let planner = try planner() else { return [] }
         let due = try rooms.compactMap {
-            try planner.command(for: $0, in: node.view().reader(node.map.partition(of: $0)))
+            try planner.command(for: $0, in: node.view().reader(node.partition(of: $0)))
         }
         try commands.waiting { [commands, map = node.map] in
             try await withThrowingTaskGroup(of: Void.self) { group in

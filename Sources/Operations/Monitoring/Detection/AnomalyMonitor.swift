@@ -172,7 +172,7 @@ package final class AnomalyMonitor: @unchecked Sendable {
         commands.run("baselines") { [commands, isStoringBaselines, writeFailure] in
             await withDiscardingTaskGroup { group in
                 for command in batch {
-                    let partition = commands.node.map.partition(of: command.userID)
+                    let partition = commands.node.partition(of: command.userID)
                     group.addTask {
                         do {
                             _ = try await commands.perform(.setBaseline(command), in: partition)

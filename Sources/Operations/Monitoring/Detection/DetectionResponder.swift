@@ -254,7 +254,7 @@ final class DetectionResponder {
                     } else {
                         .revokeCredentials(RevokeCredentials(userID: user))
                     }
-                let partition = commands.node.map.partition(of: user)
+                let partition = commands.node.partition(of: user)
                 _ = try await commands.perform(action, in: partition)
                 if detection.deviceID?.namesCredential == true {
                     // This command also ends the user's CLI logins and agent grants.

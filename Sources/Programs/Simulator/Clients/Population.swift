@@ -23,6 +23,8 @@ struct Population {
     let settings: Settings
     let map: PartitionMap
     var clients: [Client]
+    /// The committed homes of regional accounts.
+    var homes: [UserID: PartitionID] = [:]
     private(set) var rooms: [Room] = []
     private(set) var acknowledged: [AcknowledgedCommand] = []
     /// The one-time keys that have been claimed.
@@ -44,6 +46,9 @@ struct Population {
         probes = map.all.map { Self.roomID("probe", in: [$0], map) }
         clients = (0..<settings.clients).map { Client($0, node: $0 % nodes) }
     }
+
+    /// Returns the partition of an account.
+    func partition(of user: UserID) -> PartitionID { homes[user] ?? map.hashPartition(of: user) }
 
     /// Starts another round of final operations.
     mutating func closeAgain() {
@@ -88,7 +93,7 @@ struct Population {
         let name = (0...).lazy.map {
             RoomAlias(trusted: "#last\($0)-\(number)-\(operation):sim.example")
         }
-        .first { [map] in map.partition(of: $0) == wanted }!
+        .first { [map] in map.hashPartition(of: $0) == wanted }!
         let (action, partition) = request(for: .alias(name), of: clients[number])
         clients[number].begin(.alias(name), action, in: partition, at: time)
         clients[number].isDone = true
@@ -150,7 +155,7 @@ struct Population {
         for goal: Client.Goal,
         of client: Client
     ) -> (Command.Action, PartitionID) {
-        let home = map.partition(of: client.user)
+        let home = partition(of: client.user)
         switch goal {
         case .account:
             let account = CreateAccount(
@@ -217,7 +222,7 @@ struct Population {
                 algorithm: "sim"
             )
             let claim = ClaimKeys(userID: clients[other].user, requests: [keyRequest])
-            return (.claimKeys(claim), map.partition(of: claim.userID))
+            return (.claimKeys(claim), partition(of: claim.userID))
         case .toDeviceMessage(let other, let number):
             let toDevice = SendToDevice(
                 sender: client.user,
@@ -230,7 +235,7 @@ struct Population {
                     )
                 ]
             )
-            return (.sendToDevice(toDevice), map.partition(of: toDevice.target))
+            return (.sendToDevice(toDevice), partition(of: toDevice.target))
         }
     }
 

@@ -31,7 +31,7 @@ struct AppendRoute: Sendable {
             resultLifetime: Command.generatedIDLifetime,
             action: .appendRecord(AppendRecord(bytes: request.body))
         )
-        let partition = node.map.partition(of: UserID(trusted: request.parameters["userId"] ?? ""))
+        let partition = node.partition(of: UserID(trusted: request.parameters["userId"] ?? ""))
         node.submitInline(command, to: partition) { outcome in
             switch outcome {
             case .completed(_, let index):

@@ -1,10 +1,11 @@
 package import Primitives
 
-/// A hash partitioner that assigns each room, account and alias to a data partition.
+/// A hash partitioner that assigns each room, user name and alias to a data partition.
 ///
-/// The first half of the data partitions are *shared*, and the rest are *reserved* for the rooms of
-/// regions. Room IDs hash over all data partitions, and every other ID over the shared ones. A room
-/// is placed in a partition by generating IDs until one maps to that partition.
+/// The first half of the data partitions are *shared*, and the rest are *reserved* for regions.
+/// Room IDs hash over all data partitions, and every other ID over the shared ones. A room is placed
+/// in a partition by generating IDs until one maps to that partition. `AccountDirectory` locates
+/// accounts.
 ///
 /// The hash is FNV-1a over the UTF-8 bytes and must never change. See
 /// `Specs/Reference/Formats/Keyspace.md`.
@@ -24,15 +25,21 @@ package struct PartitionMap: Sendable, Equatable {
         self.count = count
     }
 
-    /// Returns the data partition that stores the user, room or other object with this identifier.
+    /// Returns the data partition that stores a room or an alias.
+    @inlinable package func partition(of id: some HashPartitioned) -> PartitionID {
+        hashPartition(of: id)
+    }
+
+    /// Returns the partition to which an identifier hashes. For a user ID, that partition decides
+    /// whether the name is free, but need not store the account.
     ///
     /// An identifier counts as a room ID if its type can hold one and it starts with `!`. Text that
     /// a client sends in place of a user ID or an alias therefore stays in the shared partitions.
-    @inlinable package func partition<ID: ByteStringRepresentable>(of id: ID) -> PartitionID {
+    @inlinable package func hashPartition<ID: ByteStringRepresentable>(of id: ID) -> PartitionID {
         partition(of: id.raw, canBeRoomID: ID.canBeRoomID)
     }
 
-    /// Returns the data partition of an identifier that the server has validated or generated.
+    /// Returns the data partition of a key that the server has generated. Never pass a user ID.
     package func partition(of id: String) -> PartitionID { partition(of: id, canBeRoomID: true) }
 
     @usableFromInline func partition(of id: String, canBeRoomID: Bool) -> PartitionID {
@@ -44,9 +51,9 @@ package struct PartitionMap: Sendable, Equatable {
     }
 
     private var sharedCount: Int { (count + 1) / 2 }
-    /// The partitions that store all accounts and aliases, and the rooms without their own region.
+    /// The partitions that store all aliases, and the accounts and rooms without their own region.
     package var shared: [PartitionID] { Array(all.prefix(sharedCount)) }
-    /// The partitions that store only the rooms of regions. Empty if `count` is 1.
+    /// The partitions that store the rooms and accounts of regions. Empty if `count` is 1.
     package var reserved: [PartitionID] { Array(all.dropFirst(sharedCount)) }
 
     /// Returns whether `partition` is one of the `shared` partitions.

@@ -42,6 +42,7 @@ package enum Table: UInt8, Sendable, CaseIterable {
     // Accounts
     case account = 0x20
     case userSpelling = 0xE9
+    case accountHome = 0x34
     case device = 0x21
     case accessToken = 0x22
     case profile = 0x23

@@ -48,6 +48,7 @@ package struct QueueEmail: CommandPayload {
             let message = "Too many emails to this user are waiting. Try again later."
             return .rejected(MatrixError(.limitExceeded, message))
         }
+        if let moved = decider.redirect(id.userID) { return moved }
         guard try decider.rows.account(id.userID) == nil else {
             return try decider.withKey(id.userID) { queue(in: &$0, $1, reservedKeyID: nil) }
         }

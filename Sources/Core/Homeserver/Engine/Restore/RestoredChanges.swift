@@ -392,8 +392,13 @@ package struct RestoredChanges {
         of server: ServerName,
         with append: (PartitionID, [Fact]) throws -> LogIndex
     ) throws {
+        var homes: [UserID: PartitionID] = [:]
+        for partition in map.reserved {
+            for (user, _) in sessions[partition]?.accounts ?? [:] { homes[user] = partition }
+        }
         try rooms.appendEntries(
             in: map,
+            homes: homes,
             of: server,
             at: level,
             destroyedKeys: destroyedKeys,
@@ -401,7 +406,7 @@ package struct RestoredChanges {
         )
         for leave in rooms.leaves(of: erasedAccounts(in: sessions.values)) {
             let queued = leave.queued(for: map.partition(of: leave.roomID))
-            _ = try append(map.partition(of: leave.userID), [queued])
+            _ = try append(homes[leave.userID] ?? map.hashPartition(of: leave.userID), [queued])
         }
     }
 

@@ -152,6 +152,7 @@ struct RestoredRooms {
     /// Appends the kept events, and their effects on the accounts of the members.
     func appendEntries(
         in map: PartitionMap,
+        homes: [UserID: PartitionID],
         of server: ServerName,
         at level: FeatureLevel,
         destroyedKeys: Set<UInt64>,
@@ -163,7 +164,7 @@ struct RestoredRooms {
             // An older message that is still in the outbox would overwrite it, so it follows again.
             func deliver(_ message: Fact, to user: UserID) throws {
                 guard user.serverName == server.raw else { return }
-                let home = map.partition(of: user)
+                let home = homes[user] ?? map.hashPartition(of: user)
                 _ = try append(home, [message])
                 guard let last = room.members[user]?.eventID, !deliveredEvents.contains(last),
                     let payload = message.payload as? any PartitionMessage

@@ -80,7 +80,7 @@ struct RestoredSessions {
             .keyAllocation, .keyErasure, .serverKeyGeneration, .node, .joinToken, .backupPlan,
             .backupWindow, .backupDrill, .earlierDrills, .mediaStore, .restoration, .placement,
             .featureLevel,
-            .stopLease, .queuedEmail, .inviteeKey, .emailCharges, .userSpelling,
+            .stopLease, .queuedEmail, .inviteeKey, .emailCharges, .userSpelling, .accountHome,
             .retentionPolicy, .expiryPause, .alertSilences, .integration, .agentsStopped, .role,
             .approval, .invitation, .serviceToken, .ipRuleSet, .pendingRuleChange, .cliLoginCode,
             .record, .deviceCounts, .oneTimeKeyName, .toDevice, .keyUpdates, .crossSigning,

@@ -105,6 +105,9 @@ package struct MembershipChanged: PartitionMessage {
         in decider: inout Decider,
         _ context: DecisionContext
     ) throws -> MessageDisposition {
+        if let home = decider.forwardingTarget(userID) {
+            return .replaced([MembershipForwarded(self).queued(for: home)])
+        }
         // The gateway may have read the account before its deactivation. The deactivation did not
         // know this room, so the user must leave it now.
         if ["join", "invite", "knock"].contains(membership),

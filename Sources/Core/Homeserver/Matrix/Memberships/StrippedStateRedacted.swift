@@ -60,11 +60,24 @@ package struct StrippedStateRedacted: PartitionMessage {
 
     /// No scope is needed, because the room's messages arrive in order.
     package var scopes: [ByteString] { [] }
+    package var scopesChanged: [ByteString] { userIDs.map { MembershipRow.scope(of: $0) } }
 
     package func receive(
         in decider: inout Decider,
         _ context: DecisionContext
-    ) throws -> MessageDisposition { .recorded }
+    ) throws -> MessageDisposition {
+        var moved: [PartitionID: [UserID]] = [:]
+        for user in userIDs {
+            if let home = decider.forwardingTarget(user) { moved[home, default: []].append(user) }
+        }
+        guard !moved.isEmpty else { return .recorded }
+        let forwarded = moved.sorted { $0.key < $1.key }.map { home, users in
+            var copy = self
+            copy.userIDs = users
+            return copy.queued(for: home)
+        }
+        return .replaced([.strippedStateRedacted(self)] + forwarded)
+    }
 }
 
 extension StateKeys {
@@ -96,7 +109,13 @@ extension Decider {
             else { continue }
             users.insert(UserID(trusted: member.key))
         }
-        let groups = Dictionary(grouping: users.filter(isLocal).sorted()) { map.partition(of: $0) }
+        var groups: [PartitionID: [UserID]] = [:]
+        for user in users.filter(isLocal).sorted() {
+            // The invitation may be on either route to a regional account, and must not be overtaken.
+            for target in Set([map.hashPartition(of: user), partition(of: user)]) {
+                groups[target, default: []].append(user)
+            }
+        }
         return groups.sorted { $0.key < $1.key }.flatMap { partition, users in
             stride(from: 0, to: users.count, by: Self.usersPerMessage).map { start in
                 StrippedStateRedacted(

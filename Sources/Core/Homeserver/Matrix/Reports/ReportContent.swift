@@ -64,6 +64,7 @@ package struct ReportContent: UserCommand {
         in decider: inout Decider,
         _ context: DecisionContext
     ) throws -> Decision {
+        if let moved = decider.redirect(UserID(trusted: roomID.raw)) { return moved }
         if let notFoundMessage = try notFoundMessage(to: &decider) {
             return .rejected(.notFound(notFoundMessage))
         }

@@ -142,9 +142,7 @@ extension Decider {
             let member = event.stateKey.map({ UserID(trusted: $0.raw) }), isLocal(member)
         {
             let position = StreamPosition(context.nextIndex, ordinal)
-            facts.append(
-                try membershipMessage(event, member, in: &head, at: position, author.isDirect)
-            )
+            facts += try membershipMessage(event, member, in: &head, at: position, author.isDirect)
         }
         if let target = event.redacts {
             facts += try strippedStateMessages(redacting: target, by: event.eventID, in: head)
@@ -254,14 +252,14 @@ extension Decider {
         userID.serverName == server.raw
     }
 
-    /// Returns a queued message that reports a member event to the member's account.
+    /// Returns the facts that report a member event to the member's account.
     private func membershipMessage(
         _ event: StoredEvent,
         _ member: UserID,
         in head: inout RoomHead,
         at position: StreamPosition,
         _ isDirect: Bool
-    ) throws -> Fact {
+    ) throws -> [Fact] {
         let membership = head.membership(of: member)
         var stripped: [StoredEvent] = []
         if membership == .invite || membership == .knock {
@@ -279,7 +277,7 @@ extension Decider {
             strippedState: stripped,
             isDirect: isDirect
         )
-        return message.queued(for: map.partition(of: member))
+        return try queue(message)
     }
 
     /// Encrypts the content of an event and returns its stored form.

@@ -86,7 +86,7 @@ extension AccountCall {
             resultLifetime: InteractiveSessions.lifetime,
             action: .createAccount(create)
         )
-        _ = try await gateway.perform(command, in: partition(of: user))
+        _ = try await gateway.perform(command, in: gateway.placeAccount(user))
         return AuthenticatedUser(userID: user, passwordVersion: 0, authenticatedAt: time)
     }
 }

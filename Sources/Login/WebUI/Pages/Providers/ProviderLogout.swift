@@ -64,6 +64,6 @@ extension AccountService {
                 ? .removeDevices(RemoveDevices(userID: user, deviceIDs: []))
                 : .endBrowserSessions(EndBrowserSessions(of: user))
         )
-        _ = try await gateway.perform(command, in: gateway.node.map.partition(of: user))
+        _ = try await gateway.perform(command, in: gateway.node.partition(of: user))
     }
 }
