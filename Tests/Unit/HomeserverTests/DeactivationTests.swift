@@ -12,6 +12,7 @@ struct DeactivationTests {
     private static let retained: Set<Table> = [
         // The name stays reserved, and other users must learn that the keys are gone.
         .account, .userSpelling, .crossSigning, .keyUpdates, .deviceList, .deviceListLog,
+        .deviceListSequence,
         // These rows belong to rooms, to other users or to the audit log.
         .currentState, .stateHistory, .membership, .relationBy, .receipt, .receiptLog, .report,
         .keySignature, .auditMetadata, .linkedMember,

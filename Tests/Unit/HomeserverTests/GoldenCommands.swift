@@ -678,6 +678,21 @@ struct GoldenCommand: Sendable, CustomStringConvertible {
 
     private static let partitions: [GoldenCommand] = [
         GoldenCommand(
+            action: .queueToDevice(
+                QueueToDevice(
+                    SendToDevice(
+                        sender: alice,
+                        target: "@b:t",
+                        type: "m.t",
+                        messages: [.init(deviceID: "D", content: [7])]
+                    ),
+                    for: PartitionID(3),
+                    keyID: 9
+                )
+            ),
+            hex: "d0010440613a740440623a74036d2e740101440107000309"
+        ),
+        GoldenCommand(
             action: .createKeys(CreateKeys(partition: PartitionID(7), count: 64)),
             hex: "3201000740"
         ),

@@ -527,6 +527,23 @@ struct GoldenFact: Sendable, CustomStringConvertible {
 
     private static let partitions: [GoldenFact] = [
         GoldenFact(
+            fact: .toDeviceForwarded(
+                ToDeviceForwarded(
+                    encrypted: SendToDevice(
+                        sender: alice,
+                        target: "@b:t",
+                        type: "m.t",
+                        messages: [.init(deviceID: "D", content: [7])]
+                    )
+                )
+            ),
+            hex: "d0010440613a740440623a74036d2e740101440107"
+        ),
+        GoldenFact(
+            fact: .deviceListReceived(DeviceListReceived(userID: alice, sequence: 5)),
+            hex: "d7010440613a7405"
+        ),
+        GoldenFact(
             fact: .outboxQueued(
                 // The message is an `AliasRemoved`.
                 OutboxQueued(target: 258, message: [0x34, 1, 4, 0x23, 0x6E, 0x3A, 0x74])

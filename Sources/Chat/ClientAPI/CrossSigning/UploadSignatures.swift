@@ -39,9 +39,10 @@ extension Endpoint {
         guard signatureCount <= signatureLimit else {
             throw MatrixError.tooLarge("A request may contain at most \(signatureLimit) signatures")
         }
-        let view = try await call.gateway.reading.latest(users.map(\.id) + [call.user])
-        let signer = try Signer(call.user, view)
-        let isVisible = try await call.userFilter()
+        let keys = try await call.keyView(of: users.map(\.id) + [call.user])
+        guard keys.unavailable.isEmpty else { throw MatrixError.keysUnavailable }
+        let signer = try Signer(call.user, keys.view)
+        let isVisible = try await call.keyUserFilter()
         var good: [KeySignature] = []
         var failures: [JSONValue.Member] = []
         for user in users where isVisible(user.id) {

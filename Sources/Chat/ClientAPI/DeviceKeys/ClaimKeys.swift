@@ -1,10 +1,13 @@
+import Commands
 import GatewayCore
 import HTTPService
 import Homeserver
 import MatrixModel
+import Partitions
 import Platform
 import Primitives
 import Queries
+import Synchronization
 
 /// `POST /_matrix/client/v3/keys/claim`
 /// <https://spec.matrix.org/v1.19/client-server-api/#post_matrixclientv3keysclaim>
@@ -16,16 +19,36 @@ extension Endpoint {
         counts: .request,
         options: .whileSuspended
     ) { call in
-        let isVisible = try await call.userFilter()
+        let isVisible = try await call.keyUserFilter()
         let commands = try call.claims(try call.body().requiredObject("one_time_keys"))
             .filter { isVisible($0.userID) }
-        let rooms = Set(try call.gateway.reading.localView().rooms(of: call.user))
+        let keys = try await call.keyView(of: commands.map(\.userID))
+        let rooms = Set(try keys.view.rooms(of: call.user))
+        // A cut that begins now must not delay each batch of users again.
+        let hasLostLink = Atomic(false)
         let outcomes = await call.forEach(commands) { command in
-            (command.userID, try await call.claim(command, joinedRooms: rooms))
+            let owner = command.userID
+            guard !keys.unavailable.contains(owner) else { throw MatrixError.keysUnavailable }
+            let isDistant = call.isDistant(call.partition(of: owner))
+            if !keys.unconfirmed.contains(owner),
+                !isDistant || !hasLostLink.load(ordering: .relaxed)
+            {
+                do {
+                    return (owner, try await call.claim(command, in: keys.view, joinedRooms: rooms))
+                } catch let error as MatrixError where isDistant && error.status == 503 {
+                    hasLostLink.store(true, ordering: .relaxed)
+                }
+            }
+            // Only the leader can give out a one-time key at most once.
+            return (owner, try keys.view.fallbackKeys(for: command))
         }
         // Omit users whose claims failed, because the other users' keys have already been claimed.
         let claimed = outcomes.compactMap { try? $0.get() }
-        if claimed.isEmpty, let outcome = outcomes.first { _ = try outcome.get() }
+        // An error would stop the client from sending to the room until the other region returns.
+        let isCutOff = commands.allSatisfy {
+            keys.unavailable.contains($0.userID) && call.isDistant(call.partition(of: $0.userID))
+        }
+        if claimed.isEmpty, !isCutOff, let outcome = outcomes.first { _ = try outcome.get() }
         return Reply { writer in
             writer.key("one_time_keys")
             writer.object { writer in
@@ -82,11 +105,13 @@ extension Call {
     ///
     /// These limits refill while a device is offline. A device without a fallback key would become
     /// unreachable, so its last keys have a further limit that refills 1,000 times more slowly.
-    fileprivate func claim(_ requested: ClaimKeys, joinedRooms: Set<RoomID>) async throws -> String
-    {
+    fileprivate func claim(
+        _ requested: ClaimKeys,
+        in view: ReadView,
+        joinedRooms: Set<RoomID>
+    ) async throws -> String {
         var command = requested
         var wait: UInt64?
-        let view = try await latest(command.userID)
         // Clients keep asking for devices that have no keys, so those requests do not count.
         if try view.hasOneTimeKey(for: command) {
             let pair: ByteString = "\(user) \(command.userID)"
@@ -109,10 +134,7 @@ extension Call {
         } else {
             command.isFallbackOnly = true
         }
-        let partition = partition(of: command.userID)
-        guard case .text(let keys) = try await perform(.claimKeys(command), in: partition) else {
-            return "{}"
-        }
+        guard case .text(let keys) = try await submit(command) else { return "{}" }
         if keys == "{}", let wait {
             throw MatrixError.limitExceeded(retryAfterMilliseconds: Int64(clamping: wait))
         }
@@ -125,6 +147,25 @@ extension Call {
         )
         return keys
     }
+
+    /// Performs a claim. A claim in another region is retried only briefly.
+    private func submit(_ claim: ClaimKeys) async throws -> CommandResult {
+        let partition = partition(of: claim.userID)
+        guard isDistant(partition) else {
+            return try await perform(.claimKeys(claim), in: partition)
+        }
+        try limit(.bytesPerDay, cost: Double(claim.bytesRecorded))
+        let commands = gateway.commands
+        let command = commands.command(for: .claimKeys(claim))
+        // An attempt without a response ends after about the whole timeout.
+        let lastAttempt = MonotonicTime.now.adding(
+            milliseconds: KeyView.distantTimeoutMilliseconds / 2
+        )
+        return try await commands.submitWithRetries(confinedTo: partition) { done in
+            guard MonotonicTime.now < lastAttempt else { return done(.rejected(.keysUnavailable)) }
+            commands.node.submit(command, partition, done)
+        }
+    }
 }
 
 extension Call {
@@ -136,7 +177,7 @@ extension Call {
             guard omitsUsers else { return }
             let failure: JSONValue = [
                 "status": 503, "errcode": "M_UNKNOWN",
-                "error": "The keys of some users are temporarily unavailable. Try again later.",
+                "error": .string(MatrixError.keysUnavailable.message),
             ]
             writer.key(settings.serverName)
             writer.value(failure)

@@ -20,7 +20,7 @@ extension Endpoint {
         guard wanted.count <= 10_000 else {
             throw MatrixError.tooLarge("A request may specify at most 10,000 users")
         }
-        let isVisible = try await call.userFilter()
+        let isVisible = try await call.keyUserFilter()
         var users: [(id: UserID, devices: [DeviceID])] = []
         for member in wanted.members {
             guard let devices = member.value.strings ?? (member.value.isNull ? [] : nil) else {
@@ -34,25 +34,11 @@ extension Endpoint {
             // A malformed device ID matches no device.
             users.append((user, devices.map { DeviceID(trusted: $0) }))
         }
-        let reading = call.gateway.reading
-        var found: [(id: UserID, keys: ReadView.PublicKeys)] = []
-        var omitsUsers = false
-        if let view = try? await reading.latest(users.map(\.id) + [call.user]) {
-            found = try users.compactMap { try call.keys(of: $0, in: view) }
-        } else {
-            // On a node that is cut off, an empty result would make the client encrypt for nobody.
-            _ = try await reading.latest([call.user])
-            // Some partition is unavailable. Return the keys from the others, so that their users
-            // can receive messages.
-            for some in Dictionary(grouping: users, by: { call.partition(of: $0.id) }).values {
-                let view = try? await reading.latest(some.map(\.id) + [call.user])
-                guard let view else {
-                    omitsUsers = true
-                    continue
-                }
-                found += try some.compactMap { try call.keys(of: $0, in: view) }
-            }
-        }
+        let keys = try await call.keyView(of: users.map(\.id) + [call.user])
+        // On a node that is cut off, an empty result would make the client encrypt for nobody.
+        guard !keys.unavailable.contains(call.user) else { throw MatrixError.keysUnavailable }
+        let found = try users.filter { !keys.unavailable.contains($0.id) }
+            .compactMap { try call.keys(of: $0, in: keys.view) }
         return Reply { writer in
             writer.key("device_keys")
             writer.object { writer in
@@ -69,7 +55,7 @@ extension Endpoint {
             writer.keys("master_keys", found) { $0.master }
             writer.keys("self_signing_keys", found) { $0.selfSigning }
             writer.keys("user_signing_keys", found) { $0.userSigning }
-            call.writeFailures(omitsUsers: omitsUsers, into: &writer)
+            call.writeFailures(omitsUsers: !keys.unavailable.isEmpty, into: &writer)
         }
     }
 }

@@ -3,6 +3,7 @@ import HTTPService
 import Homeserver
 import MatrixModel
 import Primitives
+import Queries
 
 /// `PUT /_matrix/client/v3/sendToDevice/{eventType}/{txnId}`
 /// <https://spec.matrix.org/v1.19/client-server-api/#put_matrixclientv3sendtodeviceeventtypetxnid>
@@ -19,25 +20,46 @@ extension Endpoint {
         try MatrixError.checkKey(type, "The event type")
         let transaction = try call.transactionID()
         let body = try call.body(bytesMax: call.settings.limits.toDeviceBodyBytes)
-        let isVisible = try await call.userFilter()
+        let isVisible = try await call.keyUserFilter()
         let messages = try call.messages(of: ByteString(type), try body.requiredObject("messages"))
             .filter { isVisible($0.target) }
         let sent = await call.forEach(messages) { message in
+            guard let (action, partition) = try await call.route(message) else { return }
             // Each recipient has its own command ID, so a retry reaches the missed recipients and
             // none twice.
             let command = Command(
                 id: call.commandID("sendToDevice/" + type, message.target, transaction),
                 resultLifetime: Command.clientLifetime,
-                action: .sendToDevice(message)
+                action: action
             )
-            return try await call.perform(command, in: call.partition(of: message.target))
+            _ = try await call.perform(command, in: partition)
         }
-        for outcome in sent { _ = try outcome.get() }
+        for outcome in sent { try outcome.get() }
         return .empty
     }
 }
 
 extension Call {
+    /// Returns the command for one recipient and its partition, or nil if the recipient is known
+    /// not to exist.
+    fileprivate func route(_ message: SendToDevice) async throws -> (Command.Action, PartitionID)? {
+        let (recipient, reading) = (message.target, gateway.reading)
+        if reading.readsLocally || isDistant(partition(of: recipient)) {
+            guard recipient.server == user.server else { return nil }
+            // Only an existing account has a fixed partition. A guess could send two messages on
+            // different paths, where one overtakes the other.
+            var account = try reading.localView().account(recipient)
+            if account == nil { account = try await latest(recipient).account(recipient) }
+            guard let account else { return nil }
+            let target = partition(of: recipient)
+            if isDistant(target) {
+                let queued = QueueToDevice(message, for: target, keyID: account.keyID)
+                return (.queueToDevice(queued), partition(of: user))
+            }
+        }
+        return (.sendToDevice(message), partition(of: recipient))
+    }
+
     fileprivate func messages(
         of type: ByteString,
         _ wanted: JSONView

@@ -145,11 +145,13 @@ package struct LocalReadPolicy: Sendable {
 }
 
 extension Command.Action {
-    /// Whether the action is known to put nothing into an outbox. Only frequent actions are listed,
-    /// because it is always safe to treat an action as changing every partition.
+    /// Whether the action is known to change nothing in other partitions that its user reads. Only
+    /// frequent actions are listed, because it is always safe to treat an action as changing
+    /// every partition.
     package var isConfinedToPartition: Bool {
         switch self {
         case .sendEvent(let send): send.draft.type != "m.room.member"
+        case .queueToDevice, .uploadKeys, .setCrossSigningKeys, .addSignatures, .setKeyBackup: true
         case .setAccountData, .storeFilter, .sendToDevice, .claimKeys, .backUpKeys: true
         case .awaitMedia, .storeMedia: true
         default: false

@@ -1,5 +1,6 @@
 import Homeserver
 package import Primitives
+import Projections
 
 /// The position of a message in a partition's outbox.
 package struct OutboxSlot: Hashable, Sendable {
@@ -22,106 +23,15 @@ package struct Delivery: Hashable, Sendable {
 /// applies them in order regardless of arrival order. Acknowledgements are cumulative. Each target
 /// has its own queue, so an unavailable target does not delay the others.
 struct Outbox: Sendable {
-    /// A message in flight.
-    struct OutgoingMessage: Sendable {
-        var sequence: UInt64
-        var fact: [UInt8]
-        /// The sequence number of the preceding message, or `nil` if all earlier messages are
-        /// acknowledged and their rows deleted.
-        var after: UInt64?
-    }
+    private typealias Usage = OutboxQueue.Usage
 
-    /// The number and the total size of queued messages.
-    private struct Usage: Sendable {
-        var count = 0
-        var bytes = 0
+    /// The factor by which a region's queue for the audit log is larger than other queues. It
+    /// receives the entries of all logins during a network cut.
+    private static let auditQueueFactor = 20
 
-        func reaches(_ limit: Usage) -> Bool { count >= limit.count || bytes >= limit.bytes }
-    }
-
-    /// The messages that one target has yet to apply. It must be mutated in place to avoid copying
-    /// every message.
-    private struct Queue: Sendable {
-        /// The messages not known to be applied by the target, in order.
-        private var messages: [(sequence: UInt64, fact: [UInt8], account: ByteString?)] = []
-        /// The number of messages, from the first, that are in flight.
-        private(set) var inFlight = 0
-        /// The last sequence number that the target has applied since this replica became leader.
-        private(set) var applied: UInt64?
-        /// The sequence number up to which the acknowledgement is recorded in this partition.
-        var acknowledged: UInt64 = 0
-        /// The last message that contains a copy of room state, as an invitation does.
-        private var lastWithRoomState: UInt64 = 0
-        /// The usage of each account. The key is nil for the messages of the server itself and of
-        /// earlier leaders.
-        private(set) var usage: [ByteString?: Usage] = [:]
-        /// The tick at which the target last applied a message or the queue was last empty.
-        private(set) var progressTick: UInt64 = 0
-
-        var waiting: Int { messages.count - inFlight }
-        var isEmpty: Bool { messages.isEmpty }
-        var last: UInt64? { messages.last?.sequence }
-
-        mutating func add(
-            _ sequence: UInt64,
-            _ fact: [UInt8],
-            of account: ByteString?,
-            tick: UInt64
-        ) {
-            if isEmpty { progressTick = tick }
-            messages.append((sequence, fact, account))
-            usage[account, default: Usage()].count += 1
-            usage[account]?.bytes += fact.count
-            guard fact.first == MembershipChanged.kind else { return }
-            var reader = ByteReader(fact)
-            if case .membershipChanged(let change)? = try? Fact(from: &reader),
-                !change.strippedState.isEmpty
-            {
-                lastWithRoomState = sequence
-            }
-        }
-
-        /// Returns the sequence number at which the next acknowledgement is due. A copy of room
-        /// state does not wait for a full batch, because a redaction would not reach its row.
-        func nextAcknowledgement(batchSize: UInt64) -> UInt64 {
-            let full = acknowledged + batchSize
-            return lastWithRoomState > acknowledged ? min(lastWithRoomState, full) : full
-        }
-
-        mutating func dispatch(atMost most: Int) -> [OutgoingMessage] {
-            let end = min(messages.count, most)
-            guard inFlight < end else { return [] }
-            defer { inFlight = end }
-            return (inFlight..<end).map { position in
-                OutgoingMessage(
-                    sequence: messages[position].sequence,
-                    fact: messages[position].fact,
-                    after: position == 0 ? applied : messages[position - 1].sequence
-                )
-            }
-        }
-
-        mutating func requeue(_ sequence: UInt64) -> Bool {
-            let isInFlight = messages[..<inFlight].contains { $0.sequence == sequence }
-            if isInFlight { inFlight = 0 }
-            return isInFlight
-        }
-
-        mutating func markApplied(upTo sequence: UInt64, tick: UInt64) {
-            let count = messages.prefix { $0.sequence <= sequence }.count
-            for (_, fact, account) in messages[..<count] {
-                usage[account]?.count -= 1
-                usage[account]?.bytes -= fact.count
-                if usage[account]?.count == 0 { usage[account] = nil }
-            }
-            progressTick = tick
-            messages.removeFirst(count)
-            inFlight = max(0, inFlight - count)
-            applied = max(applied ?? 0, sequence)
-        }
-    }
-
-    private var queues: [PartitionID: Queue] = [:]
+    private let source: PartitionID
+    private let map: PartitionMap
+    private var queues: [PartitionID: OutboxQueue] = [:]
     /// The targets that have queued messages that are not in flight.
     private var waiting: Set<PartitionID> = []
     /// The targets that did not accept a message. They are not retried before the next tick.
@@ -135,28 +45,75 @@ struct Outbox: Sendable {
     /// For each account, the targets in whose queues it had used up its share at the last tick.
     private var exhausted: [ByteString: Set<PartitionID>] = [:]
     private var share = Usage()
+    private var quota = SchedulerSettings.ToDeviceQuota()
     private var ticks: UInt64 = 0
 
+    init(of source: PartitionID, _ map: PartitionMap) {
+        self.source = source
+        self.map = map
+    }
+
     /// Queues a message for a command of `account`, which is nil if it is unknown.
-    mutating func add(_ slot: OutboxSlot, _ fact: [UInt8], of account: ByteString?) {
-        queues[slot.target, default: Queue()].add(slot.sequence, fact, of: account, tick: ticks)
+    ///
+    /// - Returns: Whether the response to the command waits for the message.
+    @discardableResult
+    mutating func add(_ slot: OutboxSlot, _ fact: [UInt8], of account: ByteString?) -> Bool {
+        let isStalled = stalled.contains(slot.target)
+        queues[slot.target, default: OutboxQueue()]
+            .add(slot.sequence, fact, of: account, isStalled: isStalled, tick: ticks)
         waiting.insert(slot.target)
+        switch fact.first {
+        // The sender cannot see these effects, so they are not worth a round trip between regions.
+        case ToDeviceForwarded.kind, DeviceListChanged.kind, AuditEntryAdded.kind:
+            if map.areDistant(source, slot.target) { return false }
+        default: break
+        }
+        queues[slot.target]?.lastAwaited = slot.sequence
+        return true
+    }
+
+    /// Returns whether `sender` may queue no more to-device messages for `target`.
+    func isToDeviceQuotaExhausted(of sender: ByteString, for target: PartitionID) -> Bool {
+        var (own, total) = (0, 0)
+        for (other, queue) in queues where !map.areDistant(other, target) {
+            own += queue.toDeviceUsage[sender]?.bytes ?? 0
+            total += queue.toDeviceBytes
+        }
+        let burst = queues[target]?.toDeviceUsage[sender]?.burstBytes ?? 0
+        return own >= (total < quota.partitionBytes ? quota.senderBytes : quota.guaranteedBytes)
+            || (burst >= quota.burstBytes && !stalled.contains(target))
     }
 
     /// Whether any command could be rejected because of a queue.
     var hasClosedTargets: Bool { !full.isEmpty || !exhausted.isEmpty }
 
-    /// Returns the targets for which the commands of an account must queue no message.
-    func closedTargets(for account: ByteString?) -> Set<PartitionID> {
-        let candidates = account.flatMap { exhausted[$0] } ?? []
-        return full.union(candidates.filter { queues[$0]?.usage[account]?.reaches(share) == true })
+    /// Returns whether a command of `account` could be rejected because of a queue.
+    func hasClosedTargets(for account: ByteString?) -> Bool {
+        !full.isEmpty || account.flatMap { exhausted[$0] } != nil
     }
 
-    /// The last message for each target that has not applied all of its messages.
-    var lastPendingSlots: Set<OutboxSlot> {
+    /// Returns whether a command of `account` must not queue a message.
+    func refuses(_ queued: OutboxQueued, of account: ByteString?) -> Bool {
+        let target = PartitionID(queued.target)
+        if let account, exhausted[account]?.contains(target) == true,
+            queues[target]?.usage[account]?.reaches(share) == true
+        {
+            return true
+        }
+        // A new device must be able to publish its keys, whatever other users have queued.
+        let isExempt =
+            queued.message.first == DeviceListChanged.kind && map.areDistant(source, target)
+        return full.contains(target) && !isExempt
+    }
+
+    /// Returns the last awaited message for each target that has not applied it.
+    func lastPendingSlots(includingDistant: Bool) -> Set<OutboxSlot> {
         var slots: Set<OutboxSlot> = []
-        for (target, queue) in queues {
-            if let last = queue.last { slots.insert(OutboxSlot(target: target, sequence: last)) }
+        for (target, queue) in queues
+        where !queue.isEmpty && queue.lastAwaited > queue.applied ?? 0
+            && (includingDistant || !map.areDistant(source, target))
+        {
+            slots.insert(OutboxSlot(target: target, sequence: queue.lastAwaited))
         }
         return slots
     }
@@ -172,9 +129,12 @@ struct Outbox: Sendable {
     }
 
     /// Returns the messages to send so that up to `most` are in flight, or one to a stalled target.
-    mutating func dispatch(to target: PartitionID, atMost most: Int) -> [OutgoingMessage] {
-        let limit = stalled.contains(target) ? 1 : most
-        let outgoing = queues[target]?.dispatch(atMost: limit) ?? []
+    mutating func dispatch(
+        to target: PartitionID,
+        atMost most: Int
+    ) -> [OutboxQueue.OutgoingMessage] {
+        let limit = stalled.contains(target) ? 0 : most
+        let outgoing = queues[target]?.dispatch(slots: limit) ?? []
         note(target)
         return outgoing
     }
@@ -223,6 +183,7 @@ struct Outbox: Sendable {
         ticks += 1
         backingOff.removeAll(keepingCapacity: true)
         exhausted = [:]
+        quota = settings.toDeviceQuota
         share = Usage(
             count: settings.outboxMessagesPerAccountMax,
             bytes: settings.outboxBytesPerAccountMax
@@ -238,7 +199,11 @@ struct Outbox: Sendable {
             }
             guard ticks - queue.progressTick >= settings.outboxStalledTicks else { continue }
             stalled.insert(target)
-            if total.count >= settings.outboxMessagesMax || total.bytes >= settings.outboxBytesMax {
+            let factor =
+                target == .audit && map.areDistant(source, target) ? Self.auditQueueFactor : 1
+            if total.count / factor >= settings.outboxMessagesMax
+                || total.bytes / factor >= settings.outboxBytesMax
+            {
                 full.insert(target)
             }
         }

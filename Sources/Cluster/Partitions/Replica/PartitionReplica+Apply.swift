@@ -172,8 +172,8 @@ extension PartitionReplica {
             case .outbox(let target, let sequence, let message):
                 guard hasOutbox else { continue }
                 let slot = OutboxSlot(target: target, sequence: sequence)
-                outbox.add(slot, message, of: pending[entry.index]?.account)
-                enqueued.insert(slot)
+                let isAwaited = outbox.add(slot, message, of: pending[entry.index]?.account)
+                if isAwaited { enqueued.insert(slot) }
             case .delayedEvent(let event, let timing):
                 delayTimers?.set(event, timing, at: reading.tick)
             case .keyBlock:

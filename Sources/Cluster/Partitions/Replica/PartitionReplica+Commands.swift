@@ -130,11 +130,19 @@ extension PartitionReplica {
     /// they deliver a message that another partition has already committed.
     private mutating func decide(_ command: Command, _ context: DecisionContext) throws -> Decision
     {
+        if case .queueToDevice(let queued) = command.action {
+            // The decider rejects the command, because a retry must still receive its result.
+            decider.isToDeviceQuotaExhausted = outbox.isToDeviceQuotaExhausted(
+                of: ByteString(queued.send.sender),
+                for: queued.partition
+            )
+            return try decider.decide(command, context)
+        }
         guard outbox.hasClosedTargets else { return try decider.decide(command, context) }
         var action = command.action
         if case .audited(let audited) = action { action = audited.action }
-        let closed = outbox.closedTargets(for: command.action.payload.account)
-        guard !closed.isEmpty, !action.isAllowedOnLowDisk else {
+        let account = command.action.payload.account
+        guard outbox.hasClosedTargets(for: account), !action.isAllowedOnLowDisk else {
             return try decider.decide(command, context)
         }
         // Only the facts show the targets. Restoring a copy undoes the decision without the pause
@@ -143,7 +151,7 @@ extension PartitionReplica {
         let decision = try decider.decide(command, context)
         guard case .append(let facts, _) = decision else { return decision }
         for case .outboxQueued(let message) in facts
-        where closed.contains(PartitionID(message.target)) {
+        where outbox.refuses(message, of: account) {
             // Random bytes must not be used twice.
             before.random = decider.random
             decider = before
@@ -259,18 +267,23 @@ extension PartitionReplica {
 
     /// Responds to duplicate commands whose original entry is applied. The command's messages to
     /// other partitions, from this leader or the previous one, may still be undelivered, so the
-    /// response waits for everything now in the outbox.
+    /// response waits for everything now in the outbox. Only a change to a room waits for other
+    /// regions, because the next sync must show a new membership.
     mutating func releaseRepeats(_ reading: ClockReading, _ output: inout SchedulerOutput) {
         guard !repeats.isEmpty else { return }
-        let pendingSlots = outbox.lastPendingSlots
         for one in repeats where one.after <= applied {
             if let delivery = one.delivery { settled(delivery, &output) }
             guard let token = one.token else { continue }
+            let changesRoom =
+                switch one.result {
+                case .event, .room: true
+                default: false
+                }
             let pendingResult = PropagatingResult(
                 token: token,
                 result: one.result,
                 index: max(one.after, applied),
-                waitingFor: pendingSlots,
+                waitingFor: outbox.lastPendingSlots(includingDistant: changesRoom),
                 sinceTick: reading.tick
             )
             respondOncePropagated(pendingResult, &output)

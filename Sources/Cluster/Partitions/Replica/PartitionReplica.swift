@@ -46,7 +46,7 @@ package struct PartitionReplica: Sendable {
     /// The results that wait, for at most a second, for other partitions to apply this partition's
     /// messages.
     var propagating: [PropagatingResult] = []
-    var outbox = Outbox()
+    var outbox: Outbox
     var uploadFence = UploadFence()
     /// The timers of delayed events, or nil until this replica has loaded them as leader.
     var delayTimers: DelayTimers?
@@ -133,6 +133,7 @@ package struct PartitionReplica: Sendable {
         lastIndexAtOpening = raft.last.index
         self.raft = raft
         self.decider = decider
+        outbox = Outbox(of: id, decider.map)
         self.projector = projector
         self.clock = clock
         self.applied = applied
@@ -221,7 +222,7 @@ package struct PartitionReplica: Sendable {
         leaderBarrier = raft.last.index
         decides = false
         hasOutbox = false
-        outbox = Outbox()
+        outbox = Outbox(of: id, decider.map)
         try decideIfVisible()
     }
 
@@ -239,7 +240,7 @@ package struct PartitionReplica: Sendable {
         leaderBarrier = nil
         decides = false
         hasOutbox = false
-        outbox = Outbox()
+        outbox = Outbox(of: id, decider.map)
         delayTimers = nil
         decider.reset()
     }
@@ -250,7 +251,7 @@ package struct PartitionReplica: Sendable {
         if !hasOutbox {
             // Load the messages that other partitions may not have applied yet. Later messages are
             // added as their entries are applied.
-            outbox = Outbox()
+            outbox = Outbox(of: id, decider.map)
             try decider.rows.outbox { target, sequence, message in
                 outbox.add(OutboxSlot(target: target, sequence: sequence), message, of: nil)
                 return true

@@ -88,7 +88,14 @@ extension ReplicaScheduler {
     ) throws {
         guard let lead = lead(of: target) else { return }
         for outgoing in with(source, { $0.outbox.dispatch(to: target, atMost: most) }) ?? [] {
-            var reader = ByteReader(outgoing.fact)
+            let encoded =
+                try outgoing.fact
+                ?? with(source) {
+                    try $0.projector.outboxMessage(for: target, sequence: outgoing.sequence) ?? []
+                }
+            // The read has taken the replica out of service.
+            guard let encoded else { return }
+            var reader = ByteReader(encoded)
             let fact: Fact
             do throws(DecodeError) { fact = try Fact(from: &reader) } catch {
                 let subject = "A message in the outbox of partition \(source)"

@@ -3,6 +3,19 @@ package import Primitives
 /// The limits and timeouts of the `ReplicaScheduler`. Ticks are Raft ticks, of which there are ten
 /// a second.
 package struct SchedulerSettings: Sendable {
+    /// The limits of the to-device messages that one partition queues for one other region. These
+    /// messages do not count towards the other limits of an outbox.
+    package struct ToDeviceQuota: Sendable {
+        /// The limit of one sender, which is enough for about 20,000 room keys.
+        package var senderBytes = 32 << 20
+        /// The total above which each sender is limited to `guaranteedBytes`.
+        package var partitionBytes = 256 << 20
+        package var guaranteedBytes = 2 << 20
+        /// The limit of one sender in a queue whose target is applying messages. It bounds the
+        /// delay that a sender causes for others. The backlog of a network cut does not count.
+        package var burstBytes = 2 << 20
+    }
+
     /// The release that this node runs.
     package var release = Release.current
     /// A partition requests more keys when it has fewer IDs left than this.
@@ -36,6 +49,7 @@ package struct SchedulerSettings: Sendable {
     /// the account are rejected, and its excess does not count towards the limits of the queue.
     package var outboxMessagesPerAccountMax = 1_000
     package var outboxBytesPerAccountMax = 512 << 10
+    package var toDeviceQuota = ToDeviceQuota()
     /// The maximum number of requests from this node's clients in flight to remote leaders.
     package var requestsMax = 8_192
     /// The interval after which a read repeats its request to the leader (1 s). The read fails

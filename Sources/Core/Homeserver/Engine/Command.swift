@@ -92,6 +92,7 @@ package struct Command: Hashable, Sendable {
         case uploadKeys(UploadKeys)
         case claimKeys(ClaimKeys)
         case sendToDevice(SendToDevice)
+        case queueToDevice(QueueToDevice)
         case acknowledgeToDevice(AcknowledgeToDevice)
         case setCrossSigningKeys(SetCrossSigningKeys)
         case addSignatures(AddSignatures)
@@ -249,6 +250,7 @@ extension Command.Action {
         case .uploadKeys(let command): command
         case .claimKeys(let command): command
         case .sendToDevice(let command): command
+        case .queueToDevice(let command): command
         case .acknowledgeToDevice(let command): command
         case .setCrossSigningKeys(let command): command
         case .addSignatures(let command): command
@@ -401,6 +403,7 @@ extension Command.Action {
         case UploadKeys.kind: self = .uploadKeys(try .read(version, from: &reader))
         case ClaimKeys.kind: self = .claimKeys(try .read(version, from: &reader))
         case SendToDevice.kind: self = .sendToDevice(try .read(version, from: &reader))
+        case QueueToDevice.kind: self = .queueToDevice(try .read(version, from: &reader))
         case AcknowledgeToDevice.kind:
             self = .acknowledgeToDevice(try .read(version, from: &reader))
         case SetCrossSigningKeys.kind:

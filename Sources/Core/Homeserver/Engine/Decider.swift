@@ -26,6 +26,8 @@ package struct Decider: Sendable {
     package var space = StorageSpace.enough
     /// The regional accounts that this node knows.
     package var homes: (any AccountDirectory.Storage)?
+    /// Whether the sender of the next `QueueToDevice` has used up its quota in the outbox.
+    package var isToDeviceQuotaExhausted = false
 
     /// The cached rooms, including changes that are appended but not yet applied.
     var rooms: [RoomID: RoomHead] = [:]

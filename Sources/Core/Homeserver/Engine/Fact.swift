@@ -60,6 +60,8 @@ package enum Fact: Sendable, Hashable {
     case deviceKeysUploaded(DeviceKeysUploaded)
     case keysClaimed(KeysClaimed)
     case toDeviceSent(ToDeviceSent)
+    case toDeviceForwarded(ToDeviceForwarded)
+    case deviceListReceived(DeviceListReceived)
     case toDeviceAcknowledged(ToDeviceAcknowledged)
     case crossSigningSet(CrossSigningSet)
     case signaturesAdded(SignaturesAdded)
@@ -203,6 +205,8 @@ package enum Fact: Sendable, Hashable {
         case .deviceKeysUploaded(let fact): fact
         case .keysClaimed(let fact): fact
         case .toDeviceSent(let fact): fact
+        case .toDeviceForwarded(let fact): fact
+        case .deviceListReceived(let fact): fact
         case .toDeviceAcknowledged(let fact): fact
         case .crossSigningSet(let fact): fact
         case .signaturesAdded(let fact): fact
@@ -359,6 +363,8 @@ package enum Fact: Sendable, Hashable {
         case DeviceKeysUploaded.kind: self = .deviceKeysUploaded(try read(version, &reader))
         case KeysClaimed.kind: self = .keysClaimed(try read(version, &reader))
         case ToDeviceSent.kind: self = .toDeviceSent(try read(version, &reader))
+        case ToDeviceForwarded.kind: self = .toDeviceForwarded(try read(version, &reader))
+        case DeviceListReceived.kind: self = .deviceListReceived(try read(version, &reader))
         case ToDeviceAcknowledged.kind: self = .toDeviceAcknowledged(try read(version, &reader))
         case CrossSigningSet.kind: self = .crossSigningSet(try read(version, &reader))
         case SignaturesAdded.kind: self = .signaturesAdded(try read(version, &reader))

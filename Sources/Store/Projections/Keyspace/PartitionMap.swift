@@ -65,10 +65,25 @@ package struct PartitionMap: Sendable, Equatable {
     ///
     /// - Parameter index: The position of the region in the cluster's list of regions, from 0.
     package func reservedBlock(_ index: Int) -> [PartitionID] {
-        let size = max(1, (count - sharedCount) / Self.reservedBlockCount)
+        let size = blockSize
         let first = sharedCount + index * size + 1
         guard first + size - 1 <= count else { return [] }
         return (first..<first + size).map { PartitionID(UInt16($0)) }
+    }
+
+    private var blockSize: Int { max(1, (count - sharedCount) / Self.reservedBlockCount) }
+
+    /// Returns the index of a reserved partition's block, or nil for any other partition.
+    package func block(of partition: PartitionID) -> Int? {
+        let number = Int(partition.raw)
+        return number > sharedCount && number <= count
+            ? (number - sharedCount - 1) / blockSize : nil
+    }
+
+    /// Returns whether two partitions can belong to different regions. Unlike the topology, the
+    /// result never changes.
+    package func areDistant(_ first: PartitionID, _ second: PartitionID) -> Bool {
+        block(of: first) != block(of: second)
     }
 
     /// The data partitions.

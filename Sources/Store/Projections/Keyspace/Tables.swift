@@ -127,6 +127,7 @@ package enum Table: UInt8, Sendable, CaseIterable {
     case dehydratedDevice = 0x7C
     case deviceList = 0x78
     case deviceListLog = 0x79
+    case deviceListSequence = 0x8A
     // Uploaded files, stored with the accounts
     case media = 0x80
     case mediaOfUser = 0x81

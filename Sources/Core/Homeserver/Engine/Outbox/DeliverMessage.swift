@@ -75,6 +75,13 @@ package struct DeliverMessage: CommandPayload {
         // later messages.
         case nil: break
         }
+        if case .deviceListChanged(let change) = message,
+            decider.map.areDistant(source, decider.partition),
+            decider.featureLevel >= DeviceListReceived.introduced
+        {
+            let received = DeviceListReceived(userID: change.userID, sequence: sequence)
+            facts.append(.deviceListReceived(received))
+        }
         decider.inbox[source] = (sequence, context.nextIndex)
         return .append(facts, .done)
     }

@@ -29,6 +29,11 @@ extension StateKeys {
 }
 
 extension Projector {
+    /// Returns a queued message, even if its row is not written to the store yet.
+    package func outboxMessage(for target: PartitionID, sequence: UInt64) throws -> [UInt8]? {
+        try self[keys.outboxRow(target, sequence)]?.bytes
+    }
+
     /// Continues outbox sequence numbers and key IDs above the given values.
     ///
     /// Entries that are missing from this log may have assigned numbers up to these values, and no

@@ -85,6 +85,7 @@ struct RestoredSessions {
             .approval, .invitation, .serviceToken, .ipRuleSet, .pendingRuleChange, .cliLoginCode,
             .record, .deviceCounts, .oneTimeKeyName, .toDevice, .keyUpdates, .crossSigning,
             .keySignature, .keyBackup, .backedUpKey, .dehydratedDevice, .deviceList, .deviceListLog,
+            .deviceListSequence,
             .media, .mediaOfUser, .mediaCounts, .blobLog, .legalHold, .heldOriginal, .holdGrace,
             .deferredPurge, .detection, .baseline, .auditEntry, .auditTree, .auditCheckpoint,
             .auditMonth, .auditMetadata, .policy:

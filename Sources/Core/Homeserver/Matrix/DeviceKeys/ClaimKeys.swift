@@ -1,5 +1,6 @@
 package import MatrixModel
 package import Primitives
+package import Projections
 
 /// A command that claims one one-time key from each of the given devices of a user.
 ///
@@ -69,11 +70,27 @@ package struct ClaimKeys: CommandPayload {
         in decider: inout Decider,
         _ context: DecisionContext
     ) throws -> Decision {
+        let (claims, keys) = try select(from: decider.rows)
+        guard !claims.isEmpty else { return .repeated(.text(keys), after: .zero) }
+        return .append([.keysClaimed(KeysClaimed(userID: userID, claims: claims))], .text(keys))
+    }
+
+    /// Returns the result with only fallback keys. They can be used repeatedly, so any replica may
+    /// return them.
+    package func fallbackKeys(in rows: StateReader) throws -> String {
+        var command = self
+        command.isFallbackOnly = true
+        return try command.select(from: rows).keys
+    }
+
+    private func select(
+        from rows: StateReader
+    ) throws -> (claims: [KeysClaimed.Claim], keys: String) {
         var claims: [KeysClaimed.Claim] = []
         var response = JSONWriter(reserving: 512 * requests.count)
         response.beginObject()
         for request in requests {
-            guard let (claim, key) = try claim(request, in: decider) else { continue }
+            guard let (claim, key) = try claim(request, in: rows) else { continue }
             if let claim { claims.append(claim) }
             response.key(request.deviceID)
             response.beginObject()
@@ -82,18 +99,15 @@ package struct ClaimKeys: CommandPayload {
             response.endObject()
         }
         response.endObject()
-        let text = CommandResult.text(String(decoding: response.finish(), as: UTF8.self))
-        guard !claims.isEmpty else { return .repeated(text, after: .zero) }
-        return .append([.keysClaimed(KeysClaimed(userID: userID, claims: claims))], text)
+        return (claims, String(decoding: response.finish(), as: UTF8.self))
     }
 
     /// Returns the key for a request and the claim to record. The claim is nil for a fallback key
     /// that is already marked as used.
     private func claim(
         _ request: DeviceKeyRequest,
-        in decider: Decider
+        in rows: StateReader
     ) throws -> (KeysClaimed.Claim?, NamedKey)? {
-        let rows = decider.rows
         if !isFallbackOnly,
             let next = try rows.nextOneTimeKey(userID, request.deviceID, request.algorithm)
         {

@@ -90,13 +90,23 @@ package struct SendToDevice: CommandPayload {
         // Messages to a missing or deactivated user are discarded without revealing this to the
         // sender.
         let noDelivery = Decision.repeated(.done, after: .zero)
-        guard let keyID = try decider.recipientKeyID(target) else { return noDelivery }
+        guard let keyID = try decider.recipientKeyID(target) else {
+            return decider.redirect(target) ?? noDelivery
+        }
         let key: UserKey
         switch decider.userKey(keyID) {
         case .found(let found): key = found
         case .absent: return .parked
         case .destroyed, .lost: return noDelivery
         }
+        let facts = try deliver(in: &decider, encryptingWith: key)
+        return facts.isEmpty ? noDelivery : .append(facts, .done)
+    }
+
+    /// Returns the facts that add the messages to the inboxes of existing devices.
+    ///
+    /// - Parameter key: The recipient's key, or nil if the contents are already encrypted.
+    func deliver(in decider: inout Decider, encryptingWith key: UserKey?) throws -> [Fact] {
         var deliveries: [ToDeviceSent.Delivery] = []
         var loads: [DeviceID: RecipientCache.Load] = [:]
         for message in messages {
@@ -108,13 +118,15 @@ package struct SendToDevice: CommandPayload {
                         ? [message.deviceID] : []
                 }
             guard !devices.isEmpty else { continue }
-            let sealed = decider.encrypt(message.content, .toDevice(target, type), key)
+            let sealed =
+                key.map { decider.encrypt(message.content, .toDevice(target, type), $0) }
+                ?? message.content
             for device in devices {
                 loads[device, default: RecipientCache.Load()].add(sealed.count)
             }
             deliveries.append(ToDeviceSent.Delivery(deviceIDs: devices, sealed: sealed))
         }
-        guard !deliveries.isEmpty else { return noDelivery }
+        guard !deliveries.isEmpty else { return [] }
         var dropped: [ToDevicePosition] = []
         for (device, load) in loads.sorted(by: { $0.key < $1.key })
         where dropped.count < Self.droppedMax {
@@ -127,7 +139,7 @@ package struct SendToDevice: CommandPayload {
             deliveries: deliveries,
             dropped: dropped
         )
-        return .append([.toDeviceSent(sent)], .done)
+        return [.toDeviceSent(sent)]
     }
 
     /// Returns the messages to drop if a device's inbox is full: the oldest messages of the sender

@@ -1,0 +1,73 @@
+import Encryption
+package import Primitives
+package import Projections
+
+/// A message that carries to-device messages from the sender's partition to the recipient's.
+package struct ToDeviceForwarded: PartitionMessage {
+    package static var kind: UInt8 { 208 }
+    package static var introduced: FeatureLevel { .integrations }
+    package var restoreRule: RestoreRule { .undo }
+    /// The messages. Each content is encrypted with the recipient's key, as in an inbox, so an
+    /// erasure of the recipient also covers the sender's log.
+    package var encrypted: SendToDevice
+
+    package init(encrypted: SendToDevice) { self.encrypted = encrypted }
+
+    package func encode(into writer: inout ByteWriter) { encrypted.encode(into: &writer) }
+
+    package init(from reader: inout ByteReader) throws(DecodeError) {
+        encrypted = try SendToDevice(from: &reader)
+    }
+
+    /// Returns the sender of an outbox message of this kind without decoding the rest, or nil for
+    /// any other kind.
+    package static func sender(of message: [UInt8]) -> ByteString? {
+        guard message.first == kind else { return nil }
+        var reader = ByteReader(message.dropFirst(2))
+        return try? reader.string() as ByteString
+    }
+
+    package var encryptedItems: [[UInt8]] { encrypted.messages.map(\.content) }
+    package var scopes: [ByteString] { [] }
+
+    package func apply(into rows: inout Projector, at place: FactPosition) throws {
+        // The recipient's leader replaces this message with `ToDeviceSent`.
+    }
+
+    /// Stores the messages for the devices that exist now, unless the account is deactivated.
+    package func receive(
+        in decider: inout Decider,
+        _ context: DecisionContext
+    ) throws -> MessageDisposition {
+        guard let keyID = try decider.recipientKeyID(encrypted.target),
+            let item = encrypted.messages.first?.content,
+            // After a data loss, the name can belong to a new account.
+            (try? ItemSealer.keyID(of: item[...])) == KeyID(keyID)
+        else { return .replaced([]) }
+        switch decider.userKey(keyID, toOpen: item) {
+        case .found: return .replaced(try encrypted.deliver(in: &decider, encryptingWith: nil))
+        case .absent: return .parked
+        case .destroyed, .lost: return .replaced([])
+        }
+    }
+}
+
+extension StateReader {
+    /// Counts the `ToDeviceForwarded` messages for `target` after a sequence number, up to `limit`.
+    package func queuedToDeviceCount(
+        for target: PartitionID,
+        after sequence: UInt64,
+        limit: Int
+    ) throws -> Int {
+        var count = 0
+        try scan(
+            keys.outbox,
+            from: keys.outboxRow(target, sequence + 1),
+            to: keys.outboxRow(target, .max)
+        ) { _, message in
+            if message.first == ToDeviceForwarded.kind { count += 1 }
+            return count < limit
+        }
+        return count
+    }
+}
