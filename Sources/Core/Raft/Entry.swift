@@ -11,7 +11,7 @@ package enum EntryKind: UInt8, Sendable {
     /// section 4.3).
     case changeV2 = 2
     /// A complete configuration that replaces the previous one. It bootstraps a group, or restarts
-    /// one after its log was restored. It is written directly into logs and is never proposed.
+    /// one after its log was restored or its quorum was lost. It is not an ordinary proposal.
     case members = 3
 }
 

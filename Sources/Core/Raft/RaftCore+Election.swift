@@ -20,7 +20,7 @@ extension RaftCore {
         guard role != .leader, isPromotable, graceTicks == 0 || reason == .transfer else { return }
         guard mayBecomeLeader, rollbackCheckTicksLeft == 0 else { return }
         // The configuration may be about to change, so the replica could win with the wrong quorum.
-        guard !mayHaveUnappliedChange else { return }
+        guard !mayHaveUnappliedChange, !isBarredByRestart else { return }
         // Without support the replica could not remain leader, and it would depose one that can.
         guard reason == .transfer || hasSupportToLead else { return }
         requestVotes(reason)

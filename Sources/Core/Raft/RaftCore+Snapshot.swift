@@ -5,9 +5,18 @@ extension RaftCore {
     /// Sends a snapshot to a member. Returns false if the member was not recently active or no
     /// available snapshot includes it. A member would reject a snapshot taken before it joined.
     mutating func sendSnapshot(to position: Int) -> Bool {
-        guard tracker.members[position].isRecentlyActive, let snapshot = log.source.snapshot(),
-            snapshot.configuration.contains(tracker.members[position].id)
+        guard tracker.members[position].isRecentlyActive, var snapshot = log.source.snapshot()
         else { return false }
+        if restartEntry != nil {
+            // The entry that added a survivor may be lost.
+            snapshot = SnapshotMetadata(
+                index: snapshot.index,
+                term: snapshot.term,
+                configuration: tracker.configuration,
+                context: snapshot.context
+            )
+        }
+        guard snapshot.configuration.contains(tracker.members[position].id) else { return false }
         precondition(snapshot.index > .zero, "cannot send an empty snapshot")
         tracker.members[position].becomeSnapshot(at: snapshot.index)
         var message = Message(.snapshot, to: tracker.members[position].id)

@@ -36,6 +36,8 @@ struct RaftCore {
     var acceptsProposals = true
     /// If false, the replica never becomes leader. It still votes, and a leader remains leader.
     var mayBecomeLeader = true
+    /// During a restart of the group, the entry that a candidate's log must cover.
+    var restartEntry: EntryID?
     /// No membership change may be proposed before this index is applied.
     var pendingChangeIndex = LogIndex.zero
     /// The payload bytes proposed here and not yet applied. The value may be too low but is never

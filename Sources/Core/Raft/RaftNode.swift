@@ -129,6 +129,8 @@ extension RaftNode {
     /// ticks.
     package var isQuiesced: Bool { storage.isQuiesced }
     package func status() -> RaftStatus { storage.status() }
+    /// Returns the first few megabytes of the entries after `index`, or none if they are unreadable.
+    package func entries(after index: LogIndex) -> [Entry] { core.entries(after: index) }
     /// Returns whether the log contains this entry, durable or not.
     package func contains(_ entry: EntryID) -> Bool { core.log.matches(entry) }
 }
@@ -190,7 +192,24 @@ extension RaftNode {
 
     /// Activates a configuration from an entry of kind `members` or from
     /// `VoterConfiguration.applying`. Call this in log order, when the entry is applied.
-    package mutating func adopt(_ configuration: VoterConfiguration) { core.adopt(configuration) }
+    /// It ends a restart.
+    package mutating func adopt(_ configuration: VoterConfiguration) {
+        core.setRestart(chosen: nil, members: configuration)
+    }
+
+    /// Begins the restart of a group that has lost its quorum. Until `adopt` is called, elections
+    /// and commits need all `survivors`, and only a replica whose log covers `chosen` campaigns.
+    ///
+    /// No survivor may exchange messages with any other member again.
+    package mutating func beginRestart(among survivors: [ReplicaID], from chosen: EntryID) {
+        core.setRestart(chosen: chosen, members: VoterConfiguration(voters: survivors))
+    }
+
+    /// Appends the entry of kind `members` that ends a restart. The replica must lead the restart.
+    package mutating func proposeRestart(_ payload: [UInt8]) { core.proposeRestart(payload) }
+
+    /// Makes the replica a follower without a leader, in its current term.
+    package mutating func stepDown() { core.becomeFollower(term: term, leader: .none) }
 
     /// Requests a read index. The token comes back in `Ready.readStates`, or in
     /// `Ready.droppedReads` if there will be no result. A follower's request to the leader, or the

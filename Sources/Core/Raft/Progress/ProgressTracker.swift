@@ -7,6 +7,8 @@ struct ProgressTracker: Sendable {
     private(set) var quorum = JointQuorum(incoming: [])
     var members: [Progress] = []
     var votes = VoteTally()
+    /// Whether the next installed configuration needs all voters for a quorum.
+    var isUnanimous = false
     let emptyWindow: InflightWindow
 
     init(maxInflightMessages: Int, maxInflightBytes: Int) {
@@ -19,7 +21,8 @@ struct ProgressTracker: Sendable {
         self.members = members
         quorum = JointQuorum(
             incoming: configuration.voters,
-            outgoing: configuration.outgoingVoters
+            outgoing: configuration.outgoingVoters,
+            isUnanimous: isUnanimous
         )
     }
 

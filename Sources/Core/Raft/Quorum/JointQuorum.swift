@@ -6,8 +6,8 @@ package struct JointQuorum: Hashable, Sendable {
     package let incoming: MajorityQuorum
     package let outgoing: MajorityQuorum
 
-    package init(incoming: [ReplicaID], outgoing: [ReplicaID] = []) {
-        self.incoming = MajorityQuorum(incoming)
+    package init(incoming: [ReplicaID], outgoing: [ReplicaID] = [], isUnanimous: Bool = false) {
+        self.incoming = MajorityQuorum(incoming, isUnanimous: isUnanimous)
         self.outgoing = MajorityQuorum(outgoing)
     }
 

@@ -13,9 +13,14 @@ package struct MajorityQuorum: Hashable, Sendable {
     /// The voters, in ascending order and without duplicates.
     package let voters: [ReplicaID]
 
-    package init(_ voters: [ReplicaID]) { self.voters = voters }
+    /// The number of voters that form a quorum.
+    package let size: Int
 
-    package var size: Int { voters.count / 2 + 1 }
+    /// - Parameter isUnanimous: Whether only all voters together count as a majority.
+    package init(_ voters: [ReplicaID], isUnanimous: Bool = false) {
+        self.voters = voters
+        size = isUnanimous ? voters.count : voters.count / 2 + 1
+    }
 
     /// Returns the highest index that a majority has acknowledged, or nil if there are no voters.
     package func committed(_ acknowledged: (ReplicaID) -> LogIndex) -> LogIndex? {
