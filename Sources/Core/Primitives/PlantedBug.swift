@@ -34,6 +34,8 @@ package enum PlantedBug: String, CaseIterable, Sendable {
     case ownWriteIgnored = "own-write-ignored"
     /// A node does not store that it has discarded a replica, so the replica returns at a restart.
     case discardNotStored = "discard-not-stored"
+    /// During the recovery of a region, the survivors still accept messages from its nodes.
+    case noFence = "no-fence"
     /// A learner becomes a voter before it has copied the uploaded files.
     case promotedWithoutFiles = "promoted-without-files"
     /// A log is truncated up to the applied index instead of the index of its Raft snapshot.

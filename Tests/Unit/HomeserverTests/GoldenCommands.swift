@@ -815,6 +815,27 @@ struct GoldenCommand: Sendable, CustomStringConvertible {
             hex: "4b0102026575"
         ),
         GoldenCommand(action: .setPlacementPolicy(SetPlacementPolicy(nil)), hex: "4b0100"),
+        GoldenCommand(action: .startRegionRecovery(.init(region: "a")), hex: "54010161"),
+        GoldenCommand(
+            action: .reportRegionRecovery(
+                ReportRegionRecovery(
+                    number: 2,
+                    node: NodeID(0x0303_0303),
+                    .fenced([
+                        SurvivingGroup(
+                            PartitionID(0x0909),
+                            replicas: [ReplicaID(3)],
+                            term: Term(4),
+                            index: LogIndex(7),
+                            commits: [LogIndex(6)],
+                            lacksQuorum: true
+                        )
+                    ])
+                )
+            ),
+            hex: "6201" + "02" + "03030303" + "0101" + "0909" + "0103" + "0407" + "0106" + "01"
+        ),
+        GoldenCommand(action: .completeRegionRecovery(.init(number: 2)), hex: "690102"),
         GoldenCommand(action: .pauseLeaderBalancing(PauseLeaderBalancing()), hex: "4c01"),
         GoldenCommand(
             action: .usingReserve(UsingReserve(.pauseLeaderBalancing(PauseLeaderBalancing()))),

@@ -678,6 +678,19 @@ struct GoldenFact: Sendable, CustomStringConvertible {
             hex: "ba01" + "01" + "04746573740161" + "ac02"
         ),
         GoldenFact(
+            fact: .regionRecoverySet(
+                RegionRecoverySet(
+                    RegionRecoveryRow(
+                        number: 2,
+                        region: "a",
+                        fenced: [NodeID(4)],
+                        partitions: [PartitionID(9)]
+                    )
+                )
+            ),
+            hex: "5401" + "0201610100" + "0104000000" + "0109" + "00"
+        ),
+        GoldenFact(
             fact: .mediaStoreSet(MediaStoreSet(.golden)),
             hex: "750101" + MediaStoreRow.goldenHex
         ),

@@ -47,10 +47,11 @@ struct RandomFacts {
         let facts = (0..<below(4)).map { _ in fact() } + [commandResult()]
         let store = Fact.mediaStoreSet(MediaStoreSet(index.raw % 3 == 1 ? nil : .golden))
         let keys = Fact.deviceListReceived(DeviceListReceived(userID: "@a:t", sequence: index.raw))
+        let recovery = Fact.regionRecoverySet(.init(.init(number: index.raw, region: "r")))
         let email = GoldenEmail.facts[Int(index.raw % 3)].fact
         return Entry(
             facts: below(12) == 0
-                ? [] : facts + (index.raw.isMultiple(of: 20) ? [keys, email, store] : []),
+                ? [] : facts + (index.raw.isMultiple(of: 20) ? [keys, email, store, recovery] : []),
             index: index,
             clock: HybridTimestamp(milliseconds: now.milliseconds)
         )

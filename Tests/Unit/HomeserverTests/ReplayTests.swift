@@ -130,8 +130,8 @@ struct ReplayTests {
         let store = makeStore()
         try apply(entries[...], into: store) { 1 }
         // No fact writes these tables. An outbox floor comes from an accepted data loss, the
-        // partition's group from the first log entry, and the list of generations from startup.
-        let unwritten = Set([Table.outboxFloor, .group, .generations].map(\.rawValue))
+        // partition's group and restarts from Raft entries, and the generations from startup.
+        let unwritten = Set([Table.outboxFloor, .group, .restart, .generations].map(\.rawValue))
         // The tables from 0xFC on belong to the test-only level.
         let written = Set(Table.allCases.map(\.rawValue).filter { $0 < 0xFC }).subtracting(
             unwritten

@@ -44,6 +44,9 @@ struct Freshness: Sendable {
         settle(applied)
     }
 
+    /// Discards the reported commit indexes that are not applied, because their entries may be lost.
+    mutating func forgetLeaders() { (awaited, backlogEnd) = (nil, .zero) }
+
     private mutating func settle(_ applied: LogIndex) {
         guard let report = awaited, report.commit <= applied else { return }
         settled = report

@@ -98,7 +98,7 @@ extension PartitionReplica {
     /// - Parameter time: This node's time, or the latest timestamp that it knows to be committed in
     ///   any partition if that is later.
     mutating func closeTimestamp(_ floor: HybridTimestamp, upTo time: HybridTimestamp) {
-        guard raft.isLeader, raft.term == leaderTerm, raft.hasCommittedInTerm else {
+        guard raft.isLeader, raft.term == leaderTerm, raft.hasCommittedInTerm, restart == nil else {
             return closeReceived()
         }
         closed.note(floor, of: raft.id)

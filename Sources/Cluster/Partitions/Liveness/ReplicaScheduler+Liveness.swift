@@ -135,7 +135,7 @@ extension ReplicaScheduler {
         if !knowsMembers || mayBeOld { nodes.formUnion(membership.peers) }
         if let own { nodes.remove(own) }
         peerTracker.own = own
-        let sorted = nodes.sorted()
+        let sorted = nodes.filter { !recovery.rejects($0) }.sorted()
         // A single node also reports its empty peer list once, as soon as it is known.
         guard sorted != peerTracker.nodes || (own != nil && !peerTracker.hasResolvedNodes) else {
             return

@@ -47,6 +47,8 @@ extension ReplicaScheduler {
 extension PartitionReplica {
     /// Returns whether `peers` include neither the leader nor, with this node, a quorum.
     fileprivate func isCutOff(reaching peers: [NodeID]) -> Bool {
+        // A restart needs every survivor, so it can take arbitrarily long.
+        if restart != nil { return true }
         if let leader = remoteLeader, peers.contains(leader.replica.node) { return false }
         let members = raft.configuration
         return [members.voters, members.outgoingVoters].contains { voters in

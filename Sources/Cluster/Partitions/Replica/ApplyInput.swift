@@ -80,6 +80,11 @@ package struct ApplyInput: Sendable {
         }
     }
 
+    /// The restart after the loss of a region that this entry records, if any.
+    package var restart: TimelineBegun.Restart? {
+        if case .timelineBegun(let begun) = controlChange { begun.restart } else { nil }
+    }
+
     /// The replica group that this entry defines if it is the first of a log.
     var firstGroup: ReplicaGroup? {
         get throws(DecodeError) {
@@ -106,6 +111,19 @@ extension Projector {
         switch input.controlChange {
         case .timelineBegun(let begun):
             group = begun.group
+            if let restart = begun.restart {
+                try recordRestart(
+                    PartitionRestart(
+                        number: restart.number,
+                        cut: restart.cut,
+                        index: input.index,
+                        time: input.clock.wallTime,
+                        keyIDsBelow: begun.keysAbove
+                    )
+                )
+            } else if partition == .control {
+                try skipPendingRestarts()
+            }
             try resumeNumbering(aboveOutbox: begun.outboxAbove, keys: begun.keysAbove)
         case .membersChanged(let change):
             guard let row = try self.group() else {

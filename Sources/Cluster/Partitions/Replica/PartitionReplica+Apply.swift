@@ -147,8 +147,7 @@ extension PartitionReplica {
         }
         let before = projector.changes.count
         if let group = try projector.apply(input) {
-            raft.adopt(group.members)
-            raft.reader.configuration = group.members
+            adopt(group.members, restarted: input.restart?.number)
             hasNewMembers = true
         }
         settle(entry, changesFrom: before, reading, &output)

@@ -41,7 +41,7 @@ extension PartitionReplica {
         _ reading: ClockReading,
         into output: inout SchedulerOutput
     ) throws {
-        guard isReady else {
+        guard isReady, !awaitsRecovery else {
             respond(
                 token,
                 .unavailable("partition \(id) has no ready leader on this node"),

@@ -61,7 +61,7 @@ extension PartitionReplica {
         token: UInt64,
         into output: inout SchedulerOutput
     ) -> Bool {
-        guard isReady else {
+        guard isReady, !awaitsRecovery else {
             respond(
                 token,
                 .unavailable("partition \(id) has no ready leader on this node"),

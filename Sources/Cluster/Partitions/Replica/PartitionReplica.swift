@@ -54,7 +54,7 @@ package struct PartitionReplica: Sendable {
     var unconfirmedRestarts: Set<UInt64> = []
     package internal(set) var applied: LogIndex
     /// The commit index at the first contact with a leader since startup.
-    private(set) var catchUpTarget = LogIndex.zero
+    var catchUpTarget = LogIndex.zero
     /// The last log index at startup, if the node has peers. Earlier entries may add those peers,
     /// so the membership may be stale until this index is applied.
     let membersKnownFrom: LogIndex
@@ -70,6 +70,11 @@ package struct PartitionReplica: Sendable {
     var nextKeyRequestTick: UInt64 = 0
 
     var installation: Installation?
+    /// Whether a Raft snapshot was being downloaded when nodes were fenced.
+    var mayLoadAbandonedSnapshot = false
+    var restart: PendingRestart?
+    /// Whether an unfinished recovery of a region restarts this partition.
+    var isRecovering = false
     var closed = ClosedTimestampState()
     var freshness = Freshness()
     var snapshotting = SnapshotTaking()
@@ -144,7 +149,9 @@ package struct PartitionReplica: Sendable {
     /// Whether this replica leads and its state store contains everything from before its term.
     /// Entries that are applied but not yet written are insufficient, because no in-memory overlay
     /// represents them.
-    package var isReady: Bool { raft.isLeader && raft.term == leaderTerm && decides }
+    package var isReady: Bool {
+        raft.isLeader && raft.term == leaderTerm && decides && restart == nil
+    }
 
     /// Whether the replica can serve reads and commands immediately, either itself or through a
     /// known leader.
@@ -248,16 +255,24 @@ package struct PartitionReplica: Sendable {
     private mutating func decideIfVisible() throws {
         guard !decides, raft.isLeader, let leaderBarrier, visible >= leaderBarrier else { return }
         decider.reset()
-        if !hasOutbox {
-            // Load the messages that other partitions may not have applied yet. Later messages are
-            // added as their entries are applied.
-            outbox = Outbox(of: id, decider.map)
-            try decider.rows.outbox { target, sequence, message in
-                outbox.add(OutboxSlot(target: target, sequence: sequence), message, of: nil)
-                return true
-            }
-            hasOutbox = true
-        }
+        if !hasOutbox { try loadOutbox() }
         decides = true
+    }
+
+    /// Loads the messages that other partitions may not have applied yet. Later messages are added
+    /// as their entries are applied.
+    mutating func loadOutbox() throws {
+        outbox = Outbox(of: id, decider.map)
+        // Entries in flight are about to delete the rows up to these numbers.
+        var deleted: [UInt16: UInt64] = [:]
+        for case .outboxAcknowledged(let fact) in locallyProposed.values.flatMap(\.facts) {
+            deleted[fact.target] = max(deleted[fact.target] ?? 0, fact.upTo)
+        }
+        try decider.rows.outbox { target, sequence, message in
+            guard sequence > deleted[target.raw] ?? 0 else { return true }
+            outbox.add(OutboxSlot(target: target, sequence: sequence), message, of: nil)
+            return true
+        }
+        hasOutbox = true
     }
 }

@@ -55,6 +55,16 @@ package struct TimelineBegun: Versioned {
     package var outboxAbove: UInt64
     /// The equivalent of `outboxAbove` for key IDs.
     package var keysAbove: UInt64
+    /// Set if the entry restarts only this partition, which stays in its timeline.
+    package var restart: Restart?
+
+    /// The values of a `PartitionRestart` that the entry does not otherwise contain.
+    package struct Restart: Hashable, Sendable {
+        package var number: UInt64
+        package var cut: LogIndex
+
+        package init(number: UInt64, cut: LogIndex) { (self.number, self.cut) = (number, cut) }
+    }
 
     package init(_ group: ReplicaGroup, outboxAbove: UInt64 = 0, keysAbove: UInt64 = 0) {
         self.group = group
@@ -66,12 +76,17 @@ package struct TimelineBegun: Versioned {
         writer.blob(group.encoded)
         writer.varint(outboxAbove)
         writer.varint(keysAbove)
+        guard let restart else { return }
+        writer.varint(restart.number)
+        writer.varint(restart.cut.raw)
     }
 
     package init(from reader: inout ByteReader) throws(DecodeError) {
         group = try ReplicaGroup(decoding: Array(try reader.blob()))
         outboxAbove = try reader.varint()
         keysAbove = try reader.varint()
+        guard !reader.isAtEnd else { return }
+        restart = Restart(number: try reader.varint(), cut: LogIndex(try reader.varint()))
     }
 
     package var encoded: [UInt8] { withVersion() }

@@ -214,6 +214,27 @@ extension ReplicaScheduler {
         try with(.keys) { try $0.handle(command, token: nil, reading, into: &output) }
         touch(.keys)
     }
+
+    /// Decides a partition's deferred commands again, if their rows or keys have arrived.
+    mutating func retry(
+        _ id: PartitionID,
+        keysArrived: Bool,
+        _ reading: ClockReading,
+        _ output: inout SchedulerOutput
+    ) throws {
+        for due in with(id, { $0.takeDue(keysArrived: keysArrived) }) ?? [] {
+            try with(id) {
+                try $0.handle(
+                    due.command,
+                    token: due.token,
+                    delivery: due.delivery,
+                    reading,
+                    into: &output
+                )
+            }
+            touch(id)
+        }
+    }
 }
 
 extension PartitionReplica {

@@ -81,7 +81,9 @@ extension ReplicaScheduler {
             return
         }
         let (clock, outcome) = (peerOutcome.outcome.clock, peerOutcome.outcome.outcome)
-        guard admits(clock, of: sent.leader.replica, peerOutcome.partition, reading, &output) else {
+        guard !recovery.rejects(sent.leader.replica.node),
+            admits(clock, of: sent.leader.replica, peerOutcome.partition, reading, &output)
+        else {
             return giveUp(sent, &output)
         }
         switch sent.requester {

@@ -50,6 +50,7 @@ package struct ReplicaScheduler: Sendable {
     private var settled = HybridTimestamp.zero
     var peerTracker = PeerTracker()
     var snapshots = SnapshotCoordinator()
+    var recovery = RecoveryTracker()
     /// The highest feature level that the cluster is known to have reached.
     package internal(set) var featureLevel: FeatureLevel
 
@@ -142,7 +143,9 @@ package struct ReplicaScheduler: Sendable {
         let written = unwritten
         unwritten.removeAll(keepingCapacity: true)
         if written.contains(.keys) { carryClockOfKeys() }
-        if written.contains(.control) { membership.clusterMembers = nil }
+        if written.contains(.control) {
+            (membership.clusterMembers, recovery.isStale) = (nil, true)
+        }
         for id in written {
             touched.insert(id)
             // Deferred commands run before new ones.
@@ -153,8 +156,9 @@ package struct ReplicaScheduler: Sendable {
             // Commands that wait for a key may now find it.
             for id in replicas.ids { try retry(id, keysArrived: true, reading, &output) }
         }
+        try readRecovery()
         let earlierTick = tick
-        for input in inputs {
+        for input in inputs where !isRejected(input) {
             try take(input, reading, &output)
             // After a pause, many inputs are ticks. The timeouts of later inputs must start from
             // the current tick.
@@ -171,6 +175,7 @@ package struct ReplicaScheduler: Sendable {
         monitorPeers(floor.durable, settled, reading, &output)
         var log = LogBatch(id: nextBatch)
         storePendingWrites(&log)
+        try advanceRecovery(&log, oldestInFlight: inFlight.first?.id, reading, &output)
         try advanceSnapshots(&log, oldestInFlight: inFlight.first?.id, reading, &output)
         var batch = InFlightBatch(id: nextBatch, sinceTick: tick)
         var seen = SortedPartitions()
@@ -217,11 +222,12 @@ package struct ReplicaScheduler: Sendable {
         }
         awaiting = stillAwaiting
         if !awaiting.isEmpty, !unwritten.isEmpty { output.needsAnotherIteration = true }
-        if !output.installed.isEmpty { membership.clusterMembers = nil }
+        if !output.installed.isEmpty { (membership.clusterMembers, recovery.isStale) = (nil, true) }
         try trimLogs(&log, &batch, &output)
         giveUpAbandonedRequests(about: seen.ids, &output)
         settleRetired(&output)
         routeResponses(&output)
+        dropMessagesToRejectedNodes(&output)
         assert(output.respondsOncePerToken, "a request received two responses")
         reads.endIteration()
         if log.mustSync || (peerTracker.wantsFloor && inFlight.isEmpty) {
@@ -572,25 +578,5 @@ package struct ReplicaScheduler: Sendable {
         }
         if !piggybacked.isEmpty { inFlight[inFlight.count - 1].tasks += piggybacked }
         try retry(id, keysArrived: false, reading, &output)
-    }
-
-    private mutating func retry(
-        _ id: PartitionID,
-        keysArrived: Bool,
-        _ reading: ClockReading,
-        _ output: inout SchedulerOutput
-    ) throws {
-        for due in with(id, { $0.takeDue(keysArrived: keysArrived) }) ?? [] {
-            try with(id) {
-                try $0.handle(
-                    due.command,
-                    token: due.token,
-                    delivery: due.delivery,
-                    reading,
-                    into: &output
-                )
-            }
-            touched.insert(id)
-        }
     }
 }

@@ -18,6 +18,8 @@ package final class LoadedSnapshot: Sendable {
     let replica: ReplicaID
     /// The members as of the snapshot.
     let members: VoterConfiguration
+    /// The number of the last restart of the group that the snapshot includes.
+    let restartNumber: UInt64?
     let decider: Decider
     let projector: Projector
     /// The changes to publish when the rows take effect.
@@ -46,6 +48,7 @@ package final class LoadedSnapshot: Sendable {
         self.replica = replica
         self.lease = lease
         members = try ReplicaGroup(decoding: group.group).members
+        restartNumber = try rows.restarts().last?.number
         decider = factory.decider(in: space, random: RandomStream(seed: seed))
         projector = Projector(
             space: space,

@@ -65,6 +65,12 @@ extension PartitionReplica {
         guard loaded.replica == raft.id, case .downloading(let offer)? = installation else {
             return
         }
+        if mayLoadAbandonedSnapshot {
+            // The download may have begun before the fence, and contain entries that are now lost.
+            let offered = try? SnapshotOffer(versioned: (offer.snapshot?.context ?? [])[...])
+            guard offered?.digest == loaded.snapshot.digest else { return installation = nil }
+            mayLoadAbandonedSnapshot = false
+        }
         installation = .loaded(loaded)
         try install(loaded, offeredBy: offer)
     }
@@ -121,8 +127,7 @@ extension PartitionReplica {
             applied = loaded.snapshot.index
             visible = applied
             // The offer had the leader's members, but later entries change those of the snapshot.
-            raft.adopt(loaded.members)
-            raft.reader.configuration = loaded.members
+            adopt(loaded.members, restarted: loaded.restartNumber)
             raft.repaired()
             output.installed.append(loaded)
             output.applied.append(

@@ -159,6 +159,9 @@ package struct Command: Hashable, Sendable {
         case recordDrill(RecordDrill)
         case admitNode(AdmitNode)
         case setPlacementPolicy(SetPlacementPolicy)
+        case startRegionRecovery(StartRegionRecovery)
+        case reportRegionRecovery(ReportRegionRecovery)
+        case completeRegionRecovery(CompleteRegionRecovery)
         case pauseLeaderBalancing(PauseLeaderBalancing)
         case setFeatureLevel(SetFeatureLevel)
         indirect case usingReserve(UsingReserve)
@@ -309,6 +312,9 @@ extension Command.Action {
         case .recordDrill(let command): command
         case .admitNode(let command): command
         case .setPlacementPolicy(let command): command
+        case .startRegionRecovery(let command): command
+        case .reportRegionRecovery(let command): command
+        case .completeRegionRecovery(let command): command
         case .pauseLeaderBalancing(let command): command
         case .setFeatureLevel(let command): command
         case .usingReserve(let command): command
@@ -474,6 +480,12 @@ extension Command.Action {
         case AdmitNode.kind: self = .admitNode(try .read(version, from: &reader))
         case SetPlacementPolicy.kind:
             self = .setPlacementPolicy(try .read(version, from: &reader))
+        case StartRegionRecovery.kind:
+            self = .startRegionRecovery(try .read(version, from: &reader))
+        case ReportRegionRecovery.kind:
+            self = .reportRegionRecovery(try .read(version, from: &reader))
+        case CompleteRegionRecovery.kind:
+            self = .completeRegionRecovery(try .read(version, from: &reader))
         case PauseLeaderBalancing.kind:
             self = .pauseLeaderBalancing(try .read(version, from: &reader))
         case SetFeatureLevel.kind: self = .setFeatureLevel(try .read(version, from: &reader))

@@ -123,6 +123,7 @@ package enum Fact: Sendable, Hashable {
     case backupDrilled(BackupDrilled)
     case clusterRestored(ClusterRestored)
     case placementSet(PlacementSet)
+    indirect case regionRecoverySet(RegionRecoverySet)
     case stopLeaseSet(StopLeaseSet)
     case featureLevelSet(FeatureLevelSet)
     // Integrations
@@ -260,6 +261,7 @@ package enum Fact: Sendable, Hashable {
         case .backupDrilled(let fact): fact
         case .clusterRestored(let fact): fact
         case .placementSet(let fact): fact
+        case .regionRecoverySet(let fact): fact
         case .stopLeaseSet(let fact): fact
         case .featureLevelSet(let fact): fact
         case .integrationSet(let fact): fact
@@ -419,6 +421,7 @@ package enum Fact: Sendable, Hashable {
         case MediaStoreSet.kind: self = .mediaStoreSet(try read(version, &reader))
         case BackupDrilled.kind: self = .backupDrilled(try read(version, &reader))
         case ClusterRestored.kind: self = .clusterRestored(try read(version, &reader))
+        case RegionRecoverySet.kind: self = .regionRecoverySet(try read(version, &reader))
         case PlacementSet.kind: self = .placementSet(try read(version, &reader))
         case StopLeaseSet.kind: self = .stopLeaseSet(try read(version, &reader))
         case FeatureLevelSet.kind: self = .featureLevelSet(try read(version, &reader))

@@ -16,6 +16,7 @@ package enum Table: UInt8, Sendable, CaseIterable {
     case commandResult = 0x06
     case outboxFloor = 0x07
     case group = 0x08
+    case restart = 0x69
     case snapshot = 0xD0
     // Rooms
     case roomByID = 0x10
@@ -90,6 +91,7 @@ package enum Table: UInt8, Sendable, CaseIterable {
     case mediaStore = 0x5E
     case restoration = 0x54
     case placement = 0x55
+    case regionRecovery = 0x62
     case featureLevel = 0x56
     case stopLease = 0x57
     case retentionPolicy = 0xD3

@@ -40,6 +40,8 @@ package struct KeyBlockGranted: PartitionMessage {
         in decider: inout Decider,
         _ context: DecisionContext
     ) throws -> MessageDisposition {
-        try first >= decider.untrustedKeyIDBound() ? .recorded : .replaced([])
+        let restarted = try decider.rows.restarts().last?.keyIDsBelow ?? 0
+        return try first >= max(restarted, decider.untrustedKeyIDBound())
+            ? .recorded : .replaced([])
     }
 }

@@ -136,11 +136,19 @@ package struct ChangeNode: CommandPayload {
             facts.append(.placementSet(PlacementSet(placement)))
         }
         if change == .remove {
-            // An attacker who controlled the removed node may know unused join tokens.
-            facts += try decider.rows.joinTokens().map {
-                .joinTokenSet(JoinTokenSet(name: $0.name, token: nil))
+            facts += try decider.rows.joinTokenRevocations()
+            if let recovery = try decider.rows.regionRecovery(), recovery.phase < .reconciling {
+                facts.append(try decider.rows.nextAttempt(after: recovery, removing: [node]))
             }
         }
         return .append(facts, .done)
+    }
+}
+
+extension StateReader {
+    /// Returns the facts that revoke all join tokens, which an attacker who controlled a removed
+    /// node may know.
+    func joinTokenRevocations() throws -> [Fact] {
+        try joinTokens().map { .joinTokenSet(JoinTokenSet(name: $0.name, token: nil)) }
     }
 }
