@@ -2,7 +2,7 @@ import AuditLog
 package import Homeserver
 package import MatrixModel
 package import Partitions
-import Primitives
+package import Primitives
 import Queries
 import Synchronization
 
@@ -24,10 +24,15 @@ extension CommandClient {
     }
 
     /// Writes audit entries for events that are not commands, in one log entry.
-    package func record(_ events: [AuditEvent]) async throws(MatrixError) {
+    ///
+    /// - Parameter partition: The audit partition, or a region's partition that queues the entries.
+    package func record(
+        _ events: [AuditEvent],
+        in partition: PartitionID = .audit
+    ) async throws(MatrixError) {
         var drafts: [AuditEntryDraft] = []
         for event in events { drafts.append(try await draft(of: event)) }
-        _ = try await perform(.recordAuditEvents(RecordAuditEvents(drafts)), in: .audit)
+        _ = try await perform(.recordAuditEvents(RecordAuditEvents(drafts)), in: partition)
     }
 
     /// Wraps a command with its audit entry, if the command must be audited.
@@ -40,6 +45,7 @@ extension CommandClient {
     }
 
     private func event(of action: Command.Action) -> AuditEvent? {
+        if case .recordAuditEvents = action { return nil }
         var own = action.defaultAuditEvent
         if var event = AuditScope.event {
             event.subject = own?.subject ?? own?.actor ?? event.subject
@@ -76,6 +82,10 @@ extension CommandClient {
         let month = MonthKeys.month(at: time)
         func fits(_ keys: MonthKeys) -> Bool { keys.month == month && keys.areUsable(node.key) }
         if let known = cachedMonthKeys.withLock({ $0 }), fits(known) { return known }
+        if reading.readsLocally, let local = try reading.localMonthKeys(upTo: month) {
+            // A month can end during a network cut.
+            if fits(local) || reading.isUnreachable(.audit) { return local }
+        }
         _ = try await perform(.beginAuditMonth(BeginAuditMonth(month)), in: .audit)
         guard let keys = try await reading.monthKeys(month), fits(keys) else {
             throw MatrixError.unavailable(
@@ -117,7 +127,16 @@ extension CommandClient {
                     .init(time: source.time, count: count, draft: try await draft(of: event))
                 )
             }
-            _ = try await perform(.countAuditEvents(CountAuditEvents(counts)), in: .audit)
+            if reading.isUnreachable(.audit), let queue = node.lockQueue(), queue != .control {
+                let drafts = counts.map { counted in
+                    var draft = counted.draft
+                    draft.event.details.insert(AuditDetail("count", String(counted.count)), at: 0)
+                    return draft
+                }
+                try await perform(.recordAuditEvents(RecordAuditEvents(drafts)), in: queue)
+            } else {
+                _ = try await perform(.countAuditEvents(CountAuditEvents(counts)), in: .audit)
+            }
         } catch {
             auditCounters.withLock { for (source, count) in counted { $0.add(count, source) } }
             throw error

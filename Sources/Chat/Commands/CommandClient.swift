@@ -58,8 +58,11 @@ package final class CommandClient: Sendable {
     package var time: WallTime { node.now() }
 
     /// Returns the current state of an account, or nil if it does not exist.
-    package func account(_ user: UserID) async throws -> AccountView? {
-        try await reading.latest([user]).account(user)
+    package func account(
+        _ user: UserID,
+        _ consistency: ReadConsistency = .linearizable
+    ) async throws -> AccountView? {
+        try await reading.latest([user], consistency).account(user)
     }
 
     // MARK: Commands
@@ -252,6 +255,11 @@ package final class CommandClient: Sendable {
         switch error {
         case let error as MatrixError: return error
         case NodeError.outOfService(_): return .outOfService
+        case NodeError.unconfirmed where reading.isUnreachable(.control):
+            return .unavailable(
+                "This request needs the home region, which this server node cannot reach. Try "
+                    + "again when the network has been repaired."
+            )
         case NodeError.unconfirmed:
             return .unavailable(
                 "The server could not confirm that its data is up to date. Try again."

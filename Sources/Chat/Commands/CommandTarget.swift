@@ -19,6 +19,8 @@ package protocol CommandTarget: Sendable {
     /// The current time according to the majority of the nodes' clocks.
     var now: @Sendable () -> WallTime { get }
     var number: @Sendable () -> NodeID { get }
+    /// Returns the partition that queues locks and audit entries for unreachable partitions, if any.
+    var lockQueue: @Sendable () -> PartitionID? { get }
     var key: @Sendable (UInt64) -> KeyLookup { get }
 }
 

@@ -1,3 +1,4 @@
+import Projections
 import Blobs
 import ChangeFeeds
 package import Commands
@@ -91,7 +92,8 @@ package final class Gateway: Sendable {
             catchUp: { [reading] in reading.catchUp($0, $1) },
             now: { .now },
             schedule: { timers.schedule(afterMilliseconds: $0, $1) },
-            isMultiRegion: { [reading] in reading.readsLocally }
+            isMultiRegion: { [reading] in reading.readsLocally },
+            canQueueLocks: { node.lockQueue() != nil }
         )
         // A task that has started cannot be rejected. See `RequestExecutor`.
         fairQueue = FairQueue(on: { job in if !pool.submit(job) { job() } })
@@ -103,7 +105,13 @@ package final class Gateway: Sendable {
         reading.whenLocked { [sessions] user in
             sessions.remove(user, devices: nil)
         }
-        reading.whenPartitionReplaced { [sessions] in sessions.removeAll(in: $0) }
+        reading.whenPartitionReplaced { [sessions] replaced in
+            // A queue can contain a lock for an account of any partition.
+            let isQueue = node.topology().lockQueues(node.map).contains(replaced)
+            for partition in isQueue ? node.map.all : [replaced] {
+                sessions.removeAll(in: partition)
+            }
+        }
         do { try roles.follow(reading) } catch { report(error, "roles") }
         publishPresence()
     }
@@ -138,6 +146,9 @@ package final class Gateway: Sendable {
 
     /// The cluster's agreed time. Use it for every instant that other nodes also compare.
     package var time: WallTime { node.now() }
+
+    /// Whether this node has been cut off from the home region for too long to serve any request.
+    package var hasAutonomyEnded: Bool { tokenFreshness.hasAutonomyEnded }
 
     // MARK: Threads and limits
 

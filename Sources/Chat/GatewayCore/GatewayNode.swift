@@ -19,6 +19,7 @@ package struct GatewayNode: CommandTarget {
     let sessionLifetime: SessionLifetime
     /// Returns the regions of the nodes and partitions, as far as this node knows them.
     package let topology: @Sendable () -> Topology
+    package let lockQueue: @Sendable () -> PartitionID?
     /// Submits a command. The callback runs once, on a thread that must not be blocked.
     package let submit:
         @Sendable (Command, PartitionID, @escaping @Sendable (CommandOutcome) -> Void) -> Void
@@ -75,6 +76,7 @@ package struct GatewayNode: CommandTarget {
         release = node.release
         sessionLifetime = node.settings.accounts.sessionLifetime
         topology = { node.topology }
+        lockQueue = { node.lockQueue }
         lag = { node.lagMilliseconds($0) }
         isBehind = { node.isBehind($0) }
         submit = { command, partition, done in

@@ -162,8 +162,8 @@ extension TokenFreshnessLimits {
     package init(_ configuration: Configuration) {
         self.init()
         guard let seconds = configuration.cluster.authStalenessSecondsMax else { return }
-        lostMilliseconds = UInt64(seconds) * 1_000
-        multiRegionLostMilliseconds = lostMilliseconds
+        multiRegionLostMilliseconds = UInt64(seconds) * 1_000
+        lostMilliseconds = multiRegionLimit(canQueueLocks: false)
     }
 }
 

@@ -10,6 +10,15 @@ extension ReadService {
         try await latest(in: PartitionID.audit).reader(.audit).monthKeys(month...month).last
     }
 
+    /// Returns the newest keys, up to those of `month`, with which this node can encrypt now.
+    package func localMonthKeys(upTo month: UInt64) throws -> MonthKeys? {
+        try view().reader(.audit).monthKeys(0...month).last { keys in
+            [keys.names, keys.details].allSatisfy {
+                if case .found = renderer.decryptor.key($0) { true } else { false }
+            }
+        }
+    }
+
     /// Returns the rows of the audit log, after this node has received the keys that they need.
     package func latestAuditLog() async throws -> StateReader {
         let rows = try await latest(in: PartitionID.audit).reader(.audit)

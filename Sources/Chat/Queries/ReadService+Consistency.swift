@@ -21,6 +21,14 @@ extension ReadService {
     /// Whether reads may skip the read barrier, which is the case in a multi-region cluster.
     package var readsLocally: Bool { freshness.isMultiRegion() }
 
+    /// Returns whether this node of a multi-region cluster is cut off from a partition.
+    package func isUnreachable(_ partition: PartitionID) -> Bool {
+        freshness.unreachable().contains(partition)
+    }
+
+    /// Waits until the local roles and groups are recent enough for a local read.
+    package func refreshControl() async throws { _ = try await latest(in: [.control], .local(nil)) }
+
     /// Records a completed write, so that the user's later local reads contain it. Call it before
     /// the response is sent.
     ///

@@ -102,6 +102,10 @@ package final class AuditService: @unchecked Sendable {
     }
 
     private func runMaintenance(_ run: JobRun) throws {
+        // The later steps fail during a network cut, but the region can queue its counts.
+        if node.unreachablePartitions.contains(.audit) {
+            try commands.waiting { [commands] in try await commands.reportCountedEvents() }
+        }
         try spool.drain(record)
         if !hasRecordedStart { try recordStart() }
         guard !run.isCancelled else { return }
@@ -115,6 +119,12 @@ package final class AuditService: @unchecked Sendable {
         if leads, MonotonicTime.now >= nextCheckpoint {
             run.attempt { try expirePersonalData(run) }
             try perform(Self.signing)
+            // A region that is cut off cannot allocate these keys.
+            if node.topology.isMultiRegion {
+                run.attempt {
+                    _ = try commands.waiting { [commands] in try await commands.monthKeys() }
+                }
+            }
             nextCheckpoint = MonotonicTime.now.adding(milliseconds: Self.checkpointMilliseconds)
             isExpiryDue = true
         }

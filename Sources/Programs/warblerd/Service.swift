@@ -380,8 +380,15 @@ final class Service: Sendable {
         }
         health.follow { node.replay }
         health.follow(faults: { node.faults })
-        let limit = TokenFreshnessLimits(configuration).multiRegionLostMilliseconds
-        let monitor = QuorumMonitor(node, health, logger, authStalenessMillisecondsMax: limit)
+        let limits = TokenFreshnessLimits(configuration)
+        let monitor = QuorumMonitor(
+            node,
+            health,
+            logger,
+            authStalenessMillisecondsMax: limits.multiRegionLimit(
+                canQueueLocks: node.lockQueue != nil
+            )
+        )
         return view.splitBrain.start(view.links, health, logger) + [monitor.job]
     }
 
@@ -404,6 +411,7 @@ final class Service: Sendable {
         for finding in findings { logger.record(finding) }
         if isSeeded { SeededDirectory.finish(in: files.directory) }
         warnOfTime(node.clock)
+        ContactFile(files.keyRings.seal).load(into: node)
         // The node may have stopped before it saved the member list.
         view.links.membersMayHaveChanged()
         for partition in node.map.groups {

@@ -23,6 +23,7 @@ package final class DirectorySeal: Sendable {
     package enum Cache: String, Sendable {
         case closedTimestamp = "closed"
         case alerts
+        case contact
     }
 
     private struct State {
@@ -150,7 +151,7 @@ package final class DirectorySeal: Sendable {
     /// Stores the seal and keeps it up to date from now on. Call this before `ring`, which requires
     /// the seal, is written.
     func activate(for ring: KeyRing) throws {
-        let caches = [Cache.closedTimestamp, .alerts].map { ($0, read(cache: $0)) }
+        let caches = [Cache.closedTimestamp, .alerts, .contact].map { ($0, read(cache: $0)) }
         try state.withLock { state in
             state.authenticator = FileAuthenticator(ring)
             try Self.store(state.record, in: directory, state.authenticator)

@@ -378,14 +378,16 @@ package enum ConfigurationSchema {
             .optionalInteger(
                 "cluster.max_auth_staleness_seconds",
                 \.cluster.authStalenessSecondsMax,
-                2...3_600,
+                2...604_800,
                 """
                 How long a node continues to accept a user's access tokens after it loses contact
                 with the leader of that user's partition. After this time, the node responds with
                 HTTP 503, because the tokens might have been revoked on another node. A higher
                 value tolerates longer network failures, but a revoked token also remains usable
                 for longer on an isolated node. If the value is null, the time is 10 seconds, or
-                3,600 seconds in a multi-region cluster.
+                24 hours in a multi-region cluster. There, it also limits how long a region serves
+                its own accounts without contact with the home region. A node that reaches no quorum
+                cannot lock users, and therefore uses at most 3,600 seconds.
                 """
             ),
         ]

@@ -120,7 +120,9 @@ struct StorageJobTests {
         try await TestNode.run { test in
             let alice = try await test.createUser("alice")
             let jobs = await startMaintenance(test.makeMaintenance())
-            for name in ["clock-skew", "closed-timestamp", "free-memory", "replaced-rows"] {
+            for name in [
+                "clock-skew", "closed-timestamp", "free-memory", "last-contact", "replaced-rows",
+            ] {
                 try await jobs.run(name)
             }
             #expect(test.log.count(of: "clock") == 0)

@@ -124,6 +124,29 @@ struct AccountContactTests {
         #expect(isLost(lag: 3_600_001, isMultiRegion: true))
     }
 
+    @Test(
+        "Autonomy lasts a day, or an hour where nobody can lock users, unless a setting is stricter"
+    )
+    func autonomy() {
+        func hasEnded(after lag: UInt64, canQueueLocks: Bool = true, limit: UInt64? = nil) -> Bool {
+            var limits = TokenFreshnessLimits()
+            if let limit { limits.multiRegionLostMilliseconds = limit }
+            return CachedTokenValidator(
+                limits,
+                lag: { $0 == .control ? lag : 0 },
+                isBehind: { _ in false },
+                catchUp: { _, done in done(false) },
+                now: { .zero },
+                schedule: { _, _ in {} },
+                isMultiRegion: { true },
+                canQueueLocks: { canQueueLocks }
+            ).hasAutonomyEnded
+        }
+        #expect(!hasEnded(after: 86_400_000) && hasEnded(after: 86_400_001))
+        #expect(hasEnded(after: 3_600_001, canQueueLocks: false))
+        #expect(hasEnded(after: 60_001, limit: 60_000))
+    }
+
     @Test("A response that arrives after its waiters have left counts from the time of its request")
     func lateResponse() {
         var contact = Contact(TokenFreshnessLimits())

@@ -21,6 +21,8 @@ struct DeactivationTests {
         .deferredPurge,
         // These rows grant nothing to a deactivated account.
         .role, .invitation, .openIDTokens, .groupMember, .removal,
+        // A lock outlasts a deactivation, and so does its origin.
+        .queuedLock,
         // The sender discards these rows when they are due.
         .queuedEmail,
         // The hashes of blocked addresses are needed after a reactivation.

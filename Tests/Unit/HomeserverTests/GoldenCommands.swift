@@ -448,6 +448,16 @@ struct GoldenCommand: Sendable, CustomStringConvertible {
             hex: "39010440613a740101"
         ),
         GoldenCommand(
+            action: .queueLock(
+                QueueLock(
+                    LockAccount(userID: alice, for: .byAdministrator, isLocked: true),
+                    keyID: 9,
+                    home: PartitionID(3)
+                )
+            ),
+            hex: "45010440613a740101090003"
+        ),
+        GoldenCommand(
             action: .audited(Audited(.beginAuditMonth(BeginAuditMonth(5)), draft)),
             hex: "7801016109737563636565646564010440613a74000000000001016e01760001020304007b0105"
         ),

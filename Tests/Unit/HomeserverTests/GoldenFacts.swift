@@ -319,6 +319,20 @@ struct GoldenFact: Sendable, CustomStringConvertible {
             fact: .accountLocked(AccountLocked(userID: alice, locks: .byLDAP)),
             hex: "45010440613a7402"
         ),
+        GoldenFact(
+            fact: .lockRequested(
+                LockRequested(
+                    QueueLock(
+                        LockAccount(userID: alice, for: .byAdministrator, isLocked: true),
+                        keyID: 9,
+                        home: PartitionID(3)
+                    ),
+                    at: 5,
+                    stage: .locked
+                )
+            ),
+            hex: "06010440613a7401010900030502"
+        ),
         GoldenFact(fact: .auditEntryAdded(AuditEntryAdded(leaf: [1, 2])), hex: "7801020102"),
         GoldenFact(fact: .checkpointSigned(CheckpointSigned(note: "n")), hex: "7901016e"),
         GoldenFact(

@@ -296,6 +296,12 @@ struct RandomFacts {
             row.history.record(7, isConfirmed: false)
             if below(2) == 0 { row.history.blockAll() }
             return .emailSet(EmailSet(userID: user, row: row))
+        case 11 where below(4) == 0:
+            let lock = LockAccount(userID: user, for: .byLDAP, isLocked: below(4) > 0)
+            let request = QueueLock(lock, keyID: 9, home: PartitionID(3))
+            return .lockRequested(
+                LockRequested(request, at: 5, stage: below(2) == 0 ? .queued : .locked)
+            )
         case 11 where below(3) == 0:
             let locks = AccountLocks(rawValue: UInt8(below(4)))
             return .accountLocked(AccountLocked(userID: user, locks: locks))

@@ -120,7 +120,7 @@ extension AccountCall {
         try await AuditScope.recording(event) { [gateway] in
             try await RoleDirectory(gateway).lock(account.userID, for: reason, isOn)
         }
-        return try await gateway.account(account.userID) ?? account
+        return try await gateway.account(account.userID, .confirmedIfReachable) ?? account
     }
 
     /// Authenticates the caller. A valid Matrix session gets status 403, because 401 would log its
@@ -166,8 +166,8 @@ extension AccountCall {
             guard let user, user.serverName == settings.serverName else {
                 throw MatrixError.invalidParam("The user ID does not belong to this server.")
             }
-            let account = try await base.account(user)
-            let subject = try await RoleDirectory(gateway).holder(user)
+            let account = try await base.with(.confirmedIfReachable).account(user)
+            let subject = try await RoleDirectory(gateway).holder(user, .confirmedIfReachable)
             let isOwnRead = user == actor.userID && action == .readUsers
             guard allowsRoles || isOwnRead || !subject.role.isPrivileged else {
                 throw PermissionDenied(

@@ -114,6 +114,7 @@ extension Call {
     /// Receives the body, makes it durable on a majority of nodes, and only then records it in the
     /// log.
     fileprivate func store(as id: MediaID, in files: FileTransfers, isAwaited: Bool) async throws {
+        guard !gateway.reading.isUnreachable(id.partition) else { throw MatrixError.unreachable }
         let type = request.header("content-type") ?? "application/octet-stream"
         let name = request.query("filename") ?? ""
         guard type.utf8.count <= textBytesMax, name.utf8.count <= textBytesMax else {

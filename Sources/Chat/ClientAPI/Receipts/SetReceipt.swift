@@ -115,7 +115,9 @@ extension Call {
         let content: JSONValue = ["event_id": .string(eventID.raw)]
         try await gateway.retryingOnConflict {
             let (position, before) =
-                if let known = local { known } else { try read(try await latest(roomID, user)) }
+                if let known = local { known } else {
+                    try read(try await with(.confirmedIfReachable).latest(roomID, user))
+                }
             local = nil
             if let marked = before.value, marked >= position { return }
             try await perform(

@@ -47,7 +47,8 @@ extension Call {
         let ticket = syncs.start(request, trace: responder.trace) { result in
             switch result {
             // This node may have lost contact with the cluster during a long wait.
-            case .success where gateway.tokenFreshness.isLost(partition):
+            case .success
+            where gateway.tokenFreshness.isLost(partition) || gateway.hasAutonomyEnded:
                 responder.respond(gateway.response(to: .cannotVerifySession))
             // The IP rules may also have changed.
             case .success where !gateway.admits(address, as: gateway.role(of: user), at: .client):

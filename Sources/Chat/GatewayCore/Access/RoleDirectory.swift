@@ -4,7 +4,7 @@ import IdentityProviders
 package import MatrixModel
 import Primitives
 import Projections
-import Queries
+package import Queries
 
 /// A service that looks up users' roles, updates role metadata and ensures that the server keeps an
 /// owner.
@@ -29,11 +29,14 @@ package struct RoleDirectory: Sendable {
     package func takePromotions() -> [UserID: Role] { roles.takePromotions() }
 
     /// Returns a user's current role and account status, including changes made on other nodes.
-    package func holder(_ user: UserID) async throws -> RoleHolder {
+    package func holder(
+        _ user: UserID,
+        _ consistency: ReadConsistency = .linearizable
+    ) async throws -> RoleHolder {
         // The role row must be read before the account, because `keepingAnOwner` relies on that
         // order.
         let row = try await commands.reading.latestAccess().roleRow(of: user)
-        return holder(user, row, try await commands.account(user))
+        return holder(user, row, try await commands.account(user, consistency))
     }
 
     /// Like `holder`, but reads the local replicas, which may be out of date.
@@ -81,7 +84,9 @@ package struct RoleDirectory: Sendable {
         _ = try await commands.reading.latestAccess()
         _ = try await commands.reading.latestOfShared()
         var found: [RoleHolder] = []
-        for user in roles.users(where: isWanted) { found.append(try await holder(user)) }
+        for user in roles.users(where: isWanted) {
+            found.append(try await holder(user, .confirmedIfReachable))
+        }
         return found.filter {
             isWanted($0.role) && $0.restriction != .deactivated && $0.restriction != .missing
         }
@@ -125,19 +130,42 @@ package struct RoleDirectory: Sendable {
         return []
     }
 
+    /// Adds or removes a lock reason. A lock for an account in an unreachable region is queued.
     package func lock(_ user: UserID, for reason: AccountLocks, _ isLocked: Bool) async throws {
-        func operation() async throws {
-            let lock = LockAccount(userID: user, for: reason, isLocked: isLocked)
-            _ = try await commands.perform(
-                .lockAccount(lock),
-                in: commands.node.partition(of: user)
-            )
+        let lock = LockAccount(userID: user, for: reason, isLocked: isLocked)
+        // Only root can administer a region that is cut off, and root needs no owner to undo a lock.
+        let isByRoot = reason == .byAdministrator && commands.reading.isUnreachable(.control)
+        guard isLocked, !isByRoot else { return try await apply(lock) }
+        try await keepingAnOwner(without: user) { try await apply(lock) }
+    }
+
+    private func apply(_ lock: LockAccount) async throws {
+        if lock.reason != .suspension, try await queue(lock) { return }
+        try await commands.perform(.lockAccount(lock), in: commands.node.partition(of: lock.userID))
+    }
+
+    /// Queues a lock if the account is unreachable, or withdraws pending locks.
+    ///
+    /// - Returns: False if the account's partition must still receive the command.
+    private func queue(_ lock: LockAccount) async throws -> Bool {
+        let (reading, user) = (commands.reading, lock.userID)
+        guard let ownQueue = commands.node.lockQueue(),
+            let account = try await commands.account(user, .confirmedIfReachable)
+        else { return false }
+        let home = commands.node.partition(of: user)
+        let isUnreachable = reading.isUnreachable(home)
+        let pending = try await reading.latest(in: ownQueue).pendingLocks(of: user)
+            .filter { $0.value.contains(lock.reason) }.keys.sorted()
+        if lock.isLocked, !isUnreachable || pending.contains(ownQueue) { return isUnreachable }
+        for queue in lock.isLocked ? [ownQueue] : pending {
+            let request = QueueLock(lock, keyID: account.keyID, home: home)
+            try await commands.perform(.queueLock(request), in: queue)
+            _ = try await reading.latest(in: queue)
         }
-        if isLocked {
-            try await keepingAnOwner(without: user, operation)
-        } else {
-            try await operation()
-        }
+        guard !lock.isLocked else { return true }
+        // Only the account's partition can lift a lock that it has stored.
+        return try isUnreachable && !pending.isEmpty
+            && reading.localView().account(user)?.locks.contains(lock.reason) == false
     }
 
     /// Runs an operation that locks or deactivates an account, unless the account is the last
@@ -153,7 +181,7 @@ package struct RoleDirectory: Sendable {
     ) async throws {
         var announced: RoleHolder?
         try await commands.retryingOnConflict {
-            let leavingOwner = try await holder(user)
+            let leavingOwner = try await holder(user, .confirmedIfReachable)
             guard leavingOwner.role == .owner else { return }
             var row = leavingOwner.row
             row.departingUntil = commands.time.adding(milliseconds: Self.leavingMilliseconds)

@@ -23,6 +23,7 @@ extension Call {
                 gateway.countBlockedRequest(from: request.remoteAddress)
                 throw .addressNotAllowed
             }
+            guard !gateway.hasAutonomyEnded else { throw .autonomyEnded }
             if let verifier = endpoint.verifier { return try admitHolder(of: verifier, responder) }
             let (caller, isRequired) = (endpoint.descriptor.caller, gateway.requiresToken(endpoint))
             guard isRequired || caller == .anyoneOrUser || caller == .anyoneOrService,

@@ -1,3 +1,4 @@
+import Projections
 import AuditLog
 import Commands
 import HTTPService
@@ -10,6 +11,12 @@ extension Gateway {
     /// Writes the audit entry of an event that is not a command.
     package func record(_ event: AuditEvent) async throws(MatrixError) {
         try await commands.record([event])
+    }
+
+    /// Writes the audit entry of a login. The partition of a regional account queues the entry.
+    package func record(_ event: AuditEvent, ofLoginBy user: UserID) async throws(MatrixError) {
+        let home = node.partition(of: user)
+        try await commands.record([event], in: node.map.isShared(home) ? .audit : home)
     }
 
     /// Counts an event for the audit log and the metrics. See `CommandClient.count`.

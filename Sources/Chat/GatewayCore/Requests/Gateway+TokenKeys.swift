@@ -39,7 +39,14 @@ extension Gateway {
             return .otherInstallation
         }
         guard storesAccounts(partition) else { return .unknownToken() }
-        _ = try await reading.latest(in: PartitionID.keys)
+        if reading.isUnreachable(.keys), !reading.isUnreachable(partition) {
+            // The token may have a key that this node lacks, unless its tag proves otherwise.
+            guard refreshTokens.read(token, kind) != nil else {
+                return .unknownToken(softLogout: true)
+            }
+        } else {
+            _ = try await reading.latest(in: PartitionID.keys)
+        }
         let generations = node.keyGenerations()
         guard let trusted = generations.trusted.indices.first else {
             return .awaitingServerKeys

@@ -19,9 +19,14 @@ extension MatrixError {
             + "cannot reach the rest of the cluster. Try again later."
     )
 
+    static let autonomyEnded = unavailable(
+        "This server node has been cut off from the home region for too long. Try again when the "
+            + "network has been repaired."
+    )
+
     /// The node is cut off from the partition that must store a write. An earlier attempt of the
     /// write may have taken effect.
-    static let unreachable = MatrixError(
+    package static let unreachable = MatrixError(
         .unknown,
         "This server node cannot reach the region that stores this data. Try again later.",
         status: 503,

@@ -70,7 +70,17 @@ extension Call {
 
 extension Gateway {
     /// Returns the current state of an account, or nil if it does not exist.
-    package func account(_ user: UserID) async throws -> AccountView? {
-        try await commands.account(user)
+    package func account(
+        _ user: UserID,
+        _ consistency: ReadConsistency = .linearizable
+    ) async throws -> AccountView? {
+        try await commands.account(user, consistency)
+    }
+
+    /// Like `account`, for a name from a login form. A name that this node has never seen counts as
+    /// unknown during a network cut, because it may be the LDAP name of a reachable account.
+    package func account(loggingInAs user: UserID) async throws -> AccountView? {
+        let isKnown = try reading.keyID(of: user) != nil
+        return try await account(user, isKnown ? .linearizable : .confirmedIfReachable)
     }
 }

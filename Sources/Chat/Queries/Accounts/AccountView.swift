@@ -35,12 +35,17 @@ package struct AccountView: Sendable {
     /// Whether this is the account that sends server notices. It belongs to no user.
     package var isServerNoticesUser: Bool { userID.isServerNoticesUser }
     /// Whether this is the bot of an integration. Such an account is permanently locked.
-    package var isIntegration: Bool { locks.contains(.integration) }
+    package var isIntegration: Bool { row.locks.contains(.integration) }
     /// Whether an application service created this account. No person can log in to it.
     package var isBridged: Bool { row.isBridged }
 
     package var kind: AccountKind { row.kind }
-    package var locks: AccountLocks { row.locks(at: view.now()) }
+    /// The reasons for which the account is locked, including pending locks.
+    package var locks: AccountLocks {
+        view.pendingLocks(of: userID).values.reduce(row.locks(at: view.now())) { $0.union($1) }
+    }
+    /// Whether a lock has yet to reach the account's region.
+    package var hasPendingLock: Bool { !view.pendingLocks(of: userID).isEmpty }
     package var isSuspended: Bool { row.isSuspended }
 
     /// Returns the plaintext of an encrypted row in the account's partition, or nil if the row does

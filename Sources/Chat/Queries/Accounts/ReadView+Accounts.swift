@@ -32,6 +32,17 @@ extension ReadView {
         }
     }
 
+    /// Returns the locks that have yet to reach a user's partition, by the queue that holds them.
+    /// A queue that is out of service is skipped, because it must not stop all accounts.
+    package func pendingLocks(of user: UserID) -> [PartitionID: AccountLocks] {
+        var pending: [PartitionID: AccountLocks] = [:]
+        for queue in service.freshness.lockQueues() {
+            let locks = try? reader(queue).pendingLocks(of: user, in: home(of: user))
+            if locks != [] { pending[queue] = locks }
+        }
+        return pending
+    }
+
     /// Returns the ID with capital letters for which a lower-case ID is reserved, or else `name`.
     package func spelling(of name: UserID) throws(MatrixError) -> UserID {
         try mappingErrors { try home(of: name).reservedSpelling(of: name) ?? name }
@@ -92,7 +103,7 @@ extension ReadView {
             userID: token.userID,
             deviceID: token.deviceID,
             keyID: account.keyID,
-            isLocked: !account.locks(at: now()).isEmpty,
+            isLocked: !account.locks(at: now()).isEmpty || !pendingLocks(of: token.userID).isEmpty,
             isSuspended: account.isSuspended,
             kind: account.kind,
             refreshGeneration: token.refreshGeneration,

@@ -72,7 +72,7 @@ extension ReadView {
 
     /// Returns whether the account is locked. Notifications for a locked account stay queued.
     package func isLocked(_ userID: UserID) throws -> Bool {
-        try home(of: userID).account(userID)?.locks(at: now()).isEmpty == false
+        try account(userID)?.locks.isEmpty == false
     }
 
     /// Returns the rooms whose events may notify a user.

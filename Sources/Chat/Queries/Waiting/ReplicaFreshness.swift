@@ -21,6 +21,8 @@ package struct ReplicaFreshness: Sendable {
     let isMultiRegion: @Sendable () -> Bool
     /// Returns the partitions from which this node of a multi-region cluster is cut off.
     let unreachable: @Sendable () -> Set<PartitionID>
+    /// Returns the partitions that can hold pending locks.
+    private(set) var lockQueues: @Sendable () -> [PartitionID] = { [] }
 
     package init(
         now: @escaping @Sendable () -> MonotonicTime,
@@ -39,6 +41,7 @@ package struct ReplicaFreshness: Sendable {
         fresh = { node.upToDateAt }
         isMultiRegion = { node.topology.isMultiRegion }
         unreachable = { node.unreachablePartitions }
+        lockQueues = { node.topology.lockQueues(node.map) }
     }
 
     package static let singleNode = ReplicaFreshness(now: { .zero }, fresh: { [:] })

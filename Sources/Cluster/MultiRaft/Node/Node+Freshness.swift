@@ -1,3 +1,4 @@
+import Homeserver
 import KeyValue
 package import Primitives
 
@@ -35,7 +36,9 @@ extension Node {
     /// single node.
     package func lagMilliseconds(_ partition: PartitionID) -> UInt64 {
         guard !isSingleNode else { return 0 }
-        return time.monotonic().milliseconds(since: upToDateAt[partition] ?? .zero)
+        let proven = upToDateAt[partition]
+        if proven == nil, topology.isMultiRegion { return initialLag(of: partition) }
+        return time.monotonic().milliseconds(since: proven ?? .zero)
     }
 }
 

@@ -310,6 +310,8 @@ final class NodeShared: Sendable {
 
     private let freshness = Mutex<[PartitionID: MonotonicTime]>([:])
     private let unreachable = Mutex<Set<PartitionID>>([])
+    /// The lag of each replica, in milliseconds, at a time shortly after the start.
+    let initialLags = Mutex<([PartitionID: UInt64], MonotonicTime)>(([:], .zero))
     private let behind = Mutex<Set<PartitionID>>([])
     private let hasOthers = Atomic(true)
     private let otherNodes = Mutex<[NodeID]>([])

@@ -28,17 +28,27 @@ extension ReplicaScheduler {
         peerTracker.checksWithoutContact = checks
         let unreachable = Set(checks.filter { $0.value > Self.checksWithoutContactMax }.keys)
         guard unreachable != peerTracker.unreachablePartitions else { return }
+        // After a crash, no leader could repeat which entries are committed, and the last of them
+        // may revoke a token.
+        for id in unreachable.subtracting(peerTracker.unreachablePartitions).sorted() {
+            with(id) { $0.mustStoreCommit = true }
+            touch(id)
+        }
         peerTracker.unreachablePartitions = unreachable
         output.unreachablePartitions = unreachable
     }
 
-    /// Returns whether the node may start with the local rows of a partition, because the partition
-    /// holds only the rooms of a region that is unreachable.
+    /// Returns whether the node may start with the local rows of an unreachable partition. Unless the
+    /// partition belongs to a region, the node's own region must have reachable partitions.
     mutating func startsWithoutLeader(_ partition: PartitionID) -> Bool {
-        guard peerTracker.unreachablePartitions.contains(partition) else { return false }
-        let isReplayed = with(partition) { replica in
-            replica.decider.map.reserved.contains(partition)
-                && replica.visible >= replica.raft.commitIndex
+        let unreachable = peerTracker.unreachablePartitions
+        guard unreachable.contains(partition) else { return false }
+        let isReplayed = with(partition) { [topology] replica in
+            guard replica.visible >= replica.raft.commitIndex else { return false }
+            if replica.decider.map.reserved.contains(partition) { return true }
+            let own = topology.roomPartitions(in: topology.region(of: replica.raft.id.node))
+            return unreachable.isDisjoint(with: own) && replica.visible > .zero
+                && replica.decider.canDecryptServerKeys
         }
         return isReplayed == true
     }

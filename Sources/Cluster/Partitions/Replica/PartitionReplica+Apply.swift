@@ -28,11 +28,11 @@ extension PartitionReplica {
         }
     }
 
-    /// Persists the commit index immediately after a membership change. Removed members may be shut
-    /// down permanently, so a restart must not wait for their votes.
-    mutating func storeMembers(into log: inout LogBatch) {
-        guard hasNewMembers else { return }
-        hasNewMembers = false
+    /// Persists the commit index immediately after a membership change or a network cut, because a
+    /// restart may then find no quorum that confirms the index.
+    mutating func storeCommit(into log: inout LogBatch) {
+        guard mustStoreCommit else { return }
+        mustStoreCommit = false
         if raft.reader.log.storeCommitted(into: &log.rows) { log.mustSync = true }
     }
 
@@ -148,7 +148,7 @@ extension PartitionReplica {
         let before = projector.changes.count
         if let group = try projector.apply(input) {
             adopt(group.members, restarted: input.restart?.number)
-            hasNewMembers = true
+            mustStoreCommit = true
         }
         settle(entry, changesFrom: before, reading, &output)
         noteForSnapshots(entry, facts: input.facts)

@@ -58,9 +58,8 @@ package struct PartitionReplica: Sendable {
     /// The last log index at startup, if the node has peers. Earlier entries may add those peers,
     /// so the membership may be stale until this index is applied.
     let membersKnownFrom: LogIndex
-    /// Whether a membership change has been applied but its commit index has not been persisted
-    /// yet.
-    var hasNewMembers = false
+    /// Whether the commit index must be persisted without waiting for the next append.
+    var mustStoreCommit = false
     /// The index up to which rows are written and therefore visible to decisions.
     var visible: LogIndex
     /// Whether a block of keys has been applied but its row has not been written yet.

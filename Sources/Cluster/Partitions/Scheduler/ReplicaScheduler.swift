@@ -564,10 +564,10 @@ package struct ReplicaScheduler: Sendable {
                 }
                 if let task = ready.apply {
                     try replica.apply(task, reading, into: &output)
-                    replica.storeMembers(into: &log)
                 }
                 replica.campaignIfDue()
             }
+            replica.storeCommit(into: &log)
             if let index = replica.raft.faultAt {
                 try replica.checkFormat(ofUnreadable: index)
                 // If other nodes hold the partition, the entry is fetched from them instead.

@@ -75,6 +75,7 @@ package struct Command: Hashable, Sendable {
         case spendCode(SpendCode)
         case changeFactors(ChangeFactors)
         case lockAccount(LockAccount)
+        case queueLock(QueueLock)
         case setRole(SetRole)
         case advanceApproval(AdvanceApproval)
         case changeGroups(ChangeGroups)
@@ -236,6 +237,7 @@ extension Command.Action {
         case .spendCode(let command): command
         case .changeFactors(let command): command
         case .lockAccount(let command): command
+        case .queueLock(let command): command
         case .setRole(let command): command
         case .advanceApproval(let command): command
         case .changeGroups(let command): command
@@ -389,6 +391,7 @@ extension Command.Action {
         case DecideProposal.kind: self = .decideProposal(try .read(version, from: &reader))
         case SpendCode.kind: self = .spendCode(try .read(version, from: &reader))
         case ChangeFactors.kind: self = .changeFactors(try .read(version, from: &reader))
+        case QueueLock.kind: self = .queueLock(try .read(version, from: &reader))
         case LockAccount.kind: self = .lockAccount(try .read(version, from: &reader))
         case SetRole.kind: self = .setRole(try .read(version, from: &reader))
         case SetServiceToken.kind: self = .setServiceToken(try .read(version, from: &reader))

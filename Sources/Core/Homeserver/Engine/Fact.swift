@@ -47,6 +47,7 @@ package enum Fact: Sendable, Hashable {
     case codesSpent(CodesSpent)
     case factorsSet(FactorsSet)
     case accountLocked(AccountLocked)
+    case lockRequested(LockRequested)
     case accountKindSet(AccountKindSet)
     case roleSet(RoleSet)
     case approvalSet(ApprovalSet)
@@ -193,6 +194,7 @@ package enum Fact: Sendable, Hashable {
         case .codesSpent(let fact): fact
         case .factorsSet(let fact): fact
         case .accountLocked(let fact): fact
+        case .lockRequested(let fact): fact
         case .accountKindSet(let fact): fact
         case .roleSet(let fact): fact
         case .approvalSet(let fact): fact
@@ -352,6 +354,7 @@ package enum Fact: Sendable, Hashable {
         case CodesSpent.kind: self = .codesSpent(try read(version, &reader))
         case FactorsSet.kind: self = .factorsSet(try read(version, &reader))
         case AccountKindSet.kind: self = .accountKindSet(try read(version, &reader))
+        case LockRequested.kind: self = .lockRequested(try read(version, &reader))
         case AccountLocked.kind: self = .accountLocked(try read(version, &reader))
         case RoleSet.kind: self = .roleSet(try read(version, &reader))
         case ServiceTokenSet.kind: self = .serviceTokenSet(try read(version, &reader))

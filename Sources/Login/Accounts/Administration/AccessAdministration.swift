@@ -207,10 +207,10 @@ extension AccountAdministration {
     ///
     /// - Returns: The updated account, which may still be locked by LDAP or OIDC.
     package func lock(_ name: String, _ isLocked: Bool) async throws -> AccountView {
-        let account = try await find(name)
+        let account = try await find(name, .confirmedIfReachable)
         guard !account.isDeactivated else { throw MatrixError.needsReactivation }
         try await RoleDirectory(gateway).lock(account.userID, for: .byAdministrator, isLocked)
-        return try await find(name)
+        return try await find(name, .confirmedIfReachable)
     }
 
     /// Suspends an account or ends its suspension, and returns the updated account. A suspended

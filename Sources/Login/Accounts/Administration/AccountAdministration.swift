@@ -229,11 +229,14 @@ package struct AccountAdministration: Sendable {
         }
     }
 
-    package func find(_ name: String) async throws -> AccountView {
+    package func find(
+        _ name: String,
+        _ consistency: ReadConsistency = .linearizable
+    ) async throws -> AccountView {
         let user = try userID(name)
-        if let account = try await gateway.account(user) { return account }
+        if let account = try await gateway.account(user, consistency) { return account }
         // The read barrier may have brought the spelling of a new bridged user to this node.
-        if try userID(name) != user { return try await find(name) }
+        if try userID(name) != user { return try await find(name, consistency) }
         throw MatrixError.notFound("User \(user) does not exist.")
     }
 

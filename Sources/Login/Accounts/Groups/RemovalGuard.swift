@@ -39,7 +39,9 @@ package struct RemovalGuard: Sendable {
         if !isLocked {
             // A lock that took effect still counts, because unlocking restores no device.
             try await forget(filter([user], kind) { $0 == .held }, kind)
-        } else if try await gateway.account(user)?.locks.contains(kind.lock) == false {
+        } else if try await gateway.account(user, .confirmedIfReachable)?.locks.contains(kind.lock)
+            == false
+        {
             let count = try gateway.reading.localGroups().activeUserCount(
                 upTo: RemovalKind.populationMax
             )

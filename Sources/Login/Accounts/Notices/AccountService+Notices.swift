@@ -159,6 +159,10 @@ extension AccountService {
     private func postpone(_ entry: NoticeQueue<PendingNotice>.Entry, after error: any Error) {
         var entry = entry
         entry.failures += 1
+        // The server notice rooms are in the home region, and a network cut can last for a day.
+        if gateway.reading.isUnreachable(.control) {
+            entry.failures = min(entry.failures, failuresMax / 2)
+        }
         guard entry.failures < failuresMax else { return gateway.reportError(error, "notice") }
         let pause = min(UInt64(500) << UInt64(entry.failures), 60_000)
         gateway.timers.schedule(afterMilliseconds: pause) { [weak self, entry] in

@@ -23,11 +23,19 @@ package enum ExternalIdentityError: String, Error, Sendable {
 extension AccountService {
     /// Returns the active account that is linked to `identity`, or nil if there is none.
     package func account(of identity: ExternalIdentity) async throws -> AccountView? {
-        guard let user = try await owner(of: identity),
-            let account = try await gateway.account(user),
-            !account.isDeactivated, try account.factors().identities.contains(identity)
-        else { return nil }
-        return account
+        func linked(_ user: UserID?) async throws -> AccountView? {
+            guard let user, let account = try await gateway.account(user),
+                !account.isDeactivated, try account.factors().identities.contains(identity)
+            else { return nil }
+            return account
+        }
+        // The account confirms a local entry of the index, so a login needs no other region.
+        if gateway.reading.readsLocally,
+            let account = try await linked(owner(of: identity, .local(nil)))
+        {
+            return account
+        }
+        return try await linked(owner(of: identity))
     }
 
     /// Returns the account that is linked to `identity`, or creates one with the name that the
@@ -108,9 +116,14 @@ extension AccountService {
         if try await owner(of: identity) == user { try await setMapping(identity, to: nil) }
     }
 
-    func owner(of identity: ExternalIdentity) async throws -> UserID? {
+    func owner(
+        of identity: ExternalIdentity,
+        _ consistency: ReadConsistency = .linearizable
+    ) async throws -> UserID? {
         let name = oauth.externalNames.name(of: identity.subject, at: identity.provider)
-        return try await gateway.reading.latest([ByteString(name)]).externalAccount(name)
+        return try await gateway.reading.latest([ByteString(name)], consistency).externalAccount(
+            name
+        )
     }
 
     private func setMapping(_ identity: ExternalIdentity, to user: UserID?) async throws {

@@ -164,7 +164,7 @@ extension AccountCall {
         let isUserID = name.hasPrefix("@")
         if !isUserID, let found = try await directory.find(name) { return found }
         guard let user = localUser(name) else { return nil }
-        let identities = try await gateway.account(user)?.factors().identities ?? []
+        let identities = try await gateway.account(loggingInAs: user)?.factors().identities ?? []
         if let known = identities.first(where: \.isLDAP) {
             return try await directory.find(knownBy: known.subject)
         }
@@ -203,7 +203,9 @@ extension AccountCall {
     }
 
     private func refundGuess(at user: UserID) async throws {
-        gateway.refund(try guess(at: ByteString(user), try await gateway.account(user)))
+        gateway.refund(
+            try guess(at: ByteString(user), try await gateway.account(loggingInAs: user))
+        )
     }
 
     /// Runs an LDAP query. Returns nil if no LDAP server is configured.

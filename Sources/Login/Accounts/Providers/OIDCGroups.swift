@@ -21,6 +21,17 @@ package struct OIDCGroups: Sendable {
     /// Gives a user exactly the groups of one provider that `values` names. Nil changes nothing.
     package func assign(_ values: [String]?, at provider: String, to user: UserID) async throws {
         guard let values, try groups.isAvailable else { return }
+        let wanted = Set(values.map { ByteString(provider + " " + $0) })
+        if gateway.reading.readsLocally {
+            try await gateway.reading.refreshControl()
+            let view = gateway.reading.localGroups()
+            let own = try view.groups(from: .oidc).filter {
+                try $0.value.belongs(to: provider) && view.control.isMember(user, of: $0.value.id)
+            }
+            // During a network cut, new groups wait for the next login. A removal must not be skipped.
+            let canWait = own.count == wanted.count || gateway.reading.isUnreachable(.control)
+            if wanted.isSuperset(of: own.keys), canWait { return }
+        }
         let event = AuditEvent(
             "oidc.sync",
             subject: user,
@@ -29,7 +40,6 @@ package struct OIDCGroups: Sendable {
         try await AuditScope.recording(event) {
             try await createGroups(values, at: provider)
             let view = try await gateway.reading.latestStoredGroups()
-            let wanted = Set(values.map { ByteString(provider + " " + $0) })
             var (added, removed): ([GroupMember], [GroupMember]) = ([], [])
             for (id, row) in try view.groups(from: .oidc) where row.belongs(to: provider) {
                 let isMember = try view.control.isMember(user, of: row.id)

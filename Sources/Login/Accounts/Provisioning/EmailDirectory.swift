@@ -19,8 +19,13 @@ package struct EmailDirectory: Sendable {
     package init(_ accounts: AccountService) { self.accounts = accounts }
 
     /// Returns the user who has an address.
-    package func owner(of address: EmailAddress) async throws -> UserID? {
-        guard let user = try await entry(address), try await has(user, address) else { return nil }
+    package func owner(
+        of address: EmailAddress,
+        _ consistency: ReadConsistency = .linearizable
+    ) async throws -> UserID? {
+        guard let user = try await entry(address, consistency), try await has(user, address) else {
+            return nil
+        }
         return user
     }
 
@@ -119,9 +124,14 @@ package struct EmailDirectory: Sendable {
         accounts.oauth.externalNames.name(of: address.raw, at: "email address")
     }
 
-    private func entry(_ address: EmailAddress) async throws -> UserID? {
+    private func entry(
+        _ address: EmailAddress,
+        _ consistency: ReadConsistency = .linearizable
+    ) async throws -> UserID? {
         let name = key(of: address)
-        return try await gateway.reading.latest([ByteString(name)]).externalAccount(name)
+        return try await gateway.reading.latest([ByteString(name)], consistency).externalAccount(
+            name
+        )
     }
 
     private func setEntry(_ address: EmailAddress, from old: UserID?, to new: UserID?) async throws
@@ -162,7 +172,7 @@ extension AccountCall {
     package func resolvingLoginName(_ name: String) async throws -> AccountCall {
         var user: UserID?
         if let address = EmailAddress(name) {
-            user = try await EmailDirectory(accounts).owner(of: address)
+            user = try await EmailDirectory(accounts).owner(of: address, .local(nil))
         }
         var call = self
         call.resolvedName = (user ?? settings.user(ofAddress: name)).map { (name, $0) }

@@ -50,6 +50,21 @@ package struct GroupRoles: Sendable {
             }
     }
 
+    /// Returns whether a login in a multi-region cluster can continue without the home region. During
+    /// a network cut, a promotion waits for the next login, but a demotion must not be skipped.
+    private func canSkipSync(
+        _ provider: String,
+        giving role: Role,
+        to user: UserID
+    ) async throws -> Bool {
+        guard commands.reading.readsLocally else { return false }
+        try await commands.reading.refreshControl()
+        let holder = try roles.localHolder(user)
+        if holder.role != .user, holder.row.provider != provider { return true }
+        if commands.reading.isUnreachable(.control) { return role.includes(holder.role) }
+        return role == holder.role && (!role.isPrivileged || provider == ExternalIdentity.directory)
+    }
+
     /// Updates a user's role from the groups at a provider.
     ///
     /// - Parameter name: The name of the role that the groups grant, or nil if they grant none.
@@ -58,8 +73,15 @@ package struct GroupRoles: Sendable {
         giving name: String?,
         to user: UserID
     ) async throws {
+        if try await canSkipSync(
+            provider,
+            giving: name.flatMap { Role(name: $0) } ?? .user,
+            to: user
+        ) {
+            return
+        }
         try await commands.retryingOnConflict {
-            let holder = try await roles.holder(user)
+            let holder = try await roles.holder(user, .confirmedIfReachable)
             var row = holder.row
             let isFree = holder.role == .user && (row.role == nil || !row.provider.isEmpty)
             guard isFree || row.provider == provider else { return }

@@ -30,7 +30,10 @@ package struct RoleAdministration: Sendable {
     ///
     /// - Parameter name: A localpart or a full user ID.
     package func holder(named name: String) async throws -> RoleHolder {
-        try await RoleDirectory(gateway).holder(AccountAdministration(accounts).userID(name))
+        try await RoleDirectory(gateway).holder(
+            AccountAdministration(accounts).userID(name),
+            .confirmedIfReachable
+        )
     }
 
     /// Checks an action against the permission table.

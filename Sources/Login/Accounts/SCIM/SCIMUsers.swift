@@ -59,6 +59,14 @@ struct SCIMUsers: SCIMWriter {
                 current["active"] = .bool(wasActive)
                 let wanted = try patch.apply(to: current)
                 let isActive = wanted["active"]?.bool ?? wasActive
+                // A provider need not repeat a request whose only effect has been queued.
+                (current["active"], current["meta"]) = (wanted["active"], wanted["meta"])
+                if current == wanted,
+                    gateway.reading.isUnreachable(gateway.node.partition(of: record.userID))
+                {
+                    if isActive, !wasActive { try await setActive(true, record.userID) }
+                    return
+                }
                 try await change(record, to: wanted, isActive: isActive && !wasActive ? true : nil)
             }
         }
@@ -92,7 +100,7 @@ struct SCIMUsers: SCIMWriter {
             throw MatrixError.noSuchResource
         }
         let held = try await RemovalGuard(gateway).heldUsers(for: .bySCIM)
-        let view = try await gateway.reading.latest([user])
+        let view = try await gateway.reading.latest([user], .confirmedIfReachable)
         guard let account = try view.scimAccount(user), account.scimID == id else {
             throw MatrixError.noSuchResource
         }
@@ -277,9 +285,10 @@ struct SCIMUsers: SCIMWriter {
     }
 
     private func setActive(_ isActive: Bool, _ user: UserID) async throws {
-        let role = try await RoleDirectory(gateway).holder(user).role
+        let role = try await RoleDirectory(gateway).holder(user, .confirmedIfReachable).role
         // A former administrator who knows the token must not regain the role.
-        let isLocked = try await gateway.account(user)?.locks.contains(.bySCIM) == true
+        let isLocked =
+            try await gateway.account(user, .confirmedIfReachable)?.locks.contains(.bySCIM) == true
         guard isActive ? !(role.isPrivileged && isLocked) : role != .owner else {
             throw MatrixError.forbidden(
                 "SCIM cannot \(isActive ? "unlock" : "lock") \(user), who has the role \(role.name). "

@@ -73,7 +73,7 @@ extension AccountCall {
         of user: UserID,
         where suffices: (AccountView) throws -> Bool = { _ in true }
     ) async throws -> AccountView {
-        let account = try await gateway.account(user)
+        let account = try await gateway.account(loggingInAs: user)
         // The guess is counted before hashing, so concurrent guesses cannot exceed the limit. It is
         // refunded if the password is correct.
         let guess = try guess(at: ByteString(user), account)

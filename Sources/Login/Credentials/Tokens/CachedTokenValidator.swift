@@ -24,6 +24,7 @@ package final class CachedTokenValidator: Sendable {
     private let now: @Sendable () -> MonotonicTime
     private let schedule: Schedule
     private let isMultiRegion: @Sendable () -> Bool
+    private let canQueueLocks: @Sendable () -> Bool
     private let freshness = Mutex<[PartitionID: TokenFreshness<Waiter>]>([:])
 
     /// Creates a validator.
@@ -41,7 +42,8 @@ package final class CachedTokenValidator: Sendable {
         catchUp: @escaping @Sendable (PartitionID, @escaping @Sendable (Bool) -> Void) -> Void,
         now: @escaping @Sendable () -> MonotonicTime,
         schedule: @escaping Schedule,
-        isMultiRegion: @escaping @Sendable () -> Bool = { false }
+        isMultiRegion: @escaping @Sendable () -> Bool = { false },
+        canQueueLocks: @escaping @Sendable () -> Bool = { false }
     ) {
         self.limits = limits
         self.lag = lag
@@ -50,12 +52,15 @@ package final class CachedTokenValidator: Sendable {
         self.now = now
         self.schedule = schedule
         self.isMultiRegion = isMultiRegion
+        self.canQueueLocks = canQueueLocks
     }
 
     /// The limits for the current topology, which can change while the node runs.
     private var currentLimits: TokenFreshnessLimits {
         var current = limits
-        if isMultiRegion() { current.lostMilliseconds = limits.multiRegionLostMilliseconds }
+        if isMultiRegion() {
+            current.lostMilliseconds = limits.multiRegionLimit(canQueueLocks: canQueueLocks())
+        }
         return current
     }
 
@@ -69,6 +74,9 @@ package final class CachedTokenValidator: Sendable {
             return body(&states[partition, default: TokenFreshness(limits)])
         }
     }
+
+    /// Whether this node has been cut off from the home region for too long to serve any request.
+    package var hasAutonomyEnded: Bool { !isFresh(.control) && isMultiRegion() && isLost(.control) }
 
     /// Returns whether a cached session can be accepted without any further check.
     package func isFresh(_ partition: PartitionID) -> Bool {

@@ -8,7 +8,15 @@ package struct TokenFreshnessLimits: Sendable, Equatable {
     /// alone.
     package var lostMilliseconds: UInt64 = 10_000
     /// The value that replaces `lostMilliseconds` in a multi-region cluster.
-    package var multiRegionLostMilliseconds: UInt64 = 3_600_000
+    package var multiRegionLostMilliseconds = millisecondsPerDay
+    /// The highest limit for a node on which no administrator can lock a user.
+    package static let unsupervisedMillisecondsMax: UInt64 = 3_600_000
+
+    /// Returns the limit for a node of a multi-region cluster.
+    package func multiRegionLimit(canQueueLocks: Bool) -> UInt64 {
+        min(multiRegionLostMilliseconds, canQueueLocks ? .max : Self.unsupervisedMillisecondsMax)
+    }
+
     package init() {}
 }
 

@@ -81,7 +81,10 @@ extension AdminCommands {
 
     func showUser(_ request: NameRequest, as role: Role) throws(AdminFailure) -> UserResponse {
         try waiting { [gateway] in
-            let account = try await AccountAdministration(accountService).find(request.name)
+            let account = try await AccountAdministration(accountService).find(
+                request.name,
+                .confirmedIfReachable
+            )
             let (factors, rooms) = try (account.factors(), account.roomsJoined())
             let devices = try account.devices().map { device in
                 DeviceSummary(
@@ -142,6 +145,7 @@ extension AdminCommands {
         summary.email = try account.email()
         (summary.kind, summary.expiresAt) = account.kind.fields
         summary.status = try account.status()
+        if account.hasPendingLock { summary.lockPending = true }
         return summary
     }
 }

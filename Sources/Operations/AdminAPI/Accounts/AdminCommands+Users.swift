@@ -33,6 +33,12 @@ extension AdminCommands {
     func failure(for error: any Error) -> AdminFailure {
         switch error {
         case let refusal as PermissionDenied: return .denied(refusal.reason)
+        case NodeError.unconfirmed where !health.lacksQuorum && !node.unreachablePartitions.isEmpty:
+            return AdminFailure(
+                .clusterQuorum,
+                "This command needs a region that this node cannot reach. Run `warbler cluster "
+                    + "status`, and repeat the command when the network has been repaired."
+            )
         case NodeError.unconfirmed: return Health.withoutQuorum
         case let error as MatrixError:
             // Without a quorum, the usual advice to try again would not help.
@@ -281,11 +287,13 @@ extension AdminCommands {
     func lock(_ request: NameRequest, _ isLocked: Bool) throws(AdminFailure) -> UserLockResponse {
         let name = request.name
         let account = try waiting { [accounts] in try await accounts.lock(name, isLocked) }
-        return UserLockResponse(
+        var response = UserLockResponse(
             userID: account.userID,
             locked: !account.locks.subtracting(.integration).isEmpty,
             lockedByProvider: !account.locks.isDisjoint(with: [.byLDAP, .byOIDC, .bySCIM])
         )
+        if account.hasPendingLock { response.lockPending = true }
+        return response
     }
 
     func link(

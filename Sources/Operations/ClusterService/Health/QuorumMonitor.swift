@@ -19,7 +19,7 @@ package final class QuorumMonitor<Store: KeyValueStore>: @unchecked Sendable {
     private let node: Node<Store>
     private let health: Health
     private let logger: Logger
-    private let authStalenessMillisecondsMax: UInt64
+    private let authStalenessMillisecondsMax: @Sendable () -> UInt64
     private var lost = LeaderLossDetector()
 
     /// Creates the monitor.
@@ -30,7 +30,7 @@ package final class QuorumMonitor<Store: KeyValueStore>: @unchecked Sendable {
         _ node: Node<Store>,
         _ health: Health,
         _ logger: Logger,
-        authStalenessMillisecondsMax: UInt64
+        authStalenessMillisecondsMax: @autoclosure @escaping @Sendable () -> UInt64
     ) {
         self.authStalenessMillisecondsMax = authStalenessMillisecondsMax
         self.node = node
@@ -77,8 +77,8 @@ package final class QuorumMonitor<Store: KeyValueStore>: @unchecked Sendable {
 
     /// Whether the node still accepts the access tokens of most accounts.
     private var acceptsTokens: Bool {
-        let shared = node.map.shared
-        let accepted = shared.count { node.lagMilliseconds($0) <= authStalenessMillisecondsMax }
-        return 2 * accepted >= shared.count
+        let (shared, limit) = (node.map.shared, authStalenessMillisecondsMax())
+        let accepted = shared.count { node.lagMilliseconds($0) <= limit }
+        return 2 * accepted >= shared.count && node.homeSilenceMilliseconds <= limit
     }
 }

@@ -94,6 +94,7 @@ package final class NodeMaintenance: @unchecked Sendable {
         rotateKey(JobRun())
         oldRowsQueue.async { [self] in dropOldRows() }
         let directory = closedTime.seal.directory
+        let contact = ContactFile(closedTime.seal)
         /// Returns a job that ends before the node's files are closed.
         func job(
             _ name: String,
@@ -114,6 +115,13 @@ package final class NodeMaintenance: @unchecked Sendable {
             job("key-rotation", seconds: 60, work: rotateKey),
             job("clock-skew", seconds: clockCheckSeconds) { [self] _ in logClockSkew() },
             job("closed-timestamp", seconds: 10) { [self] _ in try closedTime.update(node) },
+            Job(
+                "last-contact",
+                every: .seconds(5),
+                stopTimeout: nil,
+                work: { [node] _ in try contact.save(from: node) },
+                finish: { [node] in try? contact.save(from: node) }
+            ),
             job("free-memory", seconds: 60) { _ in RocksKeyValueStore.returnFreeMemory() },
             job("old-directories", seconds: 3_600) { _ in
                 try RecoveredDirectory.removeOld(in: directory)

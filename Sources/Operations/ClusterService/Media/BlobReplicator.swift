@@ -362,7 +362,11 @@ package final class BlobReplicator: @unchecked Sendable {
         return false
     }
 
-    private var knowsCursors: Bool { node.lagMilliseconds(.control) < Self.lagMillisecondsMax }
+    /// A region that is cut off must still copy its own files.
+    private var knowsCursors: Bool {
+        node.lagMilliseconds(.control) < Self.lagMillisecondsMax
+            || node.unreachablePartitions.contains(.control)
+    }
 
     /// Applies the changes of the media store's cursors, and fetches the deferred files.
     private func followStore(_ run: JobRun) throws {

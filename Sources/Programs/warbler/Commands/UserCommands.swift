@@ -347,7 +347,14 @@ struct UserLock: ParsableCommand {
     @Argument(help: "The user name (alice) or full user ID (@alice:example.org).") var name: String
     @OptionGroup var node: NodeOptions
 
-    func run() throws { node.show(try node.call(\.userLock, .init(name: name))) }
+    func run() throws {
+        let response = try node.call(\.userLock, .init(name: name))
+        let note =
+            "The lock is pending, because the account's region is unreachable. It applies on this "
+            + "side of the network cut now, and everywhere when the link returns. To block the "
+            + "user on the other side too, run this command as root on a node there."
+        node.show(response, note: response.lockPending == true ? note : nil)
+    }
 }
 
 struct UserUnlock: ParsableCommand {

@@ -42,6 +42,7 @@ package enum Table: UInt8, Sendable, CaseIterable {
     case earlyExpiry = 0x3B
     // Accounts
     case account = 0x20
+    case queuedLock = 0x3E
     case userSpelling = 0xE9
     case accountHome = 0x34
     case device = 0x21

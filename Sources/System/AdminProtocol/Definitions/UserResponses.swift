@@ -22,6 +22,8 @@ package struct UserSummary: Codable, Sendable {
     package let role: String
     package let deactivated: Bool
     package let locked: Bool
+    /// True if a lock has yet to reach the account's region, and otherwise nil.
+    package var lockPending: Bool?
     package let suspended: Bool
     package let mfaEnabled: Bool
     package let note: String?
@@ -124,6 +126,8 @@ package struct UserLockResponse: Codable, Sendable {
     package let locked: Bool
     /// Whether LDAP or an OIDC provider keeps the account locked.
     package let lockedByProvider: Bool
+    /// True if a lock has yet to reach the account's region, and otherwise nil.
+    package var lockPending: Bool?
     package init(userID: UserID, locked: Bool, lockedByProvider: Bool) {
         (self.userID, self.locked, self.lockedByProvider) = (userID, locked, lockedByProvider)
     }

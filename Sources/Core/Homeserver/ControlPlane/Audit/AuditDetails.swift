@@ -56,6 +56,7 @@ extension Command.Action {
             return AuditEvent("logout", actor: command.userID, details: [which])
         case .deactivateAccount(let command):
             return AuditEvent("account.deactivate", actor: command.userID)
+        case .queueLock(let command): return Self.lockAccount(command.lock).defaultAuditEvent
         case .lockAccount(let command) where command.reason == .byOIDC:
             return AuditEvent(
                 command.isLocked ? "oidc.lock" : "oidc.unlock",
@@ -209,6 +210,12 @@ extension LockAccount {
         let before = try decider.rows.account(userID)?.restrictions.subtracting(.bridged) ?? []
         let after = isLocked ? before.union(reason) : before.subtracting(reason)
         return AuditDetail.change(from: text(before), to: text(after))
+    }
+}
+
+extension QueueLock {
+    package func auditDetails(in decider: Decider) throws -> [AuditDetail] {
+        [AuditDetail("change", lock.isLocked ? "lock queued" : "pending lock withdrawn")]
     }
 }
 

@@ -1,3 +1,4 @@
+import Projections
 import AuditLog
 import MatrixModel
 package import Primitives
@@ -47,7 +48,7 @@ package struct Audited: CommandPayload {
 }
 
 /// A command that records audit events that do not belong to another command. It must be sent to
-/// the audit partition.
+/// the audit partition or, from feature level 2, to a region's partition, which queues the entries.
 package struct RecordAuditEvents: CommandPayload {
     package var drafts: [AuditEntryDraft]
     package init(_ drafts: [AuditEntryDraft]) { self.drafts = drafts }
@@ -58,6 +59,14 @@ package struct RecordAuditEvents: CommandPayload {
     /// first.
     package static var isUrgent: Bool { true }
     package var scopes: [ByteString] { [] }
+
+    /// The account whose share of the outbox the entries use. All counted events, such as failed
+    /// logins, have one share together, so they cannot use up that of a user.
+    package var account: ByteString? {
+        guard let event = drafts.first?.event else { return nil }
+        let isCounted = event.details.contains { $0.name == "count" }
+        return isCounted ? "counted events" : event.actor ?? event.subject
+    }
 
     package func encode(into writer: inout ByteWriter) {
         writer.varint(drafts.count)
@@ -81,6 +90,9 @@ package struct RecordAuditEvents: CommandPayload {
         if decider.space == .critical, canWait { return .rejected(.storageFull) }
         guard drafts.allSatisfy({ decider.canEncrypt($0) }) else { return .parked }
         let entries = drafts.flatMap { decider.auditEntries($0, at: context.now) }
+        if decider.map.reserved.contains(decider.partition) {
+            return .append(entries.map { AuditEntryAdded($0).queued(for: .audit) }, .done)
+        }
         return .append(
             try entries.flatMap { try decider.admit(AuditEntryAdded($0), context) },
             .done

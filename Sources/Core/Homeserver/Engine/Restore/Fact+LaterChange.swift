@@ -27,6 +27,9 @@ extension Fact {
             // The erasure of a user is reported with the deactivation.
             guard let row = fact.row, row.isErasing, row.action == .eraseRooms else { return nil }
             return (.erasure, row.subject)
+        case .keepPendingLock(let fact):
+            let lock = fact.request.lock
+            return fact.stage == .queued && lock.isLocked ? (.lock, ByteString(lock.userID)) : nil
         case .narrowIPRules: return (.ipRules, nil)
         case .narrowPolicy(let row): return (.policy, row.name)
         case .keepIntegration, .keepAgentsStopped: return (.integration, nil)

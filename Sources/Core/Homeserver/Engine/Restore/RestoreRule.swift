@@ -29,6 +29,8 @@ package enum RestoreRule: Sendable {
     /// A SCIM lock that awaits confirmation in the latest state still does, because the provider does
     /// not repeat it. Other removals are found again from their source.
     case keepHeldLocks(RemovalsSet)
+    /// A later request that never reached the account's partition is queued again.
+    case keepPendingLock(LockRequested)
     /// Open requests of administrators are cancelled. Users' requests for their own erasure and
     /// erasures in progress remain.
     case cancelApproval(ApprovalSet)

@@ -34,6 +34,9 @@ package struct RestoredChanges {
     private var groups = RestoredGroups()
     /// The later SCIM locks that await confirmation, with the time of each request.
     private var heldLocks: [UserID: WallTime] = [:]
+    /// The later lock requests of each queue, and those that have reached their accounts.
+    private var queuedLocks: [PartitionID: Set<LockRequested>] = [:]
+    private var receivedLocks: Set<LockRequested> = []
     private var roles = RestoredRoles()
     private var ipRules = RestoredIPRules()
     private var policies = RestoredPolicies()
@@ -132,7 +135,7 @@ package struct RestoredChanges {
         case .stopBackups(let plan): backupTargets.insert(ByteString(plan.target))
         case .sessions(let rule): sessions[partition, default: .init()].recordRestored(rule)
         case .undo, .keepQuarantine, .keepAuditLog, .keepKeys, .keepAgentsStopped, .keepHold,
-            .keepHeldLocks, .dropLaterHold, .media, .outbox:
+            .keepHeldLocks, .keepPendingLock, .dropLaterHold, .media, .outbox:
             break
         }
     }
@@ -278,6 +281,7 @@ package struct RestoredChanges {
         in partition: PartitionID
     ) -> LaterChangeSummary.Outcome {
         let (kind, subject) = (change.kind, change.subject ?? "")
+        if case .lockRequested = fact { return kind.outcome }
         if [.deactivation, .reactivation, .lock, .credentials].contains(kind) {
             let user = UserID(trusted: subject.raw)
             guard sessions[partition]?.concernsRestoredAccount(fact, of: user) == true else {
@@ -307,6 +311,10 @@ package struct RestoredChanges {
                 heldLocks[user] = change.removals.state == .held ? change.time : nil
             }
             if !heldLocks.isEmpty { require(fact.requiredLevel) }
+        case .keepPendingLock(let request) where request.stage == .queued:
+            queuedLocks[partition, default: []].insert(request)
+            require(fact.requiredLevel)
+        case .keepPendingLock(let request): receivedLocks.insert(request.with(.queued))
         case .narrowRole(let change): roles.recordLater(change)
         case .cancelApproval(let change):
             roles.recordLater(change)
@@ -423,7 +431,12 @@ package struct RestoredChanges {
         facts += (laterQuarantines[partition] ?? []).sorted().map {
             Fact.mediaQuarantined(MediaQuarantined(mediaID: $0.raw, isQuarantined: true))
         }
-        return facts
+        return facts + pendingLockFacts(of: partition)
+    }
+
+    private func pendingLockFacts(of queue: PartitionID) -> [Fact] {
+        queuedLocks[queue, default: []].subtracting(receivedLocks).sorted { $0.time < $1.time }
+            .flatMap(\.queueingFacts)
     }
 
     /// Returns the facts to append to the control partition.
@@ -434,7 +447,7 @@ package struct RestoredChanges {
         var integrations = integrations
         if pausingIntegrations { integrations.pauseAll() }
         if level >= .integrations { facts += integrations.facts }
-        facts += groups.facts(pausing: pausingIntegrations)
+        facts += groups.facts(pausing: pausingIntegrations) + pendingLockFacts(of: .control)
         for (user, time) in heldLocks.sorted(by: { $0.key < $1.key })
         where sessions.values.contains(where: { $0.accounts[user] != nil }) {
             facts.append(.removalsSet(RemovalsSet(Removals(.bySCIM, .held, [user]), at: time)))

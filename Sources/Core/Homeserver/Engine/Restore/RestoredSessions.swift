@@ -67,7 +67,7 @@ struct RestoredSessions {
         // Handle a table above, or in `Fact.init(controlRowOf:_:_:)`, if a restore must revoke what
         // its rows grant, because the log no longer has the facts that wrote them.
         case .generations, .applied, .outboxRow, .outboxNext, .inboxSequence, .keyBlock,
-            .linkedMember, .linkedRoom, .removal,
+            .linkedMember, .linkedRoom, .removal, .queuedLock,
             .commandResult, .outboxFloor, .group, .snapshot, .roomHead, .eventByID,
             .eventByTimestamp,
             .earlyExpiry,

@@ -58,7 +58,8 @@ package struct UntrustedChanges: Sendable {
             kept = .accountDeactivated(AccountDeactivated(userID: user, erased: kind == .erasure))
         }
         let latest = max(clock, confirmed[kept]?.clock ?? .zero)
-        confirmed[kept] = (latest, partition)
+        let home = if case .lockRequested(let lock) = fact { lock.request.home } else { partition }
+        confirmed[kept] = (latest, home)
     }
 
     private static func restriction(in fact: Fact) -> (LaterChange.Kind, ByteString?)? {

@@ -18,7 +18,8 @@ extension AccountCall {
             [AuditDetail("method", "web")] + (provider.map { [AuditDetail("provider", $0)] } ?? [])
         let address = request.remoteAddress.description
         try await gateway.record(
-            AuditEvent("login", .begun, address: address, subject: user, details: details)
+            AuditEvent("login", .begun, address: address, subject: user, details: details),
+            ofLoginBy: user
         )
     }
 
@@ -46,7 +47,8 @@ extension AccountCall {
                 actor: ByteString(authenticatedUser.userID),
                 address: address,
                 details: details
-            )
+            ),
+            ofLoginBy: authenticatedUser.userID
         )
         reportLogin(.succeeded, of: authenticatedUser.userID)
     }

@@ -40,7 +40,8 @@ extension AccountCall {
 
     private func acceptsCode(_ code: String, of user: UserID) async throws -> Bool {
         try gateway.limit(.failedLogin, guessPrincipal(of: "recognition of \(user)"))
-        guard let account = try await gateway.account(user), !account.isDeactivated else {
+        guard let account = try await gateway.account(loggingInAs: user), !account.isDeactivated
+        else {
             return false
         }
         let factors = try account.factors()

@@ -15,7 +15,12 @@ extension ConsoleAction {
                 "\(name) will be unable to use the account until it is unlocked. Devices and messages are kept."
             )
         },
-        outcome: { name, _ in Text("\(name) has been locked.") }
+        outcome: { name, response in
+            guard response.lockPending == true else { return Text("\(name) has been locked.") }
+            return Text(
+                "The lock is pending. \(name) can still work in the unreachable region until the link returns."
+            )
+        }
     )
 
     static let unlockUser = restriction(

@@ -160,6 +160,7 @@ extension ConsoleContext {
     }
 
     func status(of user: UserSummary) -> HTML {
+        if user.lockPending == true { return badge(t("Lock pending"), .warning) }
         let (label, tone) = appearance(of: user.status ?? .active)
         return badge(label, tone)
     }

@@ -1,0 +1,161 @@
+package import MatrixModel
+package import Primitives
+package import Projections
+
+/// A command that queues a lock for an account in an unreachable partition, or withdraws that lock.
+///
+/// It must be sent to one of `Topology.lockQueues`. The lock is *pending* until the account's
+/// partition receives it, and every node that has the queue's rows enforces it meanwhile.
+package struct QueueLock: CommandPayload {
+    package var lock: LockAccount
+    /// The ID of the account's content key. After a restore, the name can have another account.
+    package var keyID: UInt64
+    /// The account's partition.
+    package var home: PartitionID
+
+    package init(_ lock: LockAccount, keyID: UInt64, home: PartitionID) {
+        (self.lock, self.keyID, self.home) = (lock, keyID, home)
+    }
+
+    package static var kind: UInt8 { 69 }
+    package static var introduced: FeatureLevel { .integrations }
+    package var scopes: [ByteString] { [] }
+    package var isAllowedOnLowDisk: Bool { true }
+
+    package func encode(into writer: inout ByteWriter) {
+        lock.encode(into: &writer)
+        writer.varint(keyID)
+        writer.u16(home.raw)
+    }
+
+    package init(from reader: inout ByteReader) throws(DecodeError) {
+        lock = try LockAccount(from: &reader)
+        keyID = try reader.varint()
+        home = PartitionID(try reader.u16())
+    }
+
+    package func decide(in decider: inout Decider, _ context: DecisionContext) throws -> Decision {
+        .append(LockRequested(self, at: context.logTime, stage: .queued).queueingFacts, .done)
+    }
+}
+
+/// A fact that records a `QueueLock` command, first in the queue's partition and then in the
+/// account's partition.
+package struct LockRequested: PartitionMessage {
+    /// The progress of a request.
+    package enum Stage: UInt8, Sendable {
+        case queued
+        /// The account's partition has the request. The message in the outbox also has this stage.
+        case received
+        /// The request has locked the account, so its withdrawal may unlock the account.
+        case locked
+    }
+
+    package static var kind: UInt8 { 6 }
+    package static var introduced: FeatureLevel { .integrations }
+    package var restoreRule: RestoreRule { .keepPendingLock(self) }
+    package var request: QueueLock
+    package var time: WallTime
+    package var stage: Stage
+
+    package init(_ request: QueueLock, at time: WallTime, stage: Stage) {
+        (self.request, self.time, self.stage) = (request, time, stage)
+    }
+
+    package func encode(into writer: inout ByteWriter) {
+        request.encode(into: &writer)
+        writer.varint(time)
+        writer.u8(stage.rawValue)
+    }
+
+    package init(from reader: inout ByteReader) throws(DecodeError) {
+        request = try QueueLock(from: &reader)
+        time = try reader.wallTime()
+        guard let stage = Stage(rawValue: try reader.u8()) else { throw .invalid("lock stage") }
+        self.stage = stage
+    }
+
+    package var scopes: [ByteString] { request.lock.scopes }
+
+    func with(_ stage: Stage) -> Self { Self(request, at: time, stage: stage) }
+
+    /// The facts of the queue's partition. The second reads the sequence number of the first.
+    var queueingFacts: [Fact] {
+        [with(.received).queued(for: request.home), .lockRequested(with(.queued))]
+    }
+
+    package func receive(
+        in decider: inout Decider,
+        _ context: DecisionContext
+    ) throws -> MessageDisposition {
+        let (lock, rows) = (request.lock, decider.rows)
+        // A withdrawal must not lift a lock that the other side of the cut has placed.
+        guard try rows.account(lock.userID)?.keyID == request.keyID,
+            try lock.isLocked || rows[rows.keys.queuedLock(lock)] != nil
+        else { return .recorded }
+        switch try lock.decide(in: &decider, context) {
+        case .append(let facts, _):
+            return .replaced(facts + [.lockRequested(with(lock.isLocked ? .locked : .received))])
+        case .parked: return .parked
+        default: return .recorded
+        }
+    }
+
+    package func apply(into rows: inout Projector, at position: FactPosition) throws {
+        let key = rows.keys.queuedLock(request.lock)
+        switch stage {
+        case .queued where request.lock.isLocked:
+            rows.put(key, try rows[rows.keys.outboxNext(request.home)] ?? Counter(0))
+        case .locked: rows.put(key, Counter(0))
+        case .queued, .received: rows.delete(key)
+        }
+        rows.notify(.locked(userID: request.lock.userID))
+    }
+}
+
+extension StateKeys {
+    /// The key of a lock's outbox sequence number. The account's own partition stores zero.
+    fileprivate func queuedLock(_ lock: LockAccount) -> RowKey<Counter> {
+        RowKey(key(.queuedLock).text(lock.userID.raw).raw([lock.reason.rawValue]))
+    }
+}
+
+extension StateReader {
+    /// Returns the locks of a user that this partition has queued and `home` has not received.
+    ///
+    /// - Parameter home: The account's partition in the same view. The entry that ends the pending
+    ///   state also locks the account, so no view lacks both locks.
+    package func pendingLocks(of user: UserID, in home: StateReader) throws -> AccountLocks {
+        var locks: AccountLocks = []
+        try rows(RowPrefix<Counter>(keys.key(.queuedLock).text(user.raw))) { key, sequence in
+            if let reason = key.raw(1),
+                try sequence.value > home.counter(home.keys.inboxSequence(partition))
+            {
+                locks.formUnion(AccountLocks(rawValue: reason[0]))
+            }
+            return true
+        }
+        return locks
+    }
+
+    /// Returns the users for whom this partition has a pending lock.
+    ///
+    /// - Parameter home: Returns the partition of an account.
+    package func usersWithPendingLocks(home: (UserID) -> StateReader) throws -> Set<UserID> {
+        var users: Set<UserID> = []
+        try rows(RowPrefix<Counter>(keys.key(.queuedLock))) { key, _ in
+            if let user = key.text(as: UserID.self) { users.insert(user) }
+            return true
+        }
+        return try users.filter { try !pendingLocks(of: $0, in: home($0)).isEmpty }
+    }
+}
+
+extension Topology {
+    /// Returns the partitions that can queue locks: the control partition, and the first partition
+    /// of each region.
+    package func lockQueues(_ map: PartitionMap) -> [PartitionID] {
+        guard isMultiRegion else { return [] }
+        return [.control] + regions.indices.compactMap { map.reservedBlock($0).first }
+    }
+}
